@@ -11,7 +11,7 @@ use anyhow::{Context, ensure};
 /// Results of earlier runs, which a whole table is compared with.
 const RESULTS: &str = "benches/results";
 
-/// Builds what is measured in release mode, then runs the table; `arguments` go to the load generator.
+/// Builds what is measured, then runs the table; `arguments` go to the load generator.
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     crate::peers::run(workspace)?;
     match arguments.split_first() {
@@ -21,25 +21,25 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             cargo(workspace, &["build", "--release", "-p", "apiload"])?;
             let last = ["--last", RESULTS].map(str::to_owned);
             match rest {
-                [] => measure(workspace, "apiload", &last),
-                given => measure(workspace, "apiload", given),
+                [] => measure(workspace, "release/apiload", &last),
+                given => measure(workspace, "release/apiload", given),
             }
         }
         Some((first, rest)) if first == "node" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
             cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
-            measure(workspace, "nodeload", rest)
+            measure(workspace, "release/nodeload", rest)
         }
         _ => {
+            // As it is installed, and as the earlier results were made.
             cargo(
                 workspace,
-                &["build", "--release", "-p", "etcdproxy", "--bin", "etcd"],
+                &["build", "--profile=dist", "-p", "etcdproxy", "-p", "load"],
             )?;
-            cargo(workspace, &["build", "--release", "-p", "load"])?;
             let table = ["table", "--last", RESULTS].map(str::to_owned);
             match arguments {
-                [] => measure(workspace, "load", &table),
-                given => measure(workspace, "load", given),
+                [] => measure(workspace, "dist/load", &table),
+                given => measure(workspace, "dist/load", given),
             }
         }
     }
@@ -60,7 +60,7 @@ fn cargo(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
 }
 
 fn measure(workspace: &Path, generator: &str, arguments: &[String]) -> anyhow::Result<()> {
-    let status = Command::new(workspace.join("target/release").join(generator))
+    let status = Command::new(workspace.join("target").join(generator))
         .args(arguments)
         .current_dir(workspace)
         .status()

@@ -47,6 +47,12 @@ pub enum What {
         #[arg(long, default_value = "target/growth")]
         pictures: PathBuf,
     },
+    /// Far more writers than a store can serve: what gets done, what is refused, how others fare, memory
+    Overload {
+        /// Only rows whose name contains this; may be given several times
+        #[arg(long)]
+        only: Vec<String>,
+    },
     /// Every workload for a moment: does the tool work?
     Quick,
     /// One workload.
@@ -58,7 +64,7 @@ pub enum What {
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// Our server
-    #[arg(long, global = true, default_value = "target/release/etcd")]
+    #[arg(long, global = true, default_value = "target/dist/etcd")]
     pub ours: PathBuf,
     /// The real etcd [default: etcd or bin/etcd below $PINTLE_PEERS_DIR or target/peers]
     #[arg(long, global = true)]

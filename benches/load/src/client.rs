@@ -104,6 +104,22 @@ pub enum CallError {
     Wrong(String),
 }
 
+impl CallError {
+    /// Whether this is how etcd refuses what it has no room for; the error loses its code on the way.
+    pub fn is_too_many_requests(&self) -> bool {
+        self.is("2", "etcdserver: too many requests")
+    }
+
+    /// Whether the server took the request, and has given up waiting for its outcome (`ErrGRPCTimeout`).
+    pub fn is_timeout(&self) -> bool {
+        self.is("14", "etcdserver: request timed out")
+    }
+
+    fn is(&self, status: &str, text: &str) -> bool {
+        matches!(self, Self::Status { code, message } if code == status && message.replace("%20", " ") == text)
+    }
+}
+
 /// Encodes `message` behind a gRPC frame prefix.
 pub fn framed(message: &impl prost::Message) -> Bytes {
     let length = message.encoded_len();

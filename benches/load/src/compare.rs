@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 
 use crate::cluster::Cluster;
-use crate::metric::{Metric, Row};
+use crate::metric::{Figures, Metric, Row};
 use crate::server::Binary;
 use crate::workload::{Stage, Workload};
 
@@ -58,6 +58,15 @@ impl Samples {
         }
     }
 
+    /// These divided by `others`, round by round. `None` when no round has both, or the others are nothing.
+    pub fn by(&self, others: &Self) -> Option<Self> {
+        let both = self.0.iter().filter_map(|(round, value)| {
+            let other = others.0.get(round).filter(|other| **other > 0.0)?;
+            Some((*round, value / other))
+        });
+        Some(Self(both.collect())).filter(|ratios| !ratios.0.is_empty())
+    }
+
     /// The least and the greatest value.
     pub fn extremes(&self) -> (f64, f64) {
         let values = self.0.values().copied();
@@ -89,13 +98,7 @@ impl Compared {
     /// else the machine was doing is much the same for both. `None` when no round has a figure of
     /// both sides, or etcd's is nothing.
     pub fn ratios(&self, metric: Metric) -> Option<Samples> {
-        let (ours, theirs) = (self.ours.get(&metric)?, self.theirs.get(&metric)?);
-        let both = ours.0.iter().filter_map(|(round, ours)| {
-            let theirs = theirs.0.get(round).filter(|theirs| **theirs > 0.0)?;
-            Some((*round, ours / theirs))
-        });
-        let ratios = Samples(both.collect());
-        (!ratios.0.is_empty()).then_some(ratios)
+        self.ours.get(&metric)?.by(self.theirs.get(&metric)?)
     }
 
     /// What a goal is held against: the ratios, or our figures where these say enough.
@@ -108,7 +111,7 @@ impl Compared {
     }
 }
 
-/// Runs all cases, telling `progress` what is under way, and adds their rows to `all` run by run,
+/// Runs all cases, round after round, telling `progress` what is under way, and adds their rows to `all` run by run,
 /// so that a caller who drops this future midway keeps what was measured. A run that fails leaves
 /// its error in the row and the others go on: one broken workload must not hide the rest of a long
 /// table.
@@ -118,29 +121,27 @@ pub async fn run(
     all: &mut Vec<Compared>,
     progress: &mut impl Write,
 ) -> anyhow::Result<()> {
-    for case in cases {
-        let first = all.len();
-        for round in 0..conditions.repeat.max(1) {
-            let mut sides = [&conditions.ours, &conditions.theirs];
-            // Who goes first alternates, so that a machine that tires or warms up is fair.
-            sides.rotate_left(round % 2);
+    for round in 0..conditions.repeat.max(1) {
+        let mut sides = [&conditions.ours, &conditions.theirs];
+        // Who goes first alternates, so that a machine that tires or warms up is fair.
+        sides.rotate_left(round % 2);
+        for case in cases {
             for side in sides {
                 writeln!(progress, "{}: {}, run {}", case.name, side.side, round + 1)?;
                 progress.flush()?;
-                match once(case, side, conditions).await {
-                    Ok(found) => found
-                        .into_iter()
-                        .for_each(|row| add(all, side.side, round, row)),
-                    Err(error) => {
-                        let row = row_named(all, &case.name);
-                        row.errors.push(format!("{}: {error:#}", side.side));
+                let rows = once(case, side, conditions).await.unwrap_or_else(|error| {
+                    vec![Row {
+                        name: case.name.clone(),
+                        figures: Figures::new(),
+                        error: Some(format!("{error:#}")),
+                    }]
+                });
+                for row in rows {
+                    if let Some(error) = &row.error {
+                        writeln!(progress, "{}: FAILED: {}: {error}", row.name, side.side)?;
                     }
+                    add(all, side.side, round, row);
                 }
-            }
-        }
-        for row in &all[first..] {
-            for error in &row.errors {
-                writeln!(progress, "{}: FAILED: {error}", row.name)?;
             }
         }
     }

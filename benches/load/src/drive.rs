@@ -10,12 +10,15 @@ use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 
 use crate::client::{CallError, Connection, Rpc};
+use crate::keys::mix;
 use crate::reply::Outline;
 
 pub use self::quota::{Budget, Quota};
 
 /// Requests before the window get numbers from here on, so that the measured ones start at 0.
 const WARMUP_NUMBERS: u64 = 1 << 40;
+/// A client that was refused asks again within this time.
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// What a reply has to say about the revision, given the last one this client saw.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +41,11 @@ pub trait Operation: Send + Sync + 'static {
 
     /// Whether the reply is right, apart from its revision; the text says what is wrong.
     fn check(&self, number: u64, reply: &Outline) -> Result<(), String>;
+
+    /// Whether more of it is asked than a server can do: then refusals and timeouts are counted, and the client goes on.
+    fn is_overload(&self) -> bool {
+        false
+    }
 }
 
 /// What a loop did.
@@ -47,6 +55,8 @@ pub struct Outcome {
     pub done: u64,
     /// Requests that failed.
     pub failed: u64,
+    /// Requests of an overload that were turned away as too many.
+    pub refused: u64,
     /// Of those done, the writes.
     pub writes: u64,
     /// The first failure.
@@ -61,6 +71,7 @@ impl Outcome {
         Self {
             done: 0,
             failed: 0,
+            refused: 0,
             writes: 0,
             error: None,
             latencies: Histogram::new_with_bounds(1_000, 600_000_000_000, 3)
@@ -175,6 +186,14 @@ async fn one_client<O: Operation>(shared: Arc<Shared<O>>, mut connection: Connec
                 let mut outcome = shared.tally.lock();
                 outcome.record(latency);
                 outcome.writes += u64::from(order == Order::Greater);
+            }
+            Err(error) if shared.operation.is_overload() && error.is_too_many_requests() => {
+                shared.tally.lock().refused += 1;
+                let part = mix(0, number) as f64 / u64::MAX as f64;
+                tokio::time::sleep(BACKOFF_MAX.mul_f64(part)).await;
+            }
+            Err(error) if shared.operation.is_overload() && error.is_timeout() => {
+                shared.tally.lock().failed += 1;
             }
             Err(error) => {
                 shared.tally.lock().fail(&error);

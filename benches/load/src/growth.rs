@@ -8,7 +8,7 @@ use anyhow::Context as _;
 
 use crate::compare::{Case, Compared, Measured};
 use crate::metric::Metric;
-use crate::plan;
+use crate::plan::{self, Goal, goal};
 use crate::workload::lease_keepalive::LeaseKeepalive;
 use crate::workload::put::Put;
 use crate::workload::range::Range;
@@ -18,6 +18,27 @@ use picture::{Line, Picture};
 
 /// For how long each load goes on at most, in seconds.
 const SECONDS: f64 = 3.0;
+
+/// Up to a million keys an operation costs half as much again as among ten thousand, at most.
+pub const GOALS: &[Goal] = &[
+    flat("put: 100000 keys"),
+    flat("put: 1000000 keys"),
+    flat("get: 100000 keys"),
+    flat("get: 1000000 keys"),
+    flat("get of distinct values: 100000 keys"),
+    flat("get of distinct values: 1000000 keys"),
+    flat("range limit 10: 100000 keys"),
+    flat("range limit 10: 1000000 keys"),
+    flat("count: 100000 keys"),
+    flat("count: 1000000 keys"),
+    flat("an event told: 100000 keys"),
+    flat("an event told: 1000000 keys"),
+    goal("get: 1000000 keys", Metric::RssMib, None, 0.5),
+];
+
+const fn flat(row: &'static str) -> Goal {
+    goal(row, Metric::TimesFirstCpu, None, 1.5)
+}
 
 /// One kind of work with more and more of one thing.
 #[derive(Debug, Clone)]
@@ -109,6 +130,8 @@ fn watch(watchers: u32, filled: u32) -> Workload {
     let total = (20_000_000 / u64::from(watchers)).clamp(1_000, 20_000);
     Workload::Watch(Watch {
         watchers: watchers.into(),
+        streams: watchers.min(100).into(),
+        key_space_size: watchers.min(100).into(),
         filled: filled.into(),
         ..plan::watch(total)
     })
@@ -145,6 +168,15 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
             metrics: &[Metric::CpuUsPerOp, Metric::RssMib],
             ..Sweep::new("get", "keys", all_keys, |keys| range(keys, 0, false))
         },
+        Sweep::new("get of distinct values", "keys", all_keys, |keys| {
+            Workload::Range(Range {
+                traffic: Traffic {
+                    distinct_values: true,
+                    ..among(keys)
+                },
+                ..Range::default()
+            })
+        }),
         Sweep::new("range limit 10", "keys", all_keys, |keys| {
             range(keys, 10, false)
         }),
@@ -174,13 +206,13 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
         Sweep::new(
             "an event told",
             "watchers",
-            &[100, 1_000, 10_000, 100_000],
+            &[1, 100, 1_000, 10_000, 100_000],
             |watchers| watch(watchers, 0),
         ),
         Sweep::new(
             "a lease kept alive",
             "leases",
-            &[100, 1_000, 10_000, 100_000],
+            &[1, 100, 1_000, 10_000, 100_000],
             |leases| {
                 Workload::LeaseKeepalive(LeaseKeepalive {
                     leases: leases.into(),
@@ -197,6 +229,31 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
             })
         }),
     ]
+}
+
+/// Adds to each row how its cost compares with that at the first point of its sweep.
+pub fn relate(sweeps: &[Sweep], rows: &mut [Compared]) {
+    let relate = |figures: &mut Measured, first: &Measured| {
+        let costs = figures
+            .get(&Metric::CpuUsPerOp)
+            .zip(first.get(&Metric::CpuUsPerOp));
+        let times = costs.and_then(|(cost, first)| cost.by(first));
+        figures.extend(times.map(|times| (Metric::TimesFirstCpu, times)));
+    };
+    for sweep in sweeps {
+        let names: Vec<String> = sweep.cases().map(|case| case.name).collect();
+        let Some(first) = rows
+            .iter()
+            .find(|row| names.first() == Some(&row.name))
+            .cloned()
+        else {
+            continue;
+        };
+        for row in rows.iter_mut().filter(|row| names.contains(&row.name)) {
+            relate(&mut row.ours, &first.ours);
+            relate(&mut row.theirs, &first.theirs);
+        }
+    }
 }
 
 /// Draws what was measured, a file for each of them.

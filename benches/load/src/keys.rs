@@ -25,27 +25,43 @@ pub fn mix(seed: u64, number: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// The keys and the value one workload uses.
+/// Distinct values begin at so many places of one random string: neighbours in a store have next to nothing in common.
+const PLACES: usize = 16 << 20;
+
+fn random_bytes(seed: u64, len: usize) -> Bytes {
+    let byte = |at| mix(!seed, at).to_le_bytes()[0];
+    (0..len as u64).map(byte).collect()
+}
+
+/// The keys and the values one workload uses.
 #[derive(Debug, Clone)]
 pub struct Keys {
     seed: u64,
     space: u64,
     sequential: bool,
-    value: Bytes,
+    /// Every value is a part of this.
+    values: Bytes,
+    value_size: usize,
 }
 
 impl Keys {
-    /// `space` keys, visited one after the other or at random, with values of `value_size` bytes
-    /// that do not compress.
+    /// `space` keys, visited one after the other or at random. All have the same `value_size` random bytes, as in etcd's
+    /// own benchmark.
     pub fn new(seed: u64, space: u64, sequential: bool, value_size: usize) -> Self {
-        let value = (0..value_size as u64)
-            .map(|at| mix(!seed, at).to_le_bytes()[0])
-            .collect::<Vec<_>>();
         Self {
             seed,
             space: space.max(1),
             sequential,
-            value: value.into(),
+            values: random_bytes(seed, value_size),
+            value_size,
+        }
+    }
+
+    /// With another value for each put, so that a store gains nothing by compressing them.
+    pub fn with_distinct_values(self) -> Self {
+        Self {
+            values: random_bytes(self.seed, self.value_size + PLACES),
+            ..self
         }
     }
 
@@ -68,9 +84,11 @@ impl Keys {
         Bytes::from(format!("{PREFIX}{index:012}"))
     }
 
-    /// The value of every put.
-    pub fn value(&self) -> Bytes {
-        self.value.clone()
+    /// The value of the `number`th put.
+    pub fn value(&self, number: u64) -> Bytes {
+        let places = self.values.len() - self.value_size + 1;
+        let from = self.dice(number, places as u64) as usize;
+        self.values.slice(from..from + self.value_size)
     }
 
     /// A number in `0..bound` that goes with the `number`th request, apart from its key.

@@ -65,6 +65,9 @@ pub async fn run(cli: &Cli, out: &mut impl Write, progress: &mut impl Write) -> 
         _ = interrupt.recv() => Err(anyhow!("interrupted")),
         _ = terminate.recv() => Err(anyhow!("terminated")),
     };
+    if let What::Growth { keys, .. } = &cli.what {
+        growth::relate(&growth::sweeps(*keys), &mut rows);
+    }
     // What was measured until then took its time, so it is told in any case.
     if let Some(about) = &about {
         let report = Report {
@@ -99,8 +102,9 @@ fn plan(cli: &Cli) -> anyhow::Result<(Vec<Case>, &'static [Goal])> {
         What::Growth { only, keys, .. } => {
             let sweeps = growth::sweeps(*keys);
             let cases = sweeps.iter().flat_map(growth::Sweep::cases).collect();
-            Ok((wanted(cases, only)?, &[]))
+            Ok((wanted(cases, only)?, growth::GOALS))
         }
+        What::Overload { only } => Ok((wanted(plan::overload(), only)?, &[])),
         What::Quick => Ok((plan::quick(), &[])),
         What::One(workload) => {
             let case = Case {

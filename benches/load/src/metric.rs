@@ -19,6 +19,8 @@ pub enum Metric {
     /// The server's user and system time, all threads, over the measured window, per operation;
     /// of a cluster, as all figures of processes here, the sum over its members.
     CpuUsPerOp,
+    /// How many times as much that is as at the first point of its sweep, in the same round.
+    TimesFirstCpu,
     /// What the server caused to be written to disk, per operation. Includes one second of rest
     /// after the window, so that writing a moment later does not look like writing less.
     WrittenBytesPerOp,
@@ -39,6 +41,8 @@ pub enum Metric {
     OthersCpuPercent,
     /// Elections of a leader during the window; every one of them stops a cluster for a moment.
     Elections,
+    /// Operations turned away as too many, in per cent of those tried.
+    RefusedPercent,
     /// Failed operations in per cent of those tried.
     ErrorPercent,
 }
@@ -52,6 +56,7 @@ impl Metric {
             Self::P99Us => "p99 ms",
             Self::TimesQuietP99 => "p99 / quiet",
             Self::CpuUsPerOp => "CPU us/op",
+            Self::TimesFirstCpu => "CPU / first",
             Self::WrittenBytesPerOp => "written B/op",
             Self::RssMib => "RSS MiB",
             Self::PeakRssMib => "peak MiB",
@@ -61,6 +66,7 @@ impl Metric {
             Self::GeneratorCpuUsPerOp => "generator us/op",
             Self::OthersCpuPercent => "others %",
             Self::Elections => "elections",
+            Self::RefusedPercent => "refused %",
             Self::ErrorPercent => "errors %",
         }
     }
@@ -91,13 +97,15 @@ impl Metric {
             Self::GeneratorCpuUsPerOp
                 | Self::OthersCpuPercent
                 | Self::Elections
+                | Self::TimesFirstCpu
+                | Self::RefusedPercent
                 | Self::ErrorPercent
         )
     }
 
     /// Whether a figure says enough without the other side's.
     pub fn stands_alone(self) -> bool {
-        self == Self::TimesQuietP99
+        matches!(self, Self::TimesQuietP99 | Self::TimesFirstCpu)
     }
 
     /// Whether a greater figure is the better one.

@@ -78,7 +78,7 @@ const CLUSTER_GET_1: &str = "linearizable get, 1 client on the leader";
 const CLUSTER_GET_1000: &str = "linearizable get, 1,000 clients on all members";
 const CLUSTER_TXN_PUT: &str = "txn-put, 1,000 clients on all members";
 
-const fn goal(row: &'static str, metric: Metric, bar: Option<f64>, goal: f64) -> Goal {
+pub(crate) const fn goal(row: &'static str, metric: Metric, bar: Option<f64>, goal: f64) -> Goal {
     Goal {
         row,
         metric,
@@ -288,6 +288,22 @@ fn single() -> Vec<Case> {
     ]
 }
 
+/// More and more clients that put, from as many as keep a store busy to far too many, and some others beside them.
+pub fn overload() -> Vec<Case> {
+    let sizes: [(usize, &[usize]); 2] = [
+        (256, &[1_000, 5_000, 20_000, 100_000]),
+        (256 << 10, &[100, 1_000, 3_000]),
+    ];
+    let mut cases = Vec::new();
+    for (bytes, crowds) in sizes {
+        for &writers in crowds {
+            let name = format!("{writers} clients put {bytes} bytes");
+            cases.push(case(&name, excess(writers, bytes, 6.0)));
+        }
+    }
+    cases
+}
+
 /// Every workload for a moment. What it prints says nothing about speed.
 pub fn quick() -> Vec<Case> {
     let small = |clients| Traffic {
@@ -336,6 +352,7 @@ pub fn quick() -> Vec<Case> {
         ),
         case("5,000 keys", Workload::Million(million(5_000, 50))),
         case("beside 100 that put", Workload::Crowd(crowd(100, 0.3))),
+        case("too many that put", excess(100, 16 << 10, 0.3)),
         case("10,000 revisions", Workload::Upkeep(upkeep(10_000, 0.3))),
     ]
 }
@@ -379,8 +396,17 @@ fn crowd(writers: usize, seconds: f64) -> Crowd {
         others: 40,
         key_space_size: 10_000,
         limit: 500,
+        overload: None,
         seconds,
     }
+}
+
+fn excess(writers: usize, value_size: usize, seconds: f64) -> Workload {
+    Workload::Crowd(Crowd {
+        overload: Some(value_size),
+        others: 4,
+        ..crowd(writers, seconds)
+    })
 }
 
 fn upkeep(revisions: u64, seconds: f64) -> Upkeep {

@@ -14,7 +14,7 @@ use crate::plan::Goal;
 pub use self::json::json;
 
 /// The columns of the table of figures.
-const FIGURE_COLUMNS: [Metric; 15] = [
+const FIGURE_COLUMNS: [Metric; 16] = [
     Metric::OpsPerSecond,
     Metric::P50Us,
     Metric::P99Us,
@@ -26,6 +26,7 @@ const FIGURE_COLUMNS: [Metric; 15] = [
     Metric::PeakRssMib,
     Metric::OthersCpuPercent,
     Metric::Elections,
+    Metric::RefusedPercent,
     Metric::ErrorPercent,
     Metric::ListeningMs,
     Metric::ReadyMs,

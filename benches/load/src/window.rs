@@ -101,11 +101,17 @@ impl<'a, S: Servers> Window<'a, S> {
 
 /// The row of what the clients of one loop saw in so many seconds.
 pub fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
-    let tried = (outcome.done + outcome.failed).max(1) as f64;
+    let tried = (outcome.done + outcome.failed + outcome.refused).max(1) as f64;
     let mut figures = Figures::from([
         (Metric::OpsPerSecond, outcome.done as f64 / seconds),
         (Metric::ErrorPercent, outcome.failed as f64 * 100.0 / tried),
     ]);
+    if outcome.refused > 0 {
+        figures.insert(
+            Metric::RefusedPercent,
+            outcome.refused as f64 * 100.0 / tried,
+        );
+    }
     if !outcome.latencies.is_empty() {
         let quantile = |quantile| outcome.latencies.value_at_quantile(quantile) as f64 / 1e3;
         figures.insert(Metric::P50Us, quantile(0.50));

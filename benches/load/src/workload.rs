@@ -49,6 +49,9 @@ pub struct Traffic {
     /// Bytes in each value
     #[arg(long, default_value_t = 256)]
     pub value_size: usize,
+    /// Another random value for each put, instead of the same for all: nothing compresses
+    #[arg(long)]
+    pub distinct_values: bool,
     /// Number of different keys
     #[arg(long, default_value_t = 100_000)]
     pub key_space_size: u64,
@@ -72,6 +75,7 @@ impl Default for Traffic {
             total: None,
             seconds: None,
             value_size: 256,
+            distinct_values: false,
             key_space_size: 100_000,
             sequential: false,
             seed: 1,
@@ -104,12 +108,16 @@ impl Traffic {
     }
 
     fn keys(&self) -> Keys {
-        Keys::new(
+        let keys = Keys::new(
             self.seed,
             self.key_space_size,
             self.sequential,
             self.value_size,
-        )
+        );
+        match self.distinct_values {
+            true => keys.with_distinct_values(),
+            false => keys,
+        }
     }
 }
 

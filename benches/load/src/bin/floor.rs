@@ -1,7 +1,7 @@
 //! A server that stores nothing: what an answer costs before anybody has thought about it.
 //!
 //! It speaks as much of etcd's API as the generator needs to put, get and watch, on tonic as it comes. Run in place of a
-//! store (`load table --ours target/release/floor`) it shows how much of a figure is gRPC's own.
+//! store (`load table --ours target/dist/floor`) it shows how much of a figure is gRPC's own.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -22,7 +22,7 @@ use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 
 /// Where to listen; all else that a store is told has no meaning here.
 const LISTEN: &str = "--listen-client-urls=http://";
@@ -58,6 +58,7 @@ struct Floor {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
+    allocator::give_back();
     let address: SocketAddr = std::env::args()
         .find_map(|argument| argument.strip_prefix(LISTEN).map(str::to_owned))
         .with_context(|| format!("where to listen is missing: {LISTEN}ADDRESS"))?
@@ -117,8 +118,20 @@ impl pb::kv_server::Kv for Floor {
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<pb::RangeResponse>, Status> {
         let revision = self.now();
+        let request = request.into_inner();
+        // A range has as many keys as there were puts.
+        let count = if request.range_end.is_empty() {
+            1
+        } else {
+            revision - 1
+        };
+        let pairs = if request.limit > 0 {
+            request.limit.min(count)
+        } else {
+            count
+        };
         let kv = KeyValue {
-            key: request.into_inner().key,
+            key: request.key,
             value: self.value.get().cloned().unwrap_or_default(),
             create_revision: revision,
             mod_revision: revision,
@@ -127,9 +140,9 @@ impl pb::kv_server::Kv for Floor {
         };
         Ok(Response::new(pb::RangeResponse {
             header: self.header(revision),
-            kvs: vec![kv],
-            more: false,
-            count: 1,
+            kvs: vec![kv; pairs as usize],
+            more: pairs < count,
+            count,
         }))
     }
 

@@ -65,3 +65,32 @@ fn only_sweeps_by_members_have_a_cluster_of_their_own_size() {
     let expected = [1, 3, 5, 7].map(|count| (count, format!("put: {count} members")));
     assert_eq!(own, expected);
 }
+
+#[test]
+fn a_cost_is_judged_by_that_of_the_first_point_in_the_same_round() {
+    let row = |name: &str, costs: [f64; 2]| Compared {
+        name: name.to_owned(),
+        ours: BTreeMap::from([(
+            Metric::CpuUsPerOp,
+            Samples(costs.into_iter().enumerate().collect()),
+        )]),
+        ..Compared::default()
+    };
+    let mut rows = [
+        row("get: 10000 keys", [10.0, 20.0]),
+        row("get: 1000000 keys", [15.0, 40.0]),
+        row("put: 1000000 keys", [30.0, 30.0]),
+    ];
+    relate(&sweeps(1_000_000), &mut rows);
+    let judged = rows.map(|row| Some(row.judged(Metric::TimesFirstCpu)?.values()));
+    assert_eq!(judged, [Some(vec![1.0, 1.0]), Some(vec![1.5, 2.0]), None]);
+}
+
+#[test]
+fn every_goal_has_its_row() {
+    let sweeps = sweeps(1_000_000);
+    for goal in GOALS {
+        let mut cases = sweeps.iter().flat_map(Sweep::cases);
+        assert!(cases.any(|case| case.name == goal.row), "{}", goal.row);
+    }
+}

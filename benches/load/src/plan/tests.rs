@@ -40,7 +40,7 @@ fn a_rate_is_to_be_greater_and_a_cost_smaller() {
 
 #[test]
 fn names_are_unique() {
-    for cases in [table(1).0, table(3).0, quick()] {
+    for cases in [table(1).0, table(3).0, overload(), quick()] {
         let names = cases.iter().map(|case| &case.name);
         let unique = names.collect::<std::collections::BTreeSet<_>>();
         assert_eq!(unique.len(), cases.len());

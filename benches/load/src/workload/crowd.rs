@@ -6,24 +6,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
+use bytes::Bytes;
 use clap::Args;
+use proto::etcdserverpb::PutRequest;
 use tokio::sync::oneshot;
 
 use super::lease_keepalive::Renewers;
 use super::put::Puts;
 use super::range::Range;
 use super::stage::Stage;
-use crate::client::Connection;
+use crate::client::{Connection, Rpc, framed};
 use crate::cluster::Connect;
-use crate::drive::{Budget, Outcome, Quota, closed_loop, warm_up};
+use crate::drive::{Budget, Operation, Order, Outcome, Quota, closed_loop, warm_up};
 use crate::keys::Keys;
 use crate::metric::Row;
+use crate::reply::Outline;
 use crate::window::seen;
 
-/// Bytes in each value.
+/// Bytes in each value that the others find.
 const VALUE_SIZE: usize = 256;
 /// Leases that the others renew.
 const LEASES: u64 = 1_000;
+/// Connections of the writers.
+const CONNECTIONS_MAX: usize = 100;
 
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
@@ -40,6 +45,9 @@ pub struct Crowd {
     /// Entries in each list
     #[arg(long, default_value_t = 500)]
     pub limit: u64,
+    /// Be too many: put values of so many bytes on keys that the others do not read, and go on when refused
+    #[arg(long, value_name = "BYTES")]
+    pub overload: Option<usize>,
     /// Seconds to run
     #[arg(long, default_value_t = 10.0)]
     pub seconds: f64,
@@ -49,9 +57,27 @@ impl Crowd {
     pub(super) async fn run(&self, stage: &Stage<'_>) -> anyhow::Result<Vec<Row>> {
         let keys = Keys::new(1, self.key_space_size, false, VALUE_SIZE);
         stage.fill(&keys).await?;
+        match self.overload {
+            None => self.beside(stage, keys.clone(), Puts { keys }).await,
+            Some(value_size) => {
+                let own = Keys::new(1, self.key_space_size, false, value_size);
+                self.beside(stage, keys, Excess(own)).await
+            }
+        }
+    }
+
+    /// The others read `keys` while the crowd does `puts`.
+    async fn beside(
+        &self,
+        stage: &Stage<'_>,
+        keys: Keys,
+        puts: impl Operation,
+    ) -> anyhow::Result<Vec<Row>> {
         let writers = self.writers.max(1);
-        let pool = stage.pool(writers, writers.div_ceil(10)).await?;
-        let puts = Arc::new(Puts { keys: keys.clone() });
+        let pool = stage
+            .pool(writers, writers.div_ceil(10).min(CONNECTIONS_MAX))
+            .await?;
+        let puts = Arc::new(puts);
         if let Some(error) = warm_up(&pool, writers, &puts, writers as u64).await.error {
             bail!("while warming up: {error}");
         }
@@ -92,6 +118,32 @@ impl Crowd {
             total: None,
             time: Some(Duration::from_secs_f64(self.seconds.max(0.0))),
         }
+    }
+}
+
+/// Puts beyond what a store can do.
+struct Excess(Keys);
+
+impl Operation for Excess {
+    fn call(&self, number: u64) -> (Rpc, Bytes) {
+        let put = PutRequest {
+            key: [b"excess/", &self.0.visit(number)[..]].concat().into(),
+            value: self.0.value(number),
+            ..PutRequest::default()
+        };
+        (Rpc::Put, framed(&put))
+    }
+
+    fn order(&self, _number: u64) -> Order {
+        Order::Greater
+    }
+
+    fn check(&self, _number: u64, _reply: &Outline) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn is_overload(&self) -> bool {
+        true
     }
 }
 

@@ -35,7 +35,7 @@ impl Operation for Fill {
     fn call(&self, number: u64) -> (Rpc, Bytes) {
         let indices = number * BATCH..((number + 1) * BATCH).min(self.keys.space());
         let success = indices
-            .map(|index| put(self.keys.at(index), self.keys.value()))
+            .map(|index| put(self.keys.at(index), self.keys.value(index)))
             .collect();
         let txn = TxnRequest {
             success,

@@ -43,7 +43,7 @@ impl Operation for Puts {
     fn call(&self, number: u64) -> (Rpc, Bytes) {
         let put = PutRequest {
             key: self.keys.visit(number),
-            value: self.keys.value(),
+            value: self.keys.value(number),
             ..PutRequest::default()
         };
         (Rpc::Put, framed(&put))

@@ -54,7 +54,7 @@ impl Mixed {
 impl Operation for Mixed {
     fn call(&self, number: u64) -> (Rpc, Bytes) {
         let step = if self.is_put(number) {
-            fill::put(self.keys.visit(number), self.keys.value())
+            fill::put(self.keys.visit(number), self.keys.value(number))
         } else {
             RequestOp {
                 request: Some(Request::RequestRange(RangeRequest {
@@ -83,7 +83,7 @@ impl Operation for Mixed {
     fn check(&self, number: u64, reply: &Outline) -> Result<(), String> {
         // A read's entries are inside the response; that they are there shows in its size.
         let entries = self.limit.min(self.keys.space()) as usize;
-        let least = entries * self.keys.value().len();
+        let least = entries * self.keys.value(0).len();
         if !self.is_put(number) && reply.bytes < least {
             return Err(format!("{} bytes for {entries} entries", reply.bytes));
         }

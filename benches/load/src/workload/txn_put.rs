@@ -41,13 +41,13 @@ struct Transactions {
 impl Operation for Transactions {
     fn call(&self, number: u64) -> (Rpc, Bytes) {
         let success = match self.puts {
-            1 => vec![fill::put(self.keys.visit(number), self.keys.value())],
+            1 => vec![fill::put(self.keys.visit(number), self.keys.value(number))],
             // One transaction must not put a key twice, so several puts go to neighbours.
             puts => {
                 let first = self.keys.dice(number, self.keys.space());
                 (first..first + puts)
                     .map(|index| self.keys.at(index % self.keys.space()))
-                    .map(|key| fill::put(key, self.keys.value()))
+                    .map(|key| fill::put(key, self.keys.value(number)))
                     .collect()
             }
         };
