@@ -1,25 +1,23 @@
 //! The way of a write into the log: admit it, number it, encode it, hand it to raft, await what
 //! came of it.
 
+mod backlog;
+
+use std::borrow::Borrow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
+use self::backlog::Backlog;
+pub use self::backlog::{PROPOSAL_BYTES_MAX, PROPOSALS_MAX};
 use crate::apply::Outcome;
 use crate::auth::Caller;
 use crate::command::{Command, HEADER_LEN};
 use crate::metrics::Metrics;
 use crate::raft::{self, ProposeError};
-
-/// Proposals under way at once at most; one more is refused with "too many requests". etcd
-/// refuses at a gap of 5,000 between committed and applied; this bound is on memory alone, since
-/// what is committed is applied at once here.
-pub const PROPOSALS_MAX: usize = 65_536;
-/// Bytes of proposals under way at once at most, for the same reason.
-pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// What etcd's raft request adds to a payload: the request id in its header and two tags. The
 /// size limit counts it, so a payload passes here just when it passes there.
@@ -37,8 +35,7 @@ pub struct Proposer {
 struct Inner {
     raft: raft::Handle,
     next_id: AtomicU64,
-    under_way: AtomicUsize,
-    bytes_under_way: AtomicUsize,
+    backlog: Backlog,
     request_bytes_max: usize,
     timeout: Duration,
     metrics: Arc<Metrics>,
@@ -56,8 +53,7 @@ impl Proposer {
         let inner = Inner {
             raft,
             next_id: AtomicU64::new(first_id.max(1)),
-            under_way: AtomicUsize::new(0),
-            bytes_under_way: AtomicUsize::new(0),
+            backlog: Backlog::new(metrics.server.proposals_pending.clone()),
             request_bytes_max,
             timeout,
             metrics,
@@ -80,14 +76,15 @@ impl Proposer {
         self.propose_by(&Caller::default(), command).await
     }
 
-    /// Orders a command that somebody asks for, and waits until it is applied.
+    /// Orders a command that somebody asks for, and waits until it is applied. One that is handed over is not kept
+    /// meanwhile: its bytes would be there twice.
     ///
     /// # Errors
     /// As [`Proposer::propose`].
     pub async fn propose_by(
         &self,
         caller: &Caller,
-        command: &Command,
+        command: impl Borrow<Command>,
     ) -> Result<Outcome, ProposeError> {
         self.order(caller, command, |data, waiter| {
             self.inner.raft.propose(data, waiter)
@@ -117,20 +114,22 @@ impl Proposer {
     async fn order(
         &self,
         caller: &Caller,
-        command: &Command,
+        command: impl Borrow<Command>,
         hand_over: impl FnOnce(Bytes, Waiter),
     ) -> Result<Outcome, ProposeError> {
         let inner = &*self.inner;
         if inner.raft.link().is_full() {
             return Err(ProposeError::NoSpace);
         }
-        let data = command.encode_by(caller, self.next_id());
+        let data = command.borrow().encode_by(caller, self.next_id());
         let payload = data.len() - HEADER_LEN;
         if payload + ENVELOPE_LEN + prost::length_delimiter_len(payload) > inner.request_bytes_max {
             return Err(ProposeError::TooLarge);
         }
         let name = Command::kind_name(&data);
-        let _admitted = Admitted::new(inner, data.len())?;
+        let admitted = inner.backlog.admit(command.borrow(), data.len());
+        let _admitted = admitted.ok_or(ProposeError::TooManyRequests)?;
+        drop(command);
         let began = Instant::now();
         let (waiter, outcome) = oneshot::channel();
         hand_over(data, waiter);
@@ -148,35 +147,5 @@ impl Proposer {
     fn failed(&self, error: ProposeError) -> Result<Outcome, ProposeError> {
         self.inner.metrics.server.proposals_failed.inc();
         Err(error)
-    }
-}
-
-/// A proposal's share of the bounds, given back when dropped.
-struct Admitted<'a> {
-    inner: &'a Inner,
-    bytes: usize,
-}
-
-impl<'a> Admitted<'a> {
-    fn new(inner: &'a Inner, bytes: usize) -> Result<Self, ProposeError> {
-        let others = inner.under_way.fetch_add(1, Ordering::Relaxed);
-        let others_bytes = inner.bytes_under_way.fetch_add(bytes, Ordering::Relaxed);
-        let admitted = Self { inner, bytes };
-        inner.metrics.server.proposals_pending.inc();
-        if others >= PROPOSALS_MAX || others_bytes + bytes > PROPOSAL_BYTES_MAX {
-            return Err(ProposeError::TooManyRequests);
-        }
-        Ok(admitted)
-    }
-}
-
-impl Drop for Admitted<'_> {
-    fn drop(&mut self) {
-        let inner = self.inner;
-        inner.under_way.fetch_sub(1, Ordering::Relaxed);
-        inner
-            .bytes_under_way
-            .fetch_sub(self.bytes, Ordering::Relaxed);
-        inner.metrics.server.proposals_pending.dec();
     }
 }

@@ -213,7 +213,7 @@ impl Member {
 
     /// Has a change carried out.
     async fn change_auth(&self, by: &Credentials, change: AuthChange) -> Result<Header, Status> {
-        match self.propose(by, &Command::Auth(change.into())).await? {
+        match self.propose(by, Command::Auth(change.into())).await? {
             Reply::Auth(revision) => Ok(self.header(revision)),
             other => mismatched(&other),
         }
@@ -264,7 +264,7 @@ impl Member {
             letters: letters(),
         });
         let nobody = Credentials::default();
-        match self.propose(&nobody, &Command::Auth(assign.into())).await? {
+        match self.propose(&nobody, Command::Auth(assign.into())).await? {
             Reply::Token(revision, token) => Ok((revision, token)),
             other => mismatched(&other),
         }

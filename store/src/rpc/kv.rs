@@ -106,7 +106,7 @@ impl pb::kv_server::Kv for Service {
         let request = request.into_inner();
         self.0.refuse_learner()?;
         check::put(&request)?;
-        match self.0.propose(&by, &Command::Put(request)).await? {
+        match self.0.propose(&by, Command::Put(request)).await? {
             Reply::Put(mut response) => {
                 response.header = self.0.complete(response.header);
                 Ok(Response::new(response))
@@ -123,7 +123,7 @@ impl pb::kv_server::Kv for Service {
         let request = request.into_inner();
         self.0.refuse_learner()?;
         check::delete_range(&request)?;
-        match self.0.propose(&by, &Command::DeleteRange(request)).await? {
+        match self.0.propose(&by, Command::DeleteRange(request)).await? {
             Reply::DeleteRange(mut response) => {
                 response.header = self.0.complete(response.header);
                 Ok(Response::new(response))
@@ -147,7 +147,7 @@ impl pb::kv_server::Kv for Service {
             requests.observe("ReadonlyTxn", outcome.is_ok(), began);
             return Ok(Response::new(outcome?));
         }
-        match self.0.propose(&by, &Command::Txn(request)).await? {
+        match self.0.propose(&by, Command::Txn(request)).await? {
             Reply::Txn(mut response) => {
                 response.header = self.0.complete(response.header);
                 Ok(Response::new(response))
@@ -165,7 +165,7 @@ impl pb::kv_server::Kv for Service {
         self.0.refuse_learner()?;
         self.0.require_root(&by).await?;
         let physical = request.physical;
-        let reply = self.0.propose(&by, &Command::Compact(request)).await?;
+        let reply = self.0.propose(&by, Command::Compact(request)).await?;
         if physical {
             self.0.compacted().await;
         }

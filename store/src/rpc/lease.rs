@@ -34,7 +34,7 @@ impl pb::lease_server::Lease for Service {
         let by = self.0.credentials(&request);
         self.0.require_user(&by).await?;
         let command = Command::LeaseRevoke(request.into_inner());
-        match self.0.propose(&by, &command).await? {
+        match self.0.propose(&by, command).await? {
             Reply::LeaseRevoke(mut response) => {
                 response.header = self.0.complete(response.header);
                 Ok(Response::new(response))
@@ -123,7 +123,7 @@ impl Member {
             request.id = (rand_u64() >> 1) as i64;
         }
         request.ttl = request.ttl.max(self.limits.lease_ttl_min);
-        match self.propose(by, &Command::LeaseGrant(request)).await? {
+        match self.propose(by, Command::LeaseGrant(request)).await? {
             Reply::LeaseGrant(response) => Ok(response),
             other => mismatched(&other),
         }

@@ -119,7 +119,7 @@ impl Service {
             ..Default::default()
         };
         super::check::delete_range(&delete)?;
-        match self.0.propose(by, &Command::DeleteRange(delete)).await? {
+        match self.0.propose(by, Command::DeleteRange(delete)).await? {
             Reply::DeleteRange(response) => Ok(lock::UnlockResponse {
                 header: self.0.complete(response.header),
             }),

@@ -48,7 +48,7 @@ impl pb::maintenance_server::Maintenance for Service {
                     request,
                     automatic: false,
                 });
-                match self.0.propose(&by, &command).await? {
+                match self.0.propose(&by, command).await? {
                     Reply::Alarm(response) => response,
                     other => mismatched(&other),
                 }

@@ -23,7 +23,7 @@ mod others;
 mod range;
 mod room;
 mod session;
-mod status;
+pub(crate) mod status;
 mod timeouts;
 mod watch;
 
@@ -205,8 +205,8 @@ impl Member {
 
     /// Has a command carried out that somebody asks for. The space it may take is its own until the
     /// outcome is known.
-    async fn propose(&self, by: &Credentials, command: &Command) -> Result<Reply, Status> {
-        let Ok(_reserved) = self.space.reserve(quota::cost(command)) else {
+    async fn propose(&self, by: &Credentials, command: Command) -> Result<Reply, Status> {
+        let Ok(_reserved) = self.space.reserve(quota::cost(&command)) else {
             return Err(status::no_space());
         };
         let caller = self.caller(by).await?;

@@ -142,7 +142,7 @@ impl Member {
         by: &Credentials,
         request: pb::TxnRequest,
     ) -> Result<pb::TxnResponse, Status> {
-        match self.propose(by, &Command::Txn(request)).await? {
+        match self.propose(by, Command::Txn(request)).await? {
             Reply::Txn(mut response) => {
                 response.header = self.complete(response.header);
                 Ok(response)

@@ -10,7 +10,7 @@ use crate::{apply, auth, cluster, lease, mvcc};
 
 macro_rules! errors {
     ($($(#[$doc:meta])* $name:ident = $code:ident, $text:literal;)*) => {
-        $($(#[$doc])* pub(super) fn $name() -> Status { Status::new(Code::$code, $text) })*
+        $($(#[$doc])* pub(crate) fn $name() -> Status { Status::new(Code::$code, $text) })*
     };
 }
 

@@ -1,5 +1,6 @@
 //! One connection from its first byte to its last.
 
+use super::arriving::Arriving;
 use super::authority::Lenient;
 use super::few::Few;
 use super::gather::Gather;
@@ -11,7 +12,7 @@ use super::refuse;
 use super::slow::Slow;
 use super::sniff::{FIRST_BYTES_WITHIN, Protocol, protocol};
 use super::socket::Socket;
-use super::{Options, Services, lanes, stopped};
+use super::{ARRIVING_BYTES_MAX, Options, Services, lanes, stopped};
 use crate::metrics::Grpc;
 use crate::rpc::{CommonName, Held};
 use crate::together::Together;
@@ -64,6 +65,7 @@ pub(super) struct Front {
     tells_headers: bool,
     /// Requests that are not answered; of streams those that have not begun.
     under_way: Arc<AtomicUsize>,
+    arriving: Arriving,
 }
 
 impl Front {
@@ -71,6 +73,7 @@ impl Front {
         let grpc = services.routes.clone().prepare().into_axum_router();
         Self {
             grpc,
+            arriving: Arriving::new(ARRIVING_BYTES_MAX.max(options.max_receive_bytes)),
             services,
             options,
             stop,
@@ -168,7 +171,9 @@ impl Front {
             .map(|call| Meter::new(call, sent, slow, span));
         let received = metrics.network.grpc_received_bytes.clone();
         let max = self.options.max_receive_bytes;
-        let request = request.map(|body| Body::new(Messages::new(body, max, received, started)));
+        let share = self.arriving.share();
+        let request =
+            request.map(|body| Body::new(Messages::new(body, max, share, received, started)));
         let mut response = call(&self.grpc, request).await;
         if let Some(meter) = &mut meter
             && let Some(code) = outcome(response.headers())

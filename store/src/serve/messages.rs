@@ -8,9 +8,11 @@
 //!
 //! A message that states a length above the bound fails the call at once, with the code and text
 //! of Go's server, which clients match. (The `tonic` of the day has another code and text.) So does
-//! a body that ends inside a message.
+//! a body that ends inside a message, and one for which there is [no room](super::arriving).
 
+use super::arriving::Share;
 use crate::metrics::Call;
+use crate::rpc::status;
 use bytes::{Buf as _, Bytes};
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
@@ -27,16 +29,24 @@ const PREFIX_BYTES: usize = 5;
 pub(super) struct Messages<B = Incoming> {
     body: B,
     scan: Scan,
+    share: Share,
     bytes: IntCounter,
     call: Option<Arc<Call>>,
 }
 
 impl<B> Messages<B> {
     /// Bounds the messages of `body` by `max` bytes.
-    pub(super) fn new(body: B, max: usize, bytes: IntCounter, call: Option<Arc<Call>>) -> Self {
+    pub(super) fn new(
+        body: B,
+        max: usize,
+        share: Share,
+        bytes: IntCounter,
+        call: Option<Arc<Call>>,
+    ) -> Self {
         Self {
             body,
             scan: Scan::new(max),
+            share,
             bytes,
             call,
         }
@@ -71,6 +81,9 @@ where
                 }
                 Err(status) => return Poll::Ready(Some(Err(*status))),
             }
+            if !this.share.hold(this.scan.unfinished()) {
+                return Poll::Ready(Some(Err(status::too_many_requests())));
+            }
         }
         Poll::Ready(Some(Ok(frame)))
     }
@@ -90,7 +103,8 @@ pub(super) struct Scan {
     /// The part of a prefix that was seen.
     prefix: [u8; PREFIX_BYTES],
     seen: usize,
-    /// What is left of the message.
+    /// Bytes of the message, and what is left of them.
+    length: usize,
     left: usize,
 }
 
@@ -100,6 +114,7 @@ impl Scan {
             max,
             prefix: [0; PREFIX_BYTES],
             seen: 0,
+            length: 0,
             left: 0,
         }
     }
@@ -107,6 +122,14 @@ impl Scan {
     /// Whether the last message is whole.
     fn is_between(&self) -> bool {
         self.seen == 0 && self.left == 0
+    }
+
+    /// Bytes that are there of a message that is not whole.
+    fn unfinished(&self) -> usize {
+        match self.left {
+            0 => 0,
+            left => self.length - left,
+        }
     }
 
     /// The error of a body that ends here, once.
@@ -134,7 +157,8 @@ impl Scan {
             data = &data[count..];
             if self.seen == PREFIX_BYTES {
                 self.seen = 0;
-                self.left = (&self.prefix[1..]).get_u32() as usize;
+                self.length = (&self.prefix[1..]).get_u32() as usize;
+                self.left = self.length;
                 messages += 1;
                 if self.left > self.max {
                     let (length, max) = (self.left, self.max);

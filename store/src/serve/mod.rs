@@ -15,6 +15,7 @@
 //! `FILES_RESERVED`, so that the log can always be opened; what one connection may make the
 //! server hold is bounded by `CONNECTION_WINDOW_BYTES`; a stop ends within its given time.
 
+mod arriving;
 mod authority;
 mod connection;
 mod few;
@@ -48,6 +49,8 @@ const FILES_RESERVED: u64 = 150;
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024 + 64 * 1024;
 /// The same over all streams of a connection; bounds what one connection can make us hold.
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
+/// What all large messages that have arrived in part may hold together, unless one alone may be larger.
+const ARRIVING_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// What another member may send on one stream before it was read: bounds what waits here of
 /// members that send faster than this one works.
 const PEER_WINDOW_BYTES: u32 = 8 * 1024 * 1024;

@@ -1,6 +1,9 @@
 //! Messages split over pieces in every way.
 
+use http_body_util::{BodyExt as _, StreamBody};
+
 use super::*;
+use crate::serve::arriving::{Arriving, FREE_BYTES};
 
 fn message(length: usize) -> Vec<u8> {
     let mut bytes = vec![0];
@@ -50,4 +53,38 @@ fn a_body_that_ends_inside_a_message_is_cut_off() {
         );
         assert!(scan.cut_off().is_none(), "told once");
     }
+}
+
+/// Reads a request that comes in these pieces, and leaves it open.
+async fn receive(room: &Arriving, pieces: &[&[u8]]) -> Result<impl Sized + use<>, Status> {
+    let frame = |piece: &&[u8]| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(piece)));
+    let body = StreamBody::new(futures::stream::iter(
+        pieces.iter().map(frame).collect::<Vec<_>>(),
+    ));
+    let bytes = IntCounter::new("bytes", "bytes").unwrap();
+    let mut messages = Messages::new(body, usize::MAX, room.share(), bytes, None);
+    for _ in pieces {
+        messages.frame().await.unwrap()?;
+    }
+    Ok(messages)
+}
+
+#[tokio::test]
+async fn large_messages_hold_room_while_they_are_there_in_part() {
+    let room = Arriving::new(1_000);
+    let large = message(FREE_BYTES + 2_000);
+    let (most, rest) = large.split_at(PREFIX_BYTES + FREE_BYTES + 1_000);
+    // Neither what is only announced nor what is whole holds any.
+    let _announced = receive(&room, &[&large[..PREFIX_BYTES]]).await.unwrap();
+    let _whole = receive(&room, &[most, rest]).await.unwrap();
+    let stalled = receive(&room, &[most]).await.unwrap();
+
+    let refusal = receive(&room, &[most]).await.err().unwrap();
+    assert_eq!(refusal.message(), "etcdserver: too many requests");
+    let small = message(FREE_BYTES);
+    receive(&room, &[&small[..FREE_BYTES], &small[FREE_BYTES..]])
+        .await
+        .unwrap();
+    drop(stalled);
+    receive(&room, &[most, rest]).await.unwrap();
 }

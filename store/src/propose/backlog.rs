@@ -1,0 +1,72 @@
+//! The bounds on proposals under way; one more is refused with "too many requests".
+//!
+//! etcd refuses at a gap of 5,000 between committed and applied. These bounds are on memory, since what is committed is
+//! applied at once here.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use prometheus::IntGauge;
+
+use crate::command::Command;
+
+/// Proposals under way at once at most. To refuse a small put costs most of what it costs to carry it out, and its client comes
+/// back: with a quarter of this, 100,000 clients got less than half as much done.
+pub const PROPOSALS_MAX: usize = 65_536;
+/// Bytes of proposals under way at once at most.
+pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Writes of keys leave one part in so many of both to all other commands: however many clients put, leases are granted and
+/// end, and history is compacted.
+const PARTS: usize = 16;
+
+/// See the module.
+pub(super) struct Backlog {
+    count: AtomicUsize,
+    bytes: AtomicUsize,
+    pending: IntGauge,
+}
+
+/// A proposal's share of the bounds, given back when dropped.
+pub(super) struct Admitted<'a> {
+    backlog: &'a Backlog,
+    bytes: usize,
+}
+
+impl Backlog {
+    /// Empty; `pending` is told how many there are.
+    pub(super) fn new(pending: IntGauge) -> Self {
+        Self {
+            count: AtomicUsize::new(0),
+            bytes: AtomicUsize::new(0),
+            pending,
+        }
+    }
+
+    /// The share of a command that has so many bytes, if there is room.
+    pub(super) fn admit(&self, command: &Command, bytes: usize) -> Option<Admitted<'_>> {
+        let bound = |all: usize| match command {
+            Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => all - all / PARTS,
+            _ => all,
+        };
+        let others = self.count.fetch_add(1, Ordering::Relaxed);
+        let others_bytes = self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.pending.inc();
+        let admitted = Admitted {
+            backlog: self,
+            bytes,
+        };
+        let fits =
+            others < bound(PROPOSALS_MAX) && others_bytes + bytes <= bound(PROPOSAL_BYTES_MAX);
+        fits.then_some(admitted)
+    }
+}
+
+impl Drop for Admitted<'_> {
+    fn drop(&mut self) {
+        self.backlog.count.fetch_sub(1, Ordering::Relaxed);
+        self.backlog.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.backlog.pending.dec();
+    }
+}
+
+#[cfg(test)]
+mod tests;
