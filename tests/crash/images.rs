@@ -49,7 +49,11 @@ impl Base {
         let mut server = start(dir.path(), flags).unwrap();
         let mut client = Client::connect(&server.client_url()).await.unwrap();
         for number in 0..count {
-            let value = vec![number as u8 + 1; (number * 97 % size) as usize];
+            let mut value = vec![number as u8 + 1; (number * 97 % size) as usize];
+            // Those that cannot be packed lie in another file of the checkpoint.
+            if number % 50 < 25 {
+                StdRng::seed_from_u64(number.into()).fill(&mut value[..]);
+            }
             client
                 .put(format!("key{number:04}"), value, 0)
                 .await

@@ -18,8 +18,8 @@ impl ValueCursor for Cursor {
         Self::read(self, position(place)).map_err(io::Error::other)
     }
 
-    fn read_ready(&mut self, place: LogRef) -> io::Result<Option<Bytes>> {
-        Self::read_ready(self, position(place)).map_err(io::Error::other)
+    fn read_ready(&mut self, place: LogRef, last: LogRef) -> io::Result<Option<Bytes>> {
+        Self::read_ready(self, position(place), position(last)).map_err(io::Error::other)
     }
 }
 

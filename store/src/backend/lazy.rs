@@ -1,14 +1,13 @@
 //! An engine that is not opened before there is something to keep in it.
 //!
-//! sled takes about 21 MiB of memory as soon as it is open (its tables of measurements, which are
-//! made even where they are switched off). A member whose log has not been cut yet has no
+//! sled takes memory and time as soon as it is open. A member whose log has not been cut yet has no
 //! checkpoint, and does without.
 //!
 //! Nor does the engine get to see a full disk: once a write of its own has failed, sled 0.34 fails
 //! or hangs for as long as it is open. So before each write there must be room for it and for
 //! what the engine still holds in its buffers.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -120,9 +119,14 @@ impl Backend for LazyBackend {
         self.opened()?.put_blob(family, slot, data)
     }
 
-    fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error> {
+    fn read_blob(
+        &self,
+        family: Blob,
+        slot: u32,
+        part: Range<usize>,
+    ) -> Result<Option<Bytes>, Error> {
         match self.engine.get() {
-            Some(engine) => engine.get_blob(family, slot),
+            Some(engine) => engine.read_blob(family, slot, part),
             None => Ok(None),
         }
     }

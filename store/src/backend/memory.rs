@@ -1,12 +1,12 @@
 //! A backend in memory, for tests and simulation: what was flushed can be reopened after a "crash".
 
 use std::collections::BTreeMap;
-use std::ops::{Bound, ControlFlow};
+use std::ops::{Bound, ControlFlow, Range};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Backend, Batch, Blob, Error};
+use super::{Backend, Batch, Blob, Error, within};
 
 #[derive(Default, Clone)]
 struct Image {
@@ -152,8 +152,14 @@ impl Backend for MemoryBackend {
         self.change(Change::Blob(family, slot, data))
     }
 
-    fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error> {
-        Ok(self.images.lock().live.blobs.get(&(family, slot)).cloned())
+    fn read_blob(
+        &self,
+        family: Blob,
+        slot: u32,
+        part: Range<usize>,
+    ) -> Result<Option<Bytes>, Error> {
+        let blob = self.images.lock().live.blobs.get(&(family, slot)).cloned();
+        Ok(blob.map(|blob| blob.slice(within(part, blob.len()))))
     }
 
     fn slots_end(&self, family: Blob) -> u32 {

@@ -11,9 +11,10 @@
 //!
 //! Only `sled.rs` names sled, so that another engine is a day's work.
 
-mod large;
+mod extents;
 mod lazy;
 mod memory;
+mod reserve;
 mod sled;
 #[cfg(test)]
 mod tests;
@@ -22,7 +23,7 @@ pub use self::lazy::LazyBackend;
 pub use self::memory::MemoryBackend;
 pub use self::sled::{SledBackend, await_closed, is_engine};
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::path::PathBuf;
 
 use bytes::Bytes;
@@ -96,6 +97,9 @@ pub enum Blob {
     Values,
 }
 
+/// All bytes of a blob, for [`Backend::read_blob`].
+pub const WHOLE: Range<usize> = 0..usize::MAX;
+
 /// An ordered, crash-safe map; see the module's invariants.
 pub trait Backend: Send + Sync {
     /// Applies a batch atomically. It is durable only after the next [`Backend::flush`].
@@ -114,9 +118,23 @@ pub trait Backend: Send + Sync {
     /// Fills a slot; empty bytes clear it. Slots should be numbered densely from 0.
     fn put_blob(&self, family: Blob, slot: u32, data: Bytes) -> Result<(), Error>;
     /// What a slot holds; `None` if it is clear.
-    fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error>;
+    fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error> {
+        self.read_blob(family, slot, WHOLE)
+    }
+    /// As many of the bytes in `part` as the slot holds; `None` if it is clear.
+    fn read_blob(
+        &self,
+        family: Blob,
+        slot: u32,
+        part: Range<usize>,
+    ) -> Result<Option<Bytes>, Error>;
     /// All slots from here on are clear.
     fn slots_end(&self, family: Blob) -> u32;
     /// Bytes the engine occupies on its disk.
     fn bytes_on_disk(&self) -> u64;
+}
+
+/// What a blob of `len` bytes has of `part`.
+fn within(part: Range<usize>, len: usize) -> Range<usize> {
+    part.start.min(len)..part.end.min(len)
 }

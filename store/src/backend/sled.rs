@@ -16,13 +16,14 @@
 //! ```text
 //! tree "headers" or "values":  slot, 4 BE | 0       -> the blob
 //!                              slot, 4 BE | 1 ..= 8 -> nothing
+//! tree "places":               slot, 4 BE | 0       -> the extent that has its values
 //! ```
 //!
 //! And after every 16 MiB that went through the cache, small pages of all shards are read so often
-//! that the large ones go. The largest never come here ([`super::large`]).
+//! that the large ones go. Values of more than a page of the system lie in [`super::extents`].
 
 use std::fs::File;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -32,9 +33,13 @@ use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-use super::large::{self, LargeBlobs};
-use super::{Backend, Batch, Blob, Error};
+use super::extents::{Extent, Extents};
+use super::reserve::Reserve;
+use super::{Backend, Batch, Blob, Error, within};
+use crate::disk::Real;
 
+/// Values of so many bytes and more are an extent.
+const EXTENT_BYTES_MIN: usize = 4 << 10;
 /// Bytes of sled's page cache. Blobs are larger than a shard's part of it, and never stay.
 const CACHE_BYTES: u64 = 8 << 20;
 /// Bytes of blobs that may pile up in the cache before they are driven out.
@@ -60,7 +65,9 @@ pub struct SledBackend {
     headers: Slots,
     values: Slots,
     ballast: sled::Tree,
-    large: LargeBlobs,
+    places: sled::Tree,
+    extents: Extents,
+    reserve: Reserve,
     piled_bytes: AtomicU64,
 }
 
@@ -78,6 +85,10 @@ impl SledBackend {
             path: path.to_owned(),
             source: Box::new(source),
         };
+        std::fs::create_dir_all(path).map_err(|error| refused(sled::Error::from(error)))?;
+        let reserve = Reserve::of(path);
+        reserve.take(0);
+        reserve.give_if_needed();
         let db = sled::Config::new()
             .path(path)
             .cache_capacity(CACHE_BYTES)
@@ -87,15 +98,36 @@ impl SledBackend {
             .map_err(refused)?;
         let ballast = db.open_tree("ballast").map_err(refused)?;
         fill_ballast(&ballast).map_err(refused)?;
-        let large = LargeBlobs::open(path.join("large"));
-        Ok(Self {
-            large: large.map_err(|error| refused(error.into()))?,
+        let places = db.open_tree("places").map_err(refused)?;
+        let backend = Self {
+            extents: open_extents(path, &places).map_err(refused)?,
+            places,
+            reserve,
             headers: Slots::open(&db, "headers").map_err(refused)?,
             values: Slots::open(&db, "values").map_err(refused)?,
             ballast,
             db,
             piled_bytes: AtomicU64::new(0),
-        })
+        };
+        // What opening has left to write gets its room before the reserve does.
+        backend.flush()?;
+        Ok(backend)
+    }
+
+    fn flush_extents(&self) -> Result<(), Error> {
+        let flushed = self.extents.flush(|changes| {
+            let mut batch = sled::Batch::default();
+            for (slot, extent) in changes {
+                match extent {
+                    Some(extent) => batch.insert(&slot_key(slot, 0), extent.encode()),
+                    None => batch.remove(&slot_key(slot, 0)),
+                }
+            }
+            self.places.apply_batch(batch)?;
+            self.db.flush()?;
+            Ok(())
+        });
+        flushed.map_err(failed("flush"))
     }
 
     fn slots(&self, family: Blob) -> &Slots {
@@ -121,6 +153,18 @@ impl SledBackend {
         }
         Ok(())
     }
+}
+
+fn open_extents(dir: &Path, places: &sled::Tree) -> sled::Result<Extents> {
+    let mut kept = Vec::new();
+    for pair in places {
+        let (key, place) = pair?;
+        let place = slot_of(&key).zip(Extent::decode(&place));
+        kept.push(
+            place.ok_or_else(|| std::io::Error::other("the place of an extent is malformed"))?,
+        );
+    }
+    Ok(Extents::open(&Real::buffered(), dir, &kept)?)
 }
 
 /// Makes a leaf for each number below `BALLAST_PAGES`, unless they are there.
@@ -243,6 +287,8 @@ fn to_bytes(value: sled::IVec) -> Bytes {
 
 impl Backend for SledBackend {
     fn write(&self, batch: Batch) -> Result<(), Error> {
+        // No batch may become durable before the blobs that it publishes.
+        self.flush_extents()?;
         let mut inner = sled::Batch::default();
         for (key, value) in batch.changes() {
             match value {
@@ -254,8 +300,9 @@ impl Backend for SledBackend {
     }
 
     fn flush(&self) -> Result<(), Error> {
-        self.large.flush().map_err(failed("flush"))?;
+        self.flush_extents()?;
         self.db.flush().map_err(failed("flush"))?;
+        self.reserve.take(self.slots_end(Blob::Headers));
         Ok(())
     }
 
@@ -283,13 +330,13 @@ impl Backend for SledBackend {
 
     fn put_blob(&self, family: Blob, slot: u32, data: Bytes) -> Result<(), Error> {
         let slots = self.slots(family);
-        if data.len() >= large::BYTES_MIN {
-            let put = self.large.put(family, slot, &data);
-            put.map_err(failed("write"))?;
-            return slots.clear(slot).map_err(failed("write"));
+        if family == Blob::Values {
+            if data.len() >= EXTENT_BYTES_MIN {
+                self.extents.put(slot, &data).map_err(failed("write"))?;
+                return slots.clear(slot).map_err(failed("write"));
+            }
+            self.extents.clear(slot);
         }
-        let cleared = self.large.clear(family, slot);
-        cleared.map_err(failed("write"))?;
         match data.is_empty() {
             true => slots.clear(slot),
             false => slots.put(slot, &data),
@@ -298,26 +345,36 @@ impl Backend for SledBackend {
         self.count(data.len())
     }
 
-    fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error> {
-        let large = self.large.get(family, slot).map_err(failed("read"))?;
-        if large.is_some() {
-            return Ok(large);
+    fn read_blob(
+        &self,
+        family: Blob,
+        slot: u32,
+        part: Range<usize>,
+    ) -> Result<Option<Bytes>, Error> {
+        if family == Blob::Values
+            && let Some(data) = self
+                .extents
+                .read(slot, part.clone())
+                .map_err(failed("read"))?
+        {
+            return Ok(Some(data));
         }
         let tree = &self.slots(family).tree;
         let Some(data) = tree.get(slot_key(slot, 0)).map_err(failed("read"))? else {
             return Ok(None);
         };
         self.count(data.len())?;
-        Ok((!data.is_empty()).then(|| to_bytes(data)))
+        let part = within(part, data.len());
+        Ok((!data.is_empty()).then(|| to_bytes(data).slice(part)))
     }
 
     fn slots_end(&self, family: Blob) -> u32 {
         // The last slot may be half made, but no blob lies beyond it.
         let made = *self.slots(family).made.lock() + 1;
-        made.max(self.large.slots_end(family))
+        made.max(self.extents.slots_end())
     }
 
     fn bytes_on_disk(&self) -> u64 {
-        self.db.size_on_disk().unwrap_or(0) + self.large.bytes()
+        self.db.size_on_disk().unwrap_or(0) + self.extents.bytes()
     }
 }

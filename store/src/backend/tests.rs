@@ -34,12 +34,17 @@ fn suite(open: &dyn Fn() -> Box<dyn Backend>) {
         assert_eq!(blobs(&*backend, Blob::Values), found, "round {round}");
         for _ in 0..60 {
             let slot = rng.random_range(0..40);
-            let mut data = vec![0; rng.random_range(0..5) * 20_000];
+            let mut data = vec![0; [0, 100, 3_000, 20_000, 80_000][rng.random_range(0..5)]];
             rng.fill(&mut data[..]);
             let data = Bytes::from(data);
             backend.put_blob(Blob::Values, slot, data.clone()).unwrap();
             let now = backend.get_blob(Blob::Values, slot).unwrap();
             assert_eq!(now.unwrap_or_default(), data);
+            let part = backend
+                .read_blob(Blob::Values, slot, 2_000..30_000)
+                .unwrap();
+            let has: Bytes = data.iter().copied().take(30_000).skip(2_000).collect();
+            assert_eq!(part, (!data.is_empty()).then_some(has));
             match data.is_empty() {
                 true => expected.remove(&slot),
                 false => expected.insert(slot, data),
@@ -78,52 +83,26 @@ fn sled_keeps_the_contract() {
 }
 
 #[test]
-fn the_largest_blobs_have_files_that_come_and_go_with_them() {
+fn the_room_of_large_values_goes_back_to_the_file_system() {
+    use std::os::unix::fs::MetadataExt as _;
     let dir = tempfile::tempdir().unwrap();
-    let files = || {
-        let entries = std::fs::read_dir(dir.path().join("large")).unwrap();
-        let mut names: Vec<_> = entries
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .collect();
-        names.sort();
-        names
+    let file = || std::fs::metadata(dir.path().join("extents")).unwrap();
+    let large = Bytes::from(vec![7; 1 << 20]);
+    let backend = open_sled(dir.path());
+    let fill = |slots: Range<u32>, data: &Bytes| {
+        for slot in slots {
+            backend.put_blob(Blob::Values, slot, data.clone()).unwrap();
+        }
+        backend.flush().unwrap();
     };
-    let large = Bytes::from(vec![7; large::BYTES_MIN]);
-    let small = large.slice(1..);
-    let backend = open_sled(dir.path());
-    for (family, slot, data) in [
-        (Blob::Values, 2, &small),
-        (Blob::Values, 2, &large),
-        (Blob::Values, 900, &large),
-        (Blob::Headers, 1, &large),
-    ] {
-        backend.put_blob(family, slot, data.clone()).unwrap();
-    }
-    assert_eq!(files(), ["headers-1", "values-2", "values-900"]);
-    backend.flush().unwrap();
-    assert!(backend.bytes_on_disk() > 3 * large.len() as u64);
-    drop(backend);
-    // A crash while one was written.
-    std::fs::write(dir.path().join("large/new"), "half").unwrap();
-
-    let backend = open_sled(dir.path());
-    assert_eq!(backend.slots_end(Blob::Values), 901);
-    let found = blobs(&*backend, Blob::Values);
-    assert_eq!(found, [(2, large.clone()), (900, large.clone())]);
-    backend.put_blob(Blob::Values, 2, small.clone()).unwrap();
-    backend.put_blob(Blob::Values, 900, Bytes::new()).unwrap();
-    assert_eq!(blobs(&*backend, Blob::Values), [(2, small)]);
-    assert_eq!(files(), ["headers-1", "new"]);
-    // A file that is gone is a slot that is clear, which whoever reads it finds out.
-    let gone = dir.path().join("large/headers-1");
-    std::fs::remove_file(&gone).unwrap();
-    assert_eq!(backend.get_blob(Blob::Headers, 1).unwrap(), None);
-    // One that cannot be removed is not forgotten: it would come back with the next start.
-    std::fs::create_dir(&gone).unwrap();
-    for _ in 0..2 {
-        let cleared = backend.put_blob(Blob::Headers, 1, Bytes::new());
-        assert!(cleared.is_err());
-    }
+    fill(0..8, &large);
+    let before = backend.bytes_on_disk();
+    fill(0..7, &Bytes::new());
+    assert_eq!(blobs(&*backend, Blob::Values), [(7, large.clone())]);
+    assert!(backend.bytes_on_disk() < before - (6 << 20));
+    assert!(file().blocks() * 512 < 2 << 20);
+    fill(7..8, &large);
+    assert_eq!(file().len(), 1 << 20);
 }
 
 #[test]
@@ -165,8 +144,13 @@ impl Backend for Shared {
         self.0.put_blob(family, slot, data)
     }
 
-    fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error> {
-        self.0.get_blob(family, slot)
+    fn read_blob(
+        &self,
+        family: Blob,
+        slot: u32,
+        part: Range<usize>,
+    ) -> Result<Option<Bytes>, Error> {
+        self.0.read_blob(family, slot, part)
     }
 
     fn slots_end(&self, family: Blob) -> u32 {

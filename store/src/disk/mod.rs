@@ -75,6 +75,11 @@ pub trait DiskFile: Send + Sync {
         let _ = (offset, len);
     }
 
+    /// Gives the room of bytes back that nobody will read again; no more than advice.
+    fn discard(&self, offset: u64, len: u64) {
+        let _ = (offset, len);
+    }
+
     /// Writes all of `data` at `offset`. After an error any of its sectors may have been written.
     ///
     /// If `data` lies in an [`AlignedBuffer`] and its length and offset are multiples of

@@ -193,6 +193,12 @@ impl DiskFile for RealFile {
         let _ = rustix::fs::fadvise(&self.file, offset, len, Advice::WillNeed);
     }
 
+    fn discard(&self, offset: u64, len: u64) {
+        let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        // Advice only, as above.
+        let _ = rustix::fs::fallocate(&self.file, hole, offset, len);
+    }
+
     fn write_at(&self, data: &[u8], offset: u64) -> io::Result<()> {
         match &self.direct {
             Some(direct) if is_aligned(data, offset, SECTOR) => direct.write_all_at(data, offset),

@@ -325,9 +325,8 @@ impl<'a> Output<'a> {
         .map_err(|detail| chunk.damaged(format!("headers: {detail}")))?;
         for header in live {
             let (value, _) = values
-                .get(header.rev)
-                .filter(|(value, _)| value.len() == header.value_len)
-                .ok_or_else(|| chunk.damaged("headers and values disagree"))?;
+                .get(header.rev, header.value_len)
+                .map_err(|detail| chunk.damaged_values(detail))?;
             self.push(&header, &value)?;
         }
         Ok(())

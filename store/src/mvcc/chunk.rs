@@ -11,26 +11,24 @@
 //!          | if it has a lease: lease, zigzag |
 //! flags:   bit 0 deletion, bit 1 lease
 //!
-//! values:  | crc32c, 4 LE | count | first.main | first.sub | place * count | value * count |
+//! values:  | crc32c, 4 LE | count, with bit 34 set | first.main | first.sub | bytes of the table |
+//!          | table: row * blocks | block * blocks |
+//! row:     | its first record's main and sub, as above | bytes of its records | the same as stored |
+//! block:   | crc32c of its first revision and of what follows, 4 LE | (place | value) * records |
 //! place:   | main and sub as above | flags, only bit 1 | value length | lease if any |
-//!
-//! values that pack well, marked by bit 33 of the count:
-//!          | crc32c, 4 LE | count | first.main | first.sub | bytes of places and values |
-//!          | bytes of the first block: unpacked, packed | first block: place * count, values |
-//!          | bytes of a block, packed * other blocks | values * other blocks |
 //! ```
 //!
-//! A block is one of LZ4 and has whole values, of [`BLOCK_BYTES`] or a little more; for all but the
-//! first one the first is the dictionary. So to read one value, only its own and the first are unpacked.
-//! The release before this one packed places and values as one block, marked by bit 32.
+//! A block has whole values, about 2 KiB of them. Where it is stored in fewer bytes it is one of LZ4, and for all but
+//! the first block the first is the dictionary. So one value takes the table, its own block and perhaps the first one.
 //!
-//! All numbers are LEB128. The checksum covers everything behind it, as it is stored. Deletions have
+//! All numbers are LEB128. An entry's checksum covers everything behind it, as it is stored. Deletions have
 //! an empty value.
 
+mod earlier;
 mod values;
 
+pub(super) use self::values::{Head, Values, unpacked_len};
 use self::values::{MARKS, Packer};
-pub(super) use self::values::{Values, unpacked_len};
 use super::revision::Revision;
 use super::varint::{Cursor, put, put_signed};
 use crate::backend::{self, Backend, Blob};
@@ -121,7 +119,7 @@ impl Builder {
             self.first = header.rev;
             self.last = header.rev;
         }
-        self.values.push(self.last, header, value);
+        self.values.push(header.rev, header.lease, value);
         put_header(&mut self.headers, self.last, &self.last_key, header);
         self.count += 1;
         self.bytes += header.key.len() + value.len();
@@ -230,7 +228,7 @@ pub(super) fn count(entry: &[u8]) -> usize {
 pub(super) type Damage = &'static str;
 
 /// Checks the checksum.
-pub(super) fn verify(entry: &[u8]) -> Result<(), Damage> {
+fn verify(entry: &[u8]) -> Result<(), Damage> {
     match is_whole(entry) {
         true => Ok(()),
         false => Err("checksum does not match"),

@@ -8,18 +8,21 @@
 //! a published directory names is not written to.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::chunk::{self, Values};
+use super::chunk::{Damage, Head, Values};
 use super::error::Error;
 use super::revision::Revision;
-use crate::backend::{Backend, Blob};
+use crate::backend::{Backend, Blob, WHOLE};
 
-/// Bound for verified values entries kept for further reads, in bytes as they are stored.
+/// Bound for the heads of values entries that are kept for further reads, in bytes.
 const CACHE_BYTES_MAX: usize = 8 << 20;
+/// So many bytes are read for a head; few are longer.
+const HEAD_BYTES: usize = if cfg!(test) { 64 } else { 4 << 10 };
 
 /// A record of a chunk that compaction removed, relative to the chunk's first main revision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,22 +85,32 @@ impl Chunk {
         entry.ok_or_else(|| self.damaged("its headers are missing"))
     }
 
-    /// The values entry, verified.
-    fn values_entry(&self, backend: &dyn Backend) -> Result<Bytes, Error> {
-        let entry = backend.get_blob(Blob::Values, self.slot)?;
-        let entry = entry.ok_or_else(|| self.damaged("its values are missing"))?;
-        chunk::verify(&entry).map_err(|detail| self.damaged(format!("values: {detail}")))?;
-        Ok(entry)
+    /// A part of the values entry, not verified yet.
+    fn read_values(&self, backend: &dyn Backend, part: Range<usize>) -> Result<Bytes, Error> {
+        let entry = backend.read_blob(Blob::Values, self.slot, part)?;
+        entry.ok_or_else(|| self.damaged("its values are missing"))
     }
 
-    fn open(&self, entry: Bytes, only: Option<Revision>) -> Result<Values, Error> {
-        let values = Values::open_verified(entry, only);
-        values.map_err(|detail| self.damaged(format!("values: {detail}")))
+    pub(super) fn damaged_values(&self, detail: Damage) -> Error {
+        self.damaged(format!("values: {detail}"))
     }
 
     /// All values.
     pub(super) fn values(&self, backend: &dyn Backend) -> Result<Values, Error> {
-        self.open(self.values_entry(backend)?, None)
+        let values = Values::open(self.read_values(backend, WHOLE)?);
+        values.map_err(|detail| self.damaged_values(detail))
+    }
+
+    /// What tells where single values are. Of a short entry, and of one in an earlier format, that is all of it.
+    fn head(&self, backend: &dyn Backend) -> Result<Head, Error> {
+        let mut entry = self.read_values(backend, 0..HEAD_BYTES)?;
+        if entry.len() == HEAD_BYTES {
+            if let Some(head) = Head::of_beginning(&entry) {
+                return Ok(head);
+            }
+            entry = self.read_values(backend, WHOLE)?;
+        }
+        Head::of_entry(entry).map_err(|detail| self.damaged_values(detail))
     }
 }
 
@@ -149,16 +162,16 @@ impl Slots {
     }
 }
 
-/// Verified values entries by their slots; the first ones in are the first to go.
+/// Heads of values entries by their slots; the first ones in are the first to go.
 #[derive(Debug, Default)]
 struct Cache {
-    entries: HashMap<u32, Bytes>,
+    entries: HashMap<u32, Head>,
     order: VecDeque<u32>,
     bytes: usize,
 }
 
 impl Cache {
-    fn put(&mut self, slot: u32, entry: Bytes) {
+    fn put(&mut self, slot: u32, entry: Head) {
         self.bytes += entry.len();
         match self.entries.insert(slot, entry) {
             // Two readers wanted it at once.
@@ -173,7 +186,7 @@ impl Cache {
     }
 }
 
-/// All chunks, in revision order, and the last values read.
+/// All chunks, in revision order, and the heads of those read last.
 #[derive(Debug, Default)]
 pub(super) struct Chunks {
     pub(super) directory: Vec<Chunk>,
@@ -210,23 +223,26 @@ impl Chunks {
         true
     }
 
-    /// The values of a chunk, or `only` one of them, from the cache if some were read lately.
-    pub(super) fn cached_values(
+    /// Those values of a chunk that lie in `revs`, and few others.
+    pub(super) fn some_values(
         &self,
         backend: &dyn Backend,
         chunk: &Chunk,
-        only: Option<Revision>,
+        revs: RangeInclusive<Revision>,
     ) -> Result<Values, Error> {
         let cached = self.cache.lock().entries.get(&chunk.slot).cloned();
-        let entry = match cached {
-            Some(entry) => entry,
+        let head = match cached {
+            Some(head) => head,
             None => {
-                let entry = chunk.values_entry(backend)?;
-                self.cache.lock().put(chunk.slot, entry.clone());
-                entry
+                let head = chunk.head(backend)?;
+                self.cache.lock().put(chunk.slot, head.clone());
+                head
             }
         };
-        chunk.open(entry, only)
+        let values = head
+            .select(revs)
+            .map_err(|detail| chunk.damaged_values(detail))?;
+        values.fetch(|part| chunk.read_values(backend, part))
     }
 
     /// Takes over the directory that a checkpoint has made durable.

@@ -7,7 +7,6 @@
 
 use std::ops::ControlFlow;
 
-use super::entry::Entry;
 use super::error::Error;
 use super::revision::Revision;
 use super::state::Store;
@@ -44,19 +43,18 @@ impl Store {
         let mut work: Vec<(Box<[u8]>, usize)> = Vec::new();
         let mut seen = 0;
         let mut next = None;
-        self.tree
-            .visit(&progress.next, None, Skip::Plain, |entry: &Entry| {
-                if seen >= versions.max(1) {
-                    next = Some(entry.key.clone());
-                    return ControlFlow::Break(());
-                }
-                let dead = entry.versions.dead_at(compacted);
-                seen += dead.max(1);
-                if dead > 0 {
-                    work.push((entry.key.clone(), dead));
-                }
-                ControlFlow::Continue(())
-            });
+        self.tree.visit(&progress.next, None, Skip::Plain, |entry| {
+            if seen >= versions.max(1) {
+                next = Some(entry.key.into());
+                return ControlFlow::Break(());
+            }
+            let dead = entry.versions.dead_at(compacted);
+            seen += dead.max(1);
+            if dead > 0 {
+                work.push((entry.key.into(), dead));
+            }
+            ControlFlow::Continue(())
+        });
         for (key, dead) in work {
             self.removed += dead as u64;
             self.drop_oldest(&key, dead);

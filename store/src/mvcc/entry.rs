@@ -1,31 +1,25 @@
 //! One key of the index with all its versions.
 //!
 //! Almost every key has one version once history is compacted, so one version lies in the entry
-//! and only several cost an allocation. An entry is 48 bytes beside the bytes of its key.
+//! and only several cost an allocation. An entry is 40 bytes beside the bytes of its key.
 
 use super::revision::Version;
 
 /// A key and its versions, oldest first, never empty while it is in the tree.
-#[derive(Debug)]
-pub(super) struct Entry {
-    pub(super) key: Box<[u8]>,
-    pub(super) versions: Versions,
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Entry<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) versions: &'a Versions,
 }
 
-// The boxed Vec keeps the enum at 32 bytes; a plain Vec would make every entry larger.
 #[derive(Debug)]
-#[expect(
-    clippy::box_collection,
-    reason = "the box keeps the inline variant's size"
-)]
 pub(super) enum Versions {
     One(Version),
-    Many(Box<Vec<Version>>),
+    Many(Vec<Version>),
 }
 
 const _: () = assert!(size_of::<Version>() == 32);
 const _: () = assert!(size_of::<Versions>() == 32);
-const _: () = assert!(size_of::<Entry>() == 48);
 
 impl Versions {
     pub(super) fn as_slice(&self) -> &[Version] {
@@ -76,12 +70,14 @@ impl Versions {
             version.rev()
         );
         match self {
-            Self::One(first) => {
-                let mut versions = Vec::with_capacity(2);
-                versions.extend([*first, version]);
-                *self = Self::Many(Box::new(versions));
+            Self::One(first) => *self = Self::Many(vec![*first, version]),
+            Self::Many(versions) => {
+                // Doubling would leave a quarter of the index empty.
+                if versions.len() == versions.capacity() {
+                    versions.reserve_exact(versions.len().div_ceil(4));
+                }
+                versions.push(version);
             }
-            Self::Many(versions) => versions.push(version),
         }
     }
 
@@ -103,7 +99,7 @@ impl Versions {
         *self = match kept {
             [] => return false,
             [only] => Self::One(*only),
-            several => Self::Many(Box::new(several.to_vec())),
+            several => Self::Many(several.to_vec()),
         };
         true
     }

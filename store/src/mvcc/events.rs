@@ -150,14 +150,16 @@ impl Store {
             }
         })
         .map_err(|detail| chunk.damaged(format!("headers: {detail}")))?;
-        if headers.is_empty() {
+        let (Some(first), Some(last)) = (headers.first(), headers.last()) else {
             return Ok(());
-        }
-        let values = self.chunks.cached_values(&*self.backend, chunk, None)?;
+        };
+        let values = self
+            .chunks
+            .some_values(&*self.backend, chunk, first.rev..=last.rev)?;
         for header in headers {
             let (value, lease) = values
-                .get(header.rev)
-                .ok_or_else(|| chunk.damaged("headers and values disagree"))?;
+                .get(header.rev, header.value_len)
+                .map_err(|detail| chunk.damaged_values(detail))?;
             let kv = KeyValue {
                 key: Bytes::from(header.key),
                 create_revision: header.create,

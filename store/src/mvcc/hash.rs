@@ -55,7 +55,7 @@ impl Store {
         let mut counted = Counted::default();
         self.tree.visit(&[], None, Skip::Nothing, |entry| {
             counted.add(entry, &rule, |version| Hit {
-                key: &entry.key,
+                key: entry.key,
                 version,
             });
             ControlFlow::Continue(())

@@ -203,7 +203,9 @@ fn check(piece: &Piece, last: Revision) -> Result<Chunk, String> {
     match wrong {
         Some(what) => Err(what),
         None if chunk.records == 0 => Err("a piece without a record".to_owned()),
-        None if chunk.records != values.count() => Err("values without a record".to_owned()),
+        None if chunk.records != chunk::count(&piece.values) => {
+            Err("values without a record".to_owned())
+        }
         None => Ok(chunk),
     }
 }
@@ -224,8 +226,8 @@ fn add(chunk: &mut Chunk, header: &Header, values: &Values) -> Result<(), String
     if !within {
         return Err(format!("the record at {rev:?} is beyond the limits"));
     }
-    let value = values.get(rev);
-    if value.is_none_or(|(value, lease)| value.len() != header.value_len || lease != header.lease) {
+    let value = values.get(rev, header.value_len);
+    if !value.is_ok_and(|(_, lease)| lease == header.lease) {
         return Err(format!("headers and values disagree at {rev:?}"));
     }
     chunk.last = rev;

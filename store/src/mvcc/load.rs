@@ -22,17 +22,14 @@ impl Store {
     /// The record behind a version of the index.
     pub(super) fn load(&self, key: &[u8], version: &Version) -> Result<KeyValue, Error> {
         let rev = version.rev();
-        if let Some(record) = self.recents.get(rev) {
-            let mut kv = recent(key, version, &record);
-            kv.value = ValueReader::new(self.values.as_deref()).read(&record)?;
-            return Ok(kv);
+        if let Some(record) = self.recents.finder().get(rev) {
+            let value = ValueReader::new(self.values.as_deref()).read(&record)?;
+            return Ok(recent(key, version, record, value));
         }
         let mut kv = indexed(Bytes::copy_from_slice(key), version);
         let chunk = self.chunk_of(rev);
-        let values = self
-            .chunks
-            .cached_values(&*self.backend, chunk, Some(rev))?;
-        let (value, lease) = value_in(chunk, &values, rev, version)?;
+        let values = self.chunks.some_values(&*self.backend, chunk, rev..=rev)?;
+        let (value, lease) = value_in(chunk, &values, version)?;
         kv.value = Bytes::copy_from_slice(&value);
         kv.lease = lease;
         Ok(kv)
@@ -57,12 +54,12 @@ impl Store {
         let mut cold: Vec<(Revision, usize)> = Vec::new();
         let mut keys = BytesMut::new();
         let mut unread = Unread::default();
+        let mut recents = self.recents.finder();
         for hit in hits {
-            match self.recents.get(hit.version.rev()) {
-                Some(record) => {
-                    let mut kv = recent(hit.key, hit.version, &record);
-                    kv.value = unread.take(&record, kvs.len(), self.values.as_ref());
-                    kvs.push(kv);
+            match recents.get(hit.version.rev()) {
+                Some(mut record) => {
+                    let value = unread.take(&mut record, kvs.len(), self.values.as_ref());
+                    kvs.push(recent(hit.key, hit.version, record, value));
                 }
                 None if hits.len() == 1 => kvs.push(self.load(hit.key, hit.version)?),
                 None => {
@@ -101,12 +98,10 @@ impl Store {
             .map(|&(_, at)| hits[at].version.value_len())
             .sum();
         let share = wanted * SHARE_PART >= chunk.bytes;
-        let values = match share {
-            true => chunk.values(&*self.backend)?,
-            false => self.chunks.cached_values(&*self.backend, chunk, None)?,
-        };
-        for &(rev, at) in run {
-            let (value, lease) = value_in(chunk, &values, rev, hits[at].version)?;
+        let revs = run[0].0..=run[run.len() - 1].0;
+        let values = self.chunks.some_values(&*self.backend, chunk, revs)?;
+        for &(_, at) in run {
+            let (value, lease) = value_in(chunk, &values, hits[at].version)?;
             kvs[at].value = match share {
                 true => value,
                 false => Bytes::copy_from_slice(&value),
@@ -117,32 +112,26 @@ impl Store {
     }
 }
 
-/// The pair of a record in memory, without its value.
-fn recent(key: &[u8], version: &Version, record: &Record) -> KeyValue {
+/// The pair of a record in memory.
+fn recent(key: &[u8], version: &Version, record: Record, value: Bytes) -> KeyValue {
     assert!(
         record.key == key && record.create == version.create(),
         "index and record disagree at {:?}",
         record.rev
     );
-    let mut kv = indexed(record.key.clone(), version);
+    let mut kv = indexed(record.key, version);
+    kv.value = value;
     kv.lease = record.lease;
     kv
 }
 
-fn value_in(
-    chunk: &Chunk,
-    values: &Values,
-    rev: Revision,
-    version: &Version,
-) -> Result<(Bytes, i64), Error> {
-    values
-        .get(rev)
-        .filter(|(value, _)| value.len() == version.value_len())
-        .ok_or_else(|| chunk.damaged(format!("revision {rev:?} is not as the index knows it")))
+fn value_in(chunk: &Chunk, values: &Values, version: &Version) -> Result<(Bytes, i64), Error> {
+    let found = values.get(version.rev(), version.value_len());
+    found.map_err(|detail| chunk.damaged_values(detail))
 }
 
 /// What the index knows of a pair.
-fn indexed(key: Bytes, version: &Version) -> KeyValue {
+pub(super) fn indexed(key: Bytes, version: &Version) -> KeyValue {
     KeyValue {
         key,
         create_revision: version.create(),

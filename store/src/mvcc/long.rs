@@ -19,8 +19,9 @@ use proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use proto::mvccpb::KeyValue;
 
 use super::error::Error;
+use super::load::indexed;
 use super::range::{
-    Hit, RangeQuery, RangeResult, bounds, passes_filters, sort_hits, sort_values, without_record,
+    Hit, RangeQuery, RangeResult, bounds, passes_filters, sort_by_target, sort_values,
 };
 use super::revision::Version;
 use super::state::Store;
@@ -44,15 +45,13 @@ pub struct LongRange {
     revision: i64,
     /// Where to go on selecting.
     next: Bytes,
-    /// Keys and versions selected.
-    found: Vec<(Bytes, Version)>,
     /// All keys of the range.
     count: i64,
     /// Whether `count` was known at the beginning.
     is_counted: bool,
     /// What is to be answered; the values are missing.
     kvs: Vec<KeyValue>,
-    /// Versions to load, in revision order, and their places in `kvs`.
+    /// Their versions and places in `kvs`; once arranged, those to load, in revision order.
     wanted: Vec<(Version, usize)>,
     loaded: usize,
     /// How many of them the last step loaded, and what it has left to the log.
@@ -84,16 +83,20 @@ impl Store {
             Some((from, end)) if is_counted => self.tree.count_live(from, end) as i64,
             _ => 0,
         };
+        // Growing would copy them, and touch twice the pages.
+        let room = match query.fetch_limit() {
+            0 => count as usize,
+            fetch => fetch.min(count as usize),
+        };
         Ok(LongRange {
             query: query.clone(),
             main,
             revision: self.current,
             next: query.key.clone(),
-            found: Vec::new(),
             count,
             is_counted,
-            kvs: Vec::new(),
-            wanted: Vec::new(),
+            kvs: Vec::with_capacity(room),
+            wanted: Vec::with_capacity(room),
             loaded: 0,
             step: 0,
             unread: Unread::default(),
@@ -118,7 +121,7 @@ impl LongRange {
         let mut seen = 0;
         let mut next = None;
         store.visit_hits(from, end, self.main, |hit| {
-            let is_full = fetch > 0 && self.found.len() + versions.len() >= fetch;
+            let is_full = fetch > 0 && self.kvs.len() + versions.len() >= fetch;
             if is_full && self.is_counted {
                 return ControlFlow::Break(());
             }
@@ -139,8 +142,10 @@ impl LongRange {
         }
         // The keys of a step share one allocation.
         let mut keys = keys.freeze();
-        let found = versions.into_iter().map(|(len, v)| (keys.split_to(len), v));
-        self.found.extend(found);
+        for (len, version) in versions {
+            self.wanted.push((version, self.kvs.len()));
+            self.kvs.push(indexed(keys.split_to(len), &version));
+        }
         let is_done = next.is_none();
         self.next = next.unwrap_or_default();
         Ok(is_done)
@@ -148,27 +153,33 @@ impl LongRange {
 
     /// Brings what was selected into the order of the answer. Needs no lock.
     pub fn arrange(&mut self) {
-        let found = std::mem::take(&mut self.found);
-        let hits = found.iter().map(|(key, version)| Hit { key, version });
-        let mut hits: Vec<Hit<'_>> = hits.collect();
-        let query = &self.query;
+        let Self {
+            query, kvs, wanted, ..
+        } = self;
         let by_value = query.sort_target == SortTarget::Value;
-        if !by_value {
-            let descending = query.sort_order == SortOrder::Descend;
-            sort_hits(&mut hits, query.sort_target, descending);
-        }
+        let descending = query.sort_order == SortOrder::Descend;
+        sort_by_target(
+            wanted,
+            |(version, _)| version,
+            query.sort_target,
+            descending,
+        );
         let limit = usize::try_from(query.limit).unwrap_or(0);
-        self.more = limit > 0 && hits.len() > limit;
+        self.more = limit > 0 && wanted.len() > limit;
         if self.more && !by_value {
-            hits.truncate(limit);
+            wanted.truncate(limit);
         }
-        self.kvs = hits.iter().map(without_record).collect();
-        if !query.keys_only || by_value {
-            let places = hits.iter().enumerate();
-            self.wanted = places.map(|(at, hit)| (*hit.version, at)).collect();
-            self.wanted
-                .sort_unstable_by_key(|(version, _)| version.rev());
+        if wanted.iter().map(|(_, at)| *at).ne(0..kvs.len()) {
+            let mut selected = std::mem::replace(kvs, Vec::with_capacity(wanted.len()));
+            for (_, at) in wanted.iter_mut() {
+                kvs.push(std::mem::take(&mut selected[*at]));
+                *at = kvs.len() - 1;
+            }
         }
+        if query.keys_only && !by_value {
+            *wanted = Vec::new();
+        }
+        wanted.sort_unstable_by_key(|(version, _)| version.rev());
     }
 
     /// Bytes of keys and values in the answer, once it is arranged.

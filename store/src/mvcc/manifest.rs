@@ -2,7 +2,7 @@
 //! count, so chunks may be written before it in any order.
 //!
 //! ```text
-//! "mvcc" -> | crc32c, 4 LE | format = 5 | revision | compact revision, zigzag |
+//! "mvcc" -> | crc32c, 4 LE | format = 6 | revision | compact revision, zigzag |
 //!           | count | (slot | checksum of headers | dead count | dead * dead count) * count |
 //! dead:     | step of main to the previous dead one (or to the chunk's first) | sub |
 //! ```
@@ -17,9 +17,9 @@ use super::varint::{Cursor, put, put_signed};
 
 /// Its key in the backend.
 pub(super) const KEY: &[u8] = b"mvcc";
-/// Written by this release. Those before it are read, too: they kept large blobs as all others, and the first ones packed
-/// values as a whole or not at all.
-const FORMAT: u64 = 5;
+/// Written by this release. Those before it are read, too: they had no extents, and values without a table. Format 5,
+/// with a file for each large blob, was in no release.
+const FORMAT: u64 = 6;
 
 /// A chunk that counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,7 +75,7 @@ pub(super) fn decode(entry: &[u8]) -> Result<Manifest, Error> {
     }
     let mut cursor = Cursor::new(body);
     match cursor.number() {
-        Some(2..=FORMAT) => {}
+        Some(2..=4 | FORMAT) => {}
         other => return Err(damaged(&format!("format {other:?} is not known"))),
     }
     decode_body(&mut cursor)

@@ -29,6 +29,9 @@ const RUN_RECORDS: usize = 16;
 /// Values up to this size stay in memory: a reference to the log would take as much.
 const SMALL_VALUE_BYTES: usize = 32;
 
+/// Few keys are longer.
+const KEY_BYTES: usize = 128;
+
 /// The forms of a large value.
 const HELD: u8 = 0;
 const SAME_SEGMENT: u8 = 1;
@@ -106,10 +109,6 @@ impl Packed {
         Iter::new(self, 0)
     }
 
-    pub(super) fn get(&self, rev: Revision) -> Option<Record> {
-        Some(self.find(rev)?.record())
-    }
-
     /// Marks the record at `rev` as removed; false if it is not here.
     pub(super) fn kill(&mut self, rev: Revision) -> bool {
         let Some(found) = self.find(rev) else {
@@ -141,18 +140,10 @@ impl Packed {
     }
 
     /// An iterator that has just stepped over the header and value of `rev`.
-    fn find(&self, rev: Revision) -> Option<Iter<'_>> {
+    pub(super) fn find(&self, rev: Revision) -> Option<Iter<'_>> {
         let after = self.runs.partition_point(|run| run.first <= rev);
         let mut iter = Iter::new(self, after.checked_sub(1)?);
-        for _ in 0..RUN_RECORDS {
-            if !iter.step() || iter.header.rev > rev {
-                return None;
-            }
-            if iter.header.rev == rev {
-                return Some(iter);
-            }
-        }
-        None
+        iter.seek(rev).then_some(iter)
     }
 }
 
@@ -247,10 +238,23 @@ impl<'a> Iter<'a> {
             cursor: Cursor::new(&packed.bytes[start.start..]),
             next: run * RUN_RECORDS,
             next_held: start.held,
-            header: Header::default(),
+            header: Header {
+                key: Vec::with_capacity(KEY_BYTES),
+                ..Header::default()
+            },
             value: Found::Small(&[]),
             last_place: NOWHERE,
         }
+    }
+
+    /// Goes on to `rev` if it is among the next few records.
+    pub(super) fn seek(&mut self, rev: Revision) -> bool {
+        let beyond = self.packed.runs.get(self.next / RUN_RECORDS + 1);
+        if rev > self.packed.last || beyond.is_some_and(|run| rev >= run.first) {
+            return false;
+        }
+        while self.header.rev < rev && self.step() {}
+        self.header.rev == rev
     }
 
     /// Goes on to the next record; false at the end.
@@ -295,7 +299,7 @@ impl<'a> Iter<'a> {
     }
 
     /// The record that was stepped to.
-    fn record(&self) -> Record {
+    pub(super) fn record(&self) -> Record {
         let header = &self.header;
         let (key, value) = match self.value {
             _ if self.packed.is_dead(self.next - 1) => (Bytes::new(), Value::Dead),

@@ -19,6 +19,7 @@ use proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use proto::mvccpb::KeyValue;
 
 use super::error::Error;
+use super::load::indexed;
 use super::revision::Version;
 use super::state::Store;
 use super::tree::{End, Skip};
@@ -187,9 +188,7 @@ impl Store {
         hits.retain(|hit| passes_filters(query, hit.version));
         let descending = query.sort_order == SortOrder::Descend;
         let by_value = query.sort_target == SortTarget::Value;
-        if !by_value {
-            sort_hits(&mut hits, query.sort_target, descending);
-        }
+        sort_by_target(&mut hits, |hit| hit.version, query.sort_target, descending);
         let limit = usize::try_from(query.limit).unwrap_or(0);
         let more = limit > 0 && hits.len() > limit;
         if more && !by_value {
@@ -304,7 +303,7 @@ impl Store {
         let entry = self.tree.get(key)?;
         let version = entry.versions.at(main)?;
         Some(Hit {
-            key: &entry.key,
+            key: entry.key,
             version,
         })
     }
@@ -324,7 +323,7 @@ impl Store {
         self.tree
             .visit(from, end, skip, |entry| match entry.versions.at(main) {
                 Some(version) => visit(Hit {
-                    key: &entry.key,
+                    key: entry.key,
                     version,
                 }),
                 None => ControlFlow::Continue(()),
@@ -343,12 +342,17 @@ pub(super) fn passes_filters(query: &RangeQuery, version: &Version) -> bool {
         )
 }
 
-/// Sorts stably, so that equal keys stay in key order in both directions.
-pub(super) fn sort_hits(hits: &mut [Hit<'_>], target: SortTarget, descending: bool) {
-    let field = |hit: &Hit<'_>| match target {
-        SortTarget::Version => hit.version.number(),
-        SortTarget::Create => hit.version.create(),
-        SortTarget::Mod => hit.version.main(),
+/// Sorts stably, so that equal keys stay in key order in both directions. Values are left to [`sort_values`].
+pub(super) fn sort_by_target<T>(
+    hits: &mut [T],
+    version: impl Fn(&T) -> &Version,
+    target: SortTarget,
+    descending: bool,
+) {
+    let field = |hit: &T| match target {
+        SortTarget::Version => version(hit).number(),
+        SortTarget::Create => version(hit).create(),
+        SortTarget::Mod => version(hit).main(),
         SortTarget::Key | SortTarget::Value => 0,
     };
     match (target, descending) {
@@ -368,12 +372,6 @@ pub(super) fn sort_values(kvs: &mut [KeyValue], descending: bool) {
 }
 
 /// A pair as the index alone knows it: without value and lease.
-pub(super) fn without_record(hit: &Hit<'_>) -> KeyValue {
-    KeyValue {
-        key: Bytes::copy_from_slice(hit.key),
-        create_revision: hit.version.create(),
-        mod_revision: hit.version.main(),
-        version: hit.version.number(),
-        ..KeyValue::default()
-    }
+fn without_record(hit: &Hit<'_>) -> KeyValue {
+    indexed(Bytes::copy_from_slice(hit.key), hit.version)
 }

@@ -26,6 +26,8 @@ use super::revision::Revision;
 /// Records in one block. A copy forced by a checkpoint in progress costs about 20 µs. Tests use
 /// small blocks, so that transactions cross their bounds.
 const BLOCK_RECORDS: usize = if cfg!(test) { 4 } else { 256 };
+/// A block that was given so many bytes takes no more: values leave memory block by block, and those of the last never do.
+const BLOCK_BYTES: usize = 1 << 20;
 
 /// Where the bytes of a value lie in the log, in the terms of the caller's [`ValueSource`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,9 +51,10 @@ pub trait ValueCursor: Send {
     /// The bytes of a value, verified.
     fn read(&mut self, place: LogRef) -> std::io::Result<Bytes>;
 
-    /// The same if no disk has to be waited for; otherwise nothing, as always where nobody can tell.
-    fn read_ready(&mut self, place: LogRef) -> std::io::Result<Option<Bytes>> {
-        let _ = place;
+    /// The same if no disk has to be waited for; otherwise nothing, as always where nobody can tell. Those up to `last`,
+    /// which lies in the same segment, will be asked for next.
+    fn read_ready(&mut self, place: LogRef, last: LogRef) -> std::io::Result<Option<Bytes>> {
+        let _ = (place, last);
         Ok(None)
     }
 }
@@ -147,13 +150,6 @@ impl Block {
         }
     }
 
-    fn get(&self, rev: Revision) -> Option<Cow<'_, Record>> {
-        match &self.records {
-            Records::Plain(records) => Some(Cow::Borrowed(&records[find(records, rev)?])),
-            Records::Packed(packed) => packed.get(rev).map(Cow::Owned),
-        }
-    }
-
     fn iter(&self) -> Iter<'_> {
         match &self.records {
             Records::Plain(records) => Iter::Plain(records.iter()),
@@ -208,10 +204,32 @@ pub(super) struct Recents {
     /// Cost of the records behind the demoted blocks.
     inline_bytes: usize,
     inline_bytes_max: usize,
+    /// Bytes of the records that were pushed since a block was begun.
+    block_bytes: usize,
     /// Every record up to here is also in the backend.
     checkpointed: i64,
     /// Bytes of keys and values ever added.
     written: Arc<AtomicU64>,
+}
+
+/// Looks up records. Keys that follow one another were often written so: it goes on where it has unpacked the last one.
+pub(super) struct Finder<'a> {
+    recents: &'a Recents,
+    last: Option<packed::Iter<'a>>,
+}
+
+impl Finder<'_> {
+    /// The record at `rev`.
+    pub(super) fn get(&mut self, rev: Revision) -> Option<Record> {
+        if !self.last.as_mut().is_some_and(|last| last.seek(rev)) {
+            let recents = self.recents;
+            match &recents.blocks[recents.block_of(rev)?].block.records {
+                Records::Plain(records) => return Some(records[find(records, rev)?].clone()),
+                Records::Packed(packed) => self.last = packed.find(rev),
+            }
+        }
+        self.last.as_ref().map(packed::Iter::record)
+    }
 }
 
 /// Sealed blocks, as a checkpoint takes them.
@@ -237,6 +255,7 @@ impl Recents {
             blocks: VecDeque::new(),
             demoted_blocks: 0,
             inline_bytes: 0,
+            block_bytes: 0,
             inline_bytes_max,
             checkpointed,
             written: Arc::default(),
@@ -264,7 +283,10 @@ impl Recents {
         self.inline_bytes += record.cost();
         self.written
             .fetch_add(record.bytes() as u64, Ordering::Relaxed);
-        if self.blocks.back().is_none_or(|slot| slot.block.is_closed()) {
+        if self.block_bytes >= BLOCK_BYTES
+            || self.blocks.back().is_none_or(|slot| slot.block.is_closed())
+        {
+            self.block_bytes = 0;
             let records = Records::Plain(Vec::with_capacity(BLOCK_RECORDS));
             self.blocks.push_back(Slot {
                 first: record.rev,
@@ -274,6 +296,7 @@ impl Recents {
                 }),
             });
         }
+        self.block_bytes += record.bytes();
         let last = self.blocks.back_mut().expect("a block was just ensured");
         Arc::make_mut(&mut last.block).plain_mut().push(record);
     }
@@ -305,9 +328,12 @@ impl Recents {
         Some(self.blocks.front()?.first)
     }
 
-    /// The record at `rev`, unpacked if need be.
-    pub(super) fn get(&self, rev: Revision) -> Option<Cow<'_, Record>> {
-        self.blocks[self.block_of(rev)?].block.get(rev)
+    /// For looking up records.
+    pub(super) fn finder(&self) -> Finder<'_> {
+        Finder {
+            recents: self,
+            last: None,
+        }
     }
 
     /// The block that has the record at `rev` if any has.
@@ -417,3 +443,6 @@ impl Recents {
         assert_eq!(bytes, self.inline_bytes, "bytes of records in memory");
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -100,7 +100,7 @@ fn find_slots(backend: &dyn Backend, manifest: &Manifest) -> Result<Slots, Error
     for slot in (0..slots.end).filter(|slot| !used.contains(slot)) {
         slots.free.insert(slot);
         for family in families {
-            if backend.get_blob(family, slot)?.is_some() {
+            if backend.read_blob(family, slot, 0..0)?.is_some() {
                 slots.stale.insert(slot);
             }
         }

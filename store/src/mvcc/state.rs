@@ -182,7 +182,7 @@ impl Store {
         };
         match entry.versions.at(main) {
             None => Ok(None),
-            Some(version) => self.load(&entry.key, version).map(Some),
+            Some(version) => self.load(entry.key, version).map(Some),
         }
     }
 }

@@ -142,10 +142,9 @@ pub(super) fn live_records(
     let values = chunk.values(backend)?;
     let with_value = live.into_iter().map(|header| {
         values
-            .get(header.rev)
-            .filter(|(value, _)| value.len() == header.value_len)
+            .get(header.rev, header.value_len)
             .map(|(value, _)| (header, value))
-            .ok_or_else(|| chunk.damaged("headers and values disagree"))
+            .map_err(|detail| chunk.damaged_values(detail))
     });
     with_value.collect()
 }

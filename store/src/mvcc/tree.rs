@@ -6,23 +6,21 @@
 //! Invariants:
 //!
 //! - keys in a leaf ascend, and every entry has at least one version;
-//! - for every child but the first of a branch, `low` <= all keys below it, and > all keys of the
-//!   children before it (`low` of the first child is not used: it counts as minus infinity);
+//! - for every child but the first of a branch, its key <= all keys below it, and > all keys of the
+//!   children before it (the key of the first child is not used: it counts as minus infinity);
 //! - `sums` of a child equal what a walk of the child would count;
 //! - only the root may be empty.
 
+mod row;
+
 use std::ops::{AddAssign, ControlFlow, SubAssign};
 
+use self::row::Row;
 use super::entry::{Entry, Versions};
 use super::revision::Version;
 
-/// Entries of a full leaf. 64 entries of 48 bytes move in about 50 ns on an insert in the middle.
-/// Tests use small nodes, to have deep trees of few keys.
-const LEAF_MAX: usize = if cfg!(test) { 8 } else { 64 };
-/// Children of a full branch.
-const BRANCH_MAX: usize = LEAF_MAX;
-/// A leaf grows by this many places, so that its slack stays below a tenth.
-const LEAF_STEP: usize = 8;
+/// Entries of a full leaf, and children of a full branch. Tests use small nodes, to have deep trees of few keys.
+const NODE_MAX: usize = if cfg!(test) { 8 } else { 64 };
 
 /// What lies in a part of the tree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -84,13 +82,12 @@ impl Skip {
 
 #[derive(Debug)]
 enum Node {
-    Leaf(Vec<Entry>),
-    Branch(Vec<Child>),
+    Leaf(Row<Versions>),
+    Branch(Row<Child>),
 }
 
 #[derive(Debug)]
 struct Child {
-    low: Box<[u8]>,
     sums: Sums,
     node: Node,
 }
@@ -122,7 +119,7 @@ pub(super) type End<'a> = Option<&'a [u8]>;
 impl Tree {
     pub(super) fn new() -> Self {
         Self {
-            root: Node::Leaf(Vec::new()),
+            root: Node::Leaf(Row::new()),
             sums: Sums::default(),
         }
     }
@@ -131,15 +128,15 @@ impl Tree {
         self.sums
     }
 
-    pub(super) fn get(&self, key: &[u8]) -> Option<&Entry> {
+    pub(super) fn get(&self, key: &[u8]) -> Option<Entry<'_>> {
         let mut node = &self.root;
         loop {
             match node {
                 Node::Leaf(entries) => {
-                    let at = position(entries, key).ok()?;
-                    return Some(&entries[at]);
+                    let at = entries.search(0, key).ok()?;
+                    return Some(entry(entries, at));
                 }
-                Node::Branch(children) => node = &children[child_of(children, key)].node,
+                Node::Branch(children) => node = &children.items()[child_of(children, key)].node,
             }
         }
     }
@@ -152,11 +149,13 @@ impl Tree {
             let mut left_sums = self.sums;
             left_sums -= right.sums;
             let left = Child {
-                low: Box::default(),
                 sums: left_sums,
-                node: std::mem::replace(&mut self.root, Node::Branch(Vec::new())),
+                node: std::mem::replace(&mut self.root, Node::Leaf(Row::new())),
             };
-            self.root = Node::Branch(vec![left, right]);
+            let mut children = Row::new();
+            children.insert(0, &[], left);
+            adopt(&mut children, 1, right);
+            self.root = Node::Branch(children);
         }
     }
 
@@ -167,9 +166,9 @@ impl Tree {
         while let Node::Branch(children) = &mut self.root
             && children.len() <= 1
         {
-            self.root = match children.pop() {
-                Some(only) => only.node,
-                None => Node::Leaf(Vec::new()),
+            self.root = match children.len() {
+                1 => children.remove(0).node,
+                _ => Node::Leaf(Row::new()),
             };
         }
     }
@@ -180,7 +179,7 @@ impl Tree {
         from: &[u8],
         end: End<'_>,
         skip: Skip,
-        mut visit: impl FnMut(&'a Entry) -> ControlFlow<()>,
+        mut visit: impl FnMut(Entry<'a>) -> ControlFlow<()>,
     ) {
         let _ = visit_node(&self.root, Some(from), end, skip, &mut visit);
     }
@@ -202,13 +201,16 @@ impl Tree {
         loop {
             match node {
                 Node::Leaf(entries) => {
-                    let before = &entries[..position(entries, key).unwrap_or_else(|at| at)];
-                    return count + before.iter().filter(|e| e.versions.is_live()).count();
+                    let before = &entries.items()[..entries.search(0, key).unwrap_or_else(|at| at)];
+                    return count + before.iter().filter(|versions| versions.is_live()).count();
                 }
                 Node::Branch(children) => {
                     let at = child_of(children, key);
-                    count += children[..at].iter().map(|c| c.sums.live).sum::<usize>();
-                    node = &children[at].node;
+                    count += children.items()[..at]
+                        .iter()
+                        .map(|c| c.sums.live)
+                        .sum::<usize>();
+                    node = &children.items()[at].node;
                 }
             }
         }
@@ -223,38 +225,48 @@ impl Tree {
 }
 
 impl Child {
-    fn of_leaf(entries: Vec<Entry>) -> Self {
+    fn of_leaf(entries: Row<Versions>) -> Self {
         let mut sums = Sums::default();
-        for entry in &entries {
-            sums += Sums::of(&entry.versions);
+        for versions in entries.items() {
+            sums += Sums::of(versions);
         }
         Self {
-            low: entries[0].key.clone(),
             sums,
             node: Node::Leaf(entries),
         }
     }
 
-    fn of_branch(children: Vec<Child>) -> Self {
+    fn of_branch(children: Row<Child>) -> Self {
         let mut sums = Sums::default();
-        for child in &children {
+        for child in children.items() {
             sums += child.sums;
         }
         Self {
-            low: children[0].low.clone(),
             sums,
             node: Node::Branch(children),
         }
     }
 }
 
-fn position(entries: &[Entry], key: &[u8]) -> Result<usize, usize> {
-    entries.binary_search_by(|entry| (*entry.key).cmp(key))
+fn entry(entries: &Row<Versions>, at: usize) -> Entry<'_> {
+    Entry {
+        key: entries.key(at),
+        versions: &entries.items()[at],
+    }
 }
 
 /// The child in which `key` lies or would lie.
-fn child_of(children: &[Child], key: &[u8]) -> usize {
-    children[1..].partition_point(|child| *child.low <= *key)
+fn child_of(children: &Row<Child>, key: &[u8]) -> usize {
+    children.search(1, key).unwrap_or_else(|after| after - 1)
+}
+
+/// Puts the half that a split has taken off into a branch.
+fn adopt(children: &mut Row<Child>, at: usize, half: Child) {
+    let low = match &half.node {
+        Node::Leaf(entries) => entries.key(0).to_vec(),
+        Node::Branch(children) => children.key(0).to_vec(),
+    };
+    children.insert(at, &low, half);
 }
 
 fn insert(
@@ -263,9 +275,9 @@ fn insert(
     make: impl FnOnce(Option<&Version>) -> Version,
 ) -> (Delta, Option<Child>) {
     match node {
-        Node::Leaf(entries) => match position(entries, key) {
+        Node::Leaf(entries) => match entries.search(0, key) {
             Ok(at) => {
-                let versions = &mut entries[at].versions;
+                let versions = entries.item_mut(at);
                 let minus = Sums::of(versions);
                 let version = make(Some(versions.last()));
                 versions.push(version);
@@ -278,57 +290,39 @@ fn insert(
                     minus: Sums::default(),
                     plus: Sums::of(&versions),
                 };
-                let key = key.into();
-                (delta, insert_entry(entries, at, Entry { key, versions }))
+                entries.insert(at, key, versions);
+                (delta, split_if_full(entries, at).map(Child::of_leaf))
             }
         },
         Node::Branch(children) => {
             let at = child_of(children, key);
-            let child = &mut children[at];
+            let child = children.item_mut(at);
             let (delta, split) = insert(&mut child.node, key, make);
             delta.apply(&mut child.sums);
             let Some(right) = split else {
                 return (delta, None);
             };
             child.sums -= right.sums;
-            children.insert(at + 1, right);
-            if children.len() <= BRANCH_MAX {
-                return (delta, None);
-            }
-            let middle = split_point(at + 1, children.len());
-            let right = children.split_off(middle);
-            (delta, Some(Child::of_branch(right)))
+            adopt(children, at + 1, right);
+            (delta, split_if_full(children, at + 1).map(Child::of_branch))
         }
     }
 }
 
-fn insert_entry(entries: &mut Vec<Entry>, at: usize, entry: Entry) -> Option<Child> {
-    if entries.len() == entries.capacity() {
-        entries.reserve_exact(LEAF_STEP);
-    }
-    entries.insert(at, entry);
-    if entries.len() <= LEAF_MAX {
-        return None;
-    }
-    let middle = split_point(at, entries.len());
-    let right = entries.split_off(middle);
-    entries.shrink_to(middle + LEAF_STEP);
-    Some(Child::of_leaf(right))
-}
-
-/// Where to split a node of `len` that has just grown at `at`. Growth at the end means that keys
-/// arrive in order: then the left half stays full.
-fn split_point(at: usize, len: usize) -> usize {
-    if at + 1 == len { at } else { len / 2 }
+/// The right half of a node that has just grown at `at`, if it is too large now. Growth at the end
+/// means that keys arrive in order: then the left half stays full.
+fn split_if_full<T>(row: &mut Row<T>, at: usize) -> Option<Row<T>> {
+    let len = row.len();
+    (len > NODE_MAX).then(|| row.split_off(if at + 1 == len { at } else { len / 2 }))
 }
 
 fn edit_node(node: &mut Node, key: &[u8], edit: impl FnOnce(&mut Versions) -> bool) -> Delta {
     match node {
         Node::Leaf(entries) => {
-            let Ok(at) = position(entries, key) else {
+            let Ok(at) = entries.search(0, key) else {
                 return Delta::default();
             };
-            let versions = &mut entries[at].versions;
+            let versions = entries.item_mut(at);
             let minus = Sums::of(versions);
             let plus = if edit(versions) {
                 Sums::of(versions)
@@ -340,7 +334,7 @@ fn edit_node(node: &mut Node, key: &[u8], edit: impl FnOnce(&mut Versions) -> bo
         }
         Node::Branch(children) => {
             let at = child_of(children, key);
-            let child = &mut children[at];
+            let child = children.item_mut(at);
             let delta = edit_node(&mut child.node, key, edit);
             delta.apply(&mut child.sums);
             if delta.plus.keys < delta.minus.keys {
@@ -352,30 +346,29 @@ fn edit_node(node: &mut Node, key: &[u8], edit: impl FnOnce(&mut Versions) -> bo
 }
 
 /// Removes the child at `at` if it is empty, or joins it with a neighbour if both are small.
-fn tidy(children: &mut Vec<Child>, at: usize) {
-    let len = children[at].node.len();
+fn tidy(children: &mut Row<Child>, at: usize) {
+    let len = children.items()[at].node.len();
     if len == 0 {
         children.remove(at);
         return;
     }
-    if len > LEAF_MAX / 4 || children.len() < 2 {
+    if len > NODE_MAX / 4 || children.len() < 2 {
         return;
     }
     let left = if at + 1 < children.len() { at } else { at - 1 };
-    if children[left].node.len() + children[left + 1].node.len() > LEAF_MAX * 3 / 4 {
+    let pair = &children.items()[left..=left + 1];
+    if pair[0].node.len() + pair[1].node.len() > NODE_MAX * 3 / 4 {
         return;
     }
+    let low = children.key(left + 1).to_vec();
     let right = children.remove(left + 1);
-    let left = &mut children[left];
+    let left = children.item_mut(left);
     match (&mut left.node, right.node) {
-        (Node::Leaf(entries), Node::Leaf(more)) => {
-            entries.reserve_exact(more.len());
-            entries.extend(more);
-        }
+        (Node::Leaf(entries), Node::Leaf(more)) => entries.append(more),
         (Node::Branch(children), Node::Branch(mut more)) => {
             // It is the first no longer, so its bound counts from now on.
-            more[0].low = right.low;
-            children.extend(more);
+            children.insert(children.len(), &low, more.remove(0));
+            children.append(more);
         }
         _ => unreachable!("all leaves of the index lie at one depth"),
     }
@@ -396,13 +389,13 @@ fn visit_node<'a>(
     from: Option<&[u8]>,
     end: End<'_>,
     skip: Skip,
-    visit: &mut impl FnMut(&'a Entry) -> ControlFlow<()>,
+    visit: &mut impl FnMut(Entry<'a>) -> ControlFlow<()>,
 ) -> ControlFlow<()> {
     match node {
         Node::Leaf(entries) => {
-            let start = from.map_or(0, |from| position(entries, from).unwrap_or_else(|at| at));
-            for entry in &entries[start..] {
-                if end.is_some_and(|end| &*entry.key >= end) {
+            let start = from.map_or(0, |from| entries.search(0, from).unwrap_or_else(|at| at));
+            for entry in (start..entries.len()).map(|at| entry(entries, at)) {
+                if end.is_some_and(|end| entry.key >= end) {
                     return ControlFlow::Break(());
                 }
                 visit(entry)?;
@@ -410,8 +403,8 @@ fn visit_node<'a>(
         }
         Node::Branch(children) => {
             let start = from.map_or(0, |from| child_of(children, from));
-            for (at, child) in children.iter().enumerate().skip(start) {
-                if at > start && end.is_some_and(|end| &*child.low >= end) {
+            for (at, child) in children.items().iter().enumerate().skip(start) {
+                if at > start && end.is_some_and(|end| children.key(at) >= end) {
                     return ControlFlow::Break(());
                 }
                 if !skip.skips(child.sums) {
@@ -430,20 +423,22 @@ fn check_node(node: &Node, low: Option<&[u8]>, high: Option<&[u8]>, is_root: boo
     let mut sums = Sums::default();
     match node {
         Node::Leaf(entries) => {
-            assert!(is_root || !entries.is_empty(), "only the root may be empty");
-            assert!(entries.len() <= LEAF_MAX);
-            assert!(entries.windows(2).all(|pair| pair[0].key < pair[1].key));
-            for entry in entries {
-                assert!(low.is_none_or(|low| &*entry.key >= low));
-                assert!(high.is_none_or(|high| &*entry.key < high));
-                sums += Sums::of(&entry.versions);
+            assert!(is_root || entries.len() > 0, "only the root may be empty");
+            assert!(entries.len() <= NODE_MAX);
+            assert!((1..entries.len()).all(|at| entries.key(at - 1) < entries.key(at)));
+            for entry in (0..entries.len()).map(|at| entry(entries, at)) {
+                assert!(low.is_none_or(|low| entry.key >= low));
+                assert!(high.is_none_or(|high| entry.key < high));
+                sums += Sums::of(entry.versions);
             }
         }
         Node::Branch(children) => {
-            assert!(!children.is_empty() && children.len() <= BRANCH_MAX);
-            for (at, child) in children.iter().enumerate() {
-                let low = if at == 0 { low } else { Some(&*child.low) };
-                let high = children.get(at + 1).map_or(high, |next| Some(&*next.low));
+            assert!((1..=NODE_MAX).contains(&children.len()));
+            for (at, child) in children.items().iter().enumerate() {
+                let low = if at == 0 { low } else { Some(children.key(at)) };
+                let high = (at + 1 < children.len())
+                    .then(|| children.key(at + 1))
+                    .or(high);
                 let found = check_node(&child.node, low, high, false);
                 assert_eq!(found, child.sums, "sums of a child");
                 sums += child.sums;

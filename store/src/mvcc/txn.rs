@@ -191,7 +191,7 @@ impl WriteTxn<'_> {
         };
         self.store.tree.visit(from, end, Skip::Dead, |entry| {
             if entry.versions.is_live() {
-                keys.push(Bytes::copy_from_slice(&entry.key));
+                keys.push(Bytes::copy_from_slice(entry.key));
             }
             ControlFlow::Continue(())
         });

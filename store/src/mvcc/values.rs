@@ -8,6 +8,8 @@ use proto::mvccpb::KeyValue;
 use super::error::Error;
 use super::recent::{LogRef, Record, Value, ValueCursor, ValueSource};
 
+/// What the page cache has or lacks as a whole, in bytes.
+const PAGE_BYTES: usize = 4096;
 /// Why a record that is looked for has a value.
 const NOT_DEAD: &str = "the record was compacted";
 
@@ -57,15 +59,15 @@ pub struct Unread {
 }
 
 impl Unread {
-    /// The value of a record that is not dead and belongs to the pair at `at`; nothing yet if only the log has it.
+    /// Takes the value of a record that is not dead and belongs to the pair at `at`; nothing yet if only the log has it.
     pub(super) fn take(
         &mut self,
-        record: &Record,
+        record: &mut Record,
         at: usize,
         source: Option<&Arc<dyn ValueSource>>,
     ) -> Bytes {
-        match &record.value {
-            Value::Inline(value, _) => value.clone(),
+        match &mut record.value {
+            Value::Inline(value, _) => std::mem::take(value),
             Value::Log(place) => {
                 self.source = self.source.take().or_else(|| source.cloned());
                 self.values.push((*place, at, record.rev.main));
@@ -77,7 +79,7 @@ impl Unread {
 
     /// On how many pages of 4 KiB they lie, if none shares one with another.
     pub fn pages(&self) -> usize {
-        let pages = |(place, ..): &(LogRef, usize, i64)| place.len as usize / 4096 + 1;
+        let pages = |(place, ..): &(LogRef, usize, i64)| place.len as usize / PAGE_BYTES + 1;
         self.values.iter().map(pages).sum()
     }
 
@@ -94,16 +96,17 @@ impl Unread {
             return;
         };
         self.sort();
-        self.values.retain(|(place, at, _)| {
-            match cursor.read_ready(*place) {
-                Ok(Some(value)) => {
-                    kvs[*at].value = value;
-                    false
+        let values = std::mem::take(&mut self.values);
+        for run in values.chunk_by(|(one, ..), (next, ..)| is_near(*one, *next)) {
+            let (last, ..) = run[run.len() - 1];
+            for &(place, at, revision) in run {
+                match cursor.read_ready(place, last) {
+                    Ok(Some(value)) => kvs[at].value = value,
+                    // Whoever reads the rest meets the error again.
+                    Ok(None) | Err(_) => self.values.push((place, at, revision)),
                 }
-                // Whoever reads the rest meets the error again.
-                Ok(None) | Err(_) => true,
             }
-        });
+        }
     }
 
     /// Into the order in which the log has them.
@@ -125,4 +128,9 @@ impl Unread {
         }
         Ok(())
     }
+}
+
+/// Whether no whole page lies between two values, so that one read for both needs no more pages than two.
+fn is_near(one: LogRef, next: LogRef) -> bool {
+    one.segment == next.segment && next.offset < one.offset + u64::from(one.len) + PAGE_BYTES as u64
 }

@@ -18,9 +18,6 @@ const WINDOW_BYTES: u64 = 64 * 1024;
 /// nothing.
 const NEAR_BYTES: u64 = 4 * 1024;
 
-/// What the page cache has or lacks as a whole, in bytes.
-const PAGE_BYTES: u64 = 4 * 1024;
-
 /// See the module. It reads as [`Reader::read`] does, only ahead once it is used in order.
 pub struct Cursor {
     reader: Reader,
@@ -98,18 +95,21 @@ impl Cursor {
     }
 
     /// The data of the entry at `position` if the page cache has it. Otherwise nothing, and the disk is asked for it.
+    /// The same call of the system brings all up to the entry at `last`, in the same segment.
     ///
     /// # Errors
     /// As those of [`Reader::read`].
-    pub fn read_ready(&mut self, position: Position) -> Result<Option<Bytes>, Error> {
+    pub fn read_ready(
+        &mut self,
+        position: Position,
+        last: Position,
+    ) -> Result<Option<Bytes>, Error> {
         let segment = position.segment;
         let place = self.reader.place(position)?;
         if self.window.sectors(segment, place).is_none() {
             let open = self.reader.open(segment)?;
-            open.fetch(place.start(), place.end() - place.start());
-            // No page that the entry does not need: it might be missing.
-            let end = place.end().next_multiple_of(PAGE_BYTES).min(open.end());
-            let len = end - place.start();
+            let len = self.reader.place(last)?.end().max(place.end()) - place.start();
+            open.fetch(place.start(), len);
             let read = self.window.fill(segment, place, len, |buffer, start| {
                 open.file.read_ready(buffer, start)
             });

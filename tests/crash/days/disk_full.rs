@@ -92,7 +92,12 @@ impl SmallDisk {
 
     /// Takes all the room there is.
     fn fill(&self) {
-        let mut file = fs::File::create(self.data().join("filler")).unwrap();
+        let filler = self.data().join("filler");
+        let mut file = fs::File::options()
+            .create(true)
+            .append(true)
+            .open(filler)
+            .unwrap();
         let block = vec![1; 64 * 1024];
         while file.write_all(&block).is_ok() {}
         while file.write_all(&[1]).is_ok() {}
@@ -271,7 +276,6 @@ async fn a_checkpoint_without_room_is_made_later() {
     let failed = server.log().contains("failed to save a snapshot");
     assert!(failed, "{}", server.log());
     // It starts as well, and serves reads, while the disk has no room at all.
-    disk.make_room();
     disk.fill();
     server.kill();
     server.restart().unwrap();
@@ -293,4 +297,30 @@ async fn a_checkpoint_without_room_is_made_later() {
     let mut client = Client::connect(&server.client_url()).await.unwrap();
     check(&mut client, "first", written).await;
     check(&mut client, "second", 60).await;
+}
+
+/// The engine of the checkpoint writes while it opens, and has room of its own for that.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_with_a_checkpoint_starts_on_a_full_disk_again_and_again() {
+    let disk = SmallDisk::mount();
+    let mut options = Options::new(disk.server()).flags(["--snapshot-count=10"]);
+    options.dir = Some(disk.dir.path().to_path_buf());
+    let mut server = Server::start_with(options).unwrap();
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    for number in 0..12 {
+        let value = vec![number; VALUE_BYTES];
+        client
+            .put(format!("first{number:04}"), value, 0)
+            .await
+            .unwrap();
+    }
+    let saved = || server.log().contains("saved snapshot");
+    assert!(eventually(NOTICE_LIMIT, saved), "{}", server.log());
+    for _ in 0..3 {
+        server.kill();
+        disk.fill();
+        server.restart().unwrap();
+        let mut client = Client::connect(&server.client_url()).await.unwrap();
+        check(&mut client, "first", 12).await;
+    }
 }

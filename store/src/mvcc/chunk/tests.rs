@@ -65,50 +65,120 @@ fn both_entries_give_back_what_went_in() {
         assert_eq!(count(&built.values), 4);
         let values = Values::open(built.values.into()).unwrap();
         for header in &headers {
-            let (found, lease) = values.get(header.rev).unwrap();
+            let (found, lease) = values.get(header.rev, header.value_len).unwrap();
             assert_eq!(found, value(header));
             assert_eq!(lease, header.lease);
         }
-        assert!(values.get(Revision { main: 6, sub: 1 }).is_none());
+        assert!(values.get(Revision { main: 6, sub: 1 }, 0).is_err());
     }
+}
+
+/// Records for many blocks.
+fn many() -> Vec<Header> {
+    (5..25)
+        .map(|main| header(main, 0, "a", main % 3, 90))
+        .collect()
+}
+
+/// Values that are all different: ones that pack, and ones that do not.
+const DISTINCT: [fn(&Header) -> Vec<u8>; 2] = [
+    |header| format!("{:0>1$}", header.rev.main, header.value_len).into_bytes(),
+    |header| {
+        unlike(header)
+            .iter()
+            .map(|byte| byte ^ header.rev.main as u8)
+            .collect()
+    },
+];
+
+fn entry_of(headers: &[Header], value: fn(&Header) -> Vec<u8>) -> Bytes {
+    let mut builder = Builder::default();
+    for header in headers {
+        builder.push(header, &value(header));
+    }
+    builder.finish().values.into()
+}
+
+/// Reads one value without the checksum of the whole entry; tells how many bytes that took beside the head.
+fn read_one(entry: &Bytes, header: &Header) -> Result<((Bytes, i64), usize), Damage> {
+    let mut read = 0;
+    let head = Head::of_beginning(entry).ok_or("no head")?;
+    let values = head.select(header.rev..=header.rev)?.fetch(|part| {
+        read += part.len();
+        entry
+            .get(part)
+            .map(Bytes::copy_from_slice)
+            .ok_or("beyond the end")
+    })?;
+    Ok((values.get(header.rev, header.value_len)?, read))
 }
 
 #[test]
 fn one_value_of_many_blocks_is_read_without_the_others() {
-    let headers: Vec<Header> = (5..25)
-        .map(|main| header(main, 0, "a", main % 3, 90))
-        .collect();
-    let value = |header: &Header| format!("{:0>90}", header.rev.main).into_bytes();
-    let mut builder = Builder::default();
-    for header in &headers {
-        builder.push(header, &value(header));
-    }
-    let entry = Bytes::from(builder.finish().values);
-    assert!(entry.len() < 20 * 90 / 2, "{} bytes", entry.len());
-    let all = Values::open(entry.clone()).unwrap();
-    for header in &headers {
-        let expected = Some((value(header).into(), header.lease));
-        assert_eq!(all.get(header.rev), expected);
-        let one = Values::open_verified(entry.clone(), Some(header.rev)).unwrap();
-        assert_eq!(one.get(header.rev), expected);
-        assert_eq!(one.count(), 1);
+    let headers = many();
+    for value in DISTINCT {
+        let entry = entry_of(&headers, value);
+        assert!(Head::of_beginning(&entry).unwrap().len() < entry.len() / 3);
+        let all = Values::open(entry.clone()).unwrap();
+        for header in headers.iter().chain(headers.iter().rev()) {
+            let expected = (value(header).into(), header.lease);
+            assert_eq!(all.get(header.rev, header.value_len).unwrap(), expected);
+            let (one, read) = read_one(&entry, header).unwrap();
+            assert_eq!(one, expected);
+            assert!(read < entry.len() / 5, "{read} of {} bytes", entry.len());
+        }
     }
 }
 
 #[test]
-fn values_that_the_release_before_packed_are_read() {
-    let (headers, built) = sample(unlike);
-    let (count, first, mut cursor) = start(&built.values).unwrap();
-    let rest = cursor.take(cursor.len()).unwrap();
-    let mut len = Vec::new();
-    put(&mut len, rest.len() as u64);
-    let packed = lz4_flex::block::compress(rest);
-    let entry = seal(count | 1 << 32, first, &[&len, &packed]);
-    assert_eq!(unpacked_len(&entry), rest.len());
-    let values = Values::open(entry.into()).unwrap();
-    for header in &headers {
-        let expected = Some((unlike(header).into(), header.lease));
-        assert_eq!(values.get(header.rev), expected);
+fn no_flipped_bit_makes_another_value_of_one_that_is_read_alone() {
+    let headers = &many()[..6];
+    for value in DISTINCT {
+        let entry = entry_of(headers, value);
+        for bit in 0..entry.len() * 8 {
+            let mut damaged = entry.to_vec();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            let damaged = Bytes::from(damaged);
+            for header in headers {
+                if let Ok((found, _)) = read_one(&damaged, header) {
+                    assert_eq!(found, (value(header).into(), header.lease), "bit {bit}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn values_in_all_earlier_formats_are_read() {
+    use lz4_flex::block::{compress, compress_with_dict};
+    let numbers = |numbers: &[usize]| {
+        let mut out = Vec::new();
+        numbers
+            .iter()
+            .for_each(|number| put(&mut out, *number as u64));
+        out
+    };
+    let headers = [header(5, 0, "a", 0, 5_000), header(7, 2, "b", 4, 100)];
+    let [first, second] = [&headers[0], &headers[1]].map(DISTINCT[0]);
+    let head = [numbers(&[0, 0, 0, 5_000, 2, 2, 2, 100, 8]), first].concat();
+    let plain = [&head[..], &second].concat();
+    let packed = [numbers(&[plain.len()]), compress(&plain)].concat();
+    let (one, other) = (compress(&head), compress_with_dict(&second, &head));
+    let blocks = [
+        numbers(&[plain.len(), head.len(), one.len()]),
+        one,
+        numbers(&[other.len()]),
+        other,
+    ]
+    .concat();
+    for (mark, body) in [(0, plain), (1 << 32, packed), (1 << 33, blocks)] {
+        let entry = seal(2 | mark, headers[0].rev, &[&body]);
+        assert!(Head::of_beginning(&entry).is_none());
+        let values = Values::open(entry.into()).unwrap();
+        for header in &headers {
+            let expected = (DISTINCT[0](header).into(), header.lease);
+            assert_eq!(values.get(header.rev, header.value_len), Ok(expected));
+        }
     }
 }
 
@@ -151,7 +221,7 @@ fn malformed_bodies_with_a_good_checksum_are_refused_without_panic() {
                 let crc = crc32c::crc32c(&damaged[CRC_BYTES..]);
                 damaged[..CRC_BYTES].copy_from_slice(&crc.to_le_bytes());
                 let _ = read_headers(&damaged, |_| {});
-                let _ = Values::open(damaged.into());
+                let _ = Values::open(damaged.into()).map(|values| values.get(built.last, 300));
             }
         }
     }
@@ -167,7 +237,7 @@ fn chunks_that_are_nearly_right_are_refused() {
         let _ = read_headers(bytes, |_| {});
         let opened = Values::open(Bytes::copy_from_slice(bytes));
         if let Ok(values) = opened {
-            values.get(Revision { main: 5, sub: 2 });
+            let _ = values.get(Revision { main: 5, sub: 2 }, 3);
         }
     });
 }

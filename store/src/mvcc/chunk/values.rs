@@ -1,246 +1,331 @@
-//! The values of a chunk: packed where that saves something, in blocks, so that one is read without
-//! most others. [The chunk](super) draws the bytes.
+//! The values of a chunk, in blocks that are read, verified and unpacked each by itself. [The chunk](super) draws the bytes.
 
-use std::sync::OnceLock;
+use std::borrow::Cow;
+use std::cell::{Cell, OnceCell};
+use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 
-use super::{Damage, Header, LEASE, lease_flag, put_rev, seal, start, take_rev, verify};
+use super::{
+    CRC_BYTES, Damage, LEASE, earlier, lease_flag, put_rev, seal, start, take_rev, verify,
+};
 use crate::mvcc::revision::Revision;
 use crate::mvcc::varint::{Cursor, put, put_signed};
 
-/// Marks the count of an entry whose rest is packed as a whole.
-const PACKED: u64 = 1 << 32;
-/// Marks the count of an entry whose values are packed in blocks.
-const BLOCKS: u64 = 1 << 33;
-/// All marks.
-pub(super) const MARKS: u64 = PACKED | BLOCKS;
-/// A block ends with the value that brings it to so many bytes.
-const BLOCK_BYTES: usize = if cfg!(test) { 200 } else { 4 << 10 };
+/// Marks the count of an entry that has a table of its blocks.
+const TABLE: u64 = 1 << 34;
+/// The bits of a count that tell the format.
+pub(super) const MARKS: u64 = 7 << 32;
+/// A block that is half full takes no record that would bring it beyond so many bytes, or records.
+const BLOCK_BYTES: usize = if cfg!(test) { 200 } else { 2 << 10 };
+const BLOCK_RECORDS: usize = 32;
 /// An LZ4 block never unpacks to more times its length.
 const LZ4_RATIO_MAX: usize = 255;
+
+const MALFORMED: Damage = "the table of blocks is malformed";
 
 /// Collects the values of records in revision order.
 #[derive(Debug, Default)]
 pub(super) struct Packer {
-    places: Vec<u8>,
-    values: Vec<u8>,
-    /// Where blocks end, the last one excepted.
-    ends: Vec<usize>,
+    /// Each with its first revision.
+    blocks: Vec<(Revision, Vec<u8>)>,
+    /// Records in the last block, and the revision of the last of them.
+    records: usize,
+    last: Revision,
 }
 
 impl Packer {
-    /// Adds the value of the record that follows the one at `last`.
-    pub(super) fn push(&mut self, last: Revision, header: &Header, value: &[u8]) {
-        put_rev(&mut self.places, last, header.rev);
-        self.places.push(lease_flag(header.lease));
-        put(&mut self.places, value.len() as u64);
-        if header.lease != 0 {
-            put_signed(&mut self.places, header.lease);
+    pub(super) fn push(&mut self, rev: Revision, lease: i64, value: &[u8]) {
+        let is_full = |(_, block): &(_, Vec<u8>)| {
+            (block.len() >= BLOCK_BYTES / 2 && block.len() + value.len() >= BLOCK_BYTES)
+                || self.records == BLOCK_RECORDS
+        };
+        if self.blocks.last().is_none_or(is_full) {
+            self.blocks
+                .push((rev, Vec::with_capacity(BLOCK_BYTES + value.len())));
+            (self.records, self.last) = (0, rev);
         }
-        self.values.extend_from_slice(value);
-        let block = self.ends.last().copied().unwrap_or(0);
-        if self.values.len() - block >= BLOCK_BYTES {
-            self.ends.push(self.values.len());
+        let (_, block) = self.blocks.last_mut().expect("one was just ensured");
+        put_rev(block, self.last, rev);
+        block.push(lease_flag(lease));
+        put(block, value.len() as u64);
+        if lease != 0 {
+            put_signed(block, lease);
         }
+        block.extend_from_slice(value);
+        (self.records, self.last) = (self.records + 1, rev);
     }
 
-    /// The entry of all of them, packed if that saves an eighth: reading it costs some microseconds
-    /// more.
+    /// The entry of all of them. A block is packed if that saves an eighth.
     pub(super) fn seal(&self, count: u64, first: Revision) -> Vec<u8> {
-        let values = &self.values;
-        let mut ends = self.ends.iter().copied().chain([values.len()]);
-        let mut from = ends.next().unwrap_or(0);
-        let head = [&self.places, &values[..from]].concat();
-        let packed_head = lz4_flex::block::compress(&head);
-        let (mut lengths, mut blocks) = (Vec::new(), Vec::new());
-        for to in ends {
-            let block = lz4_flex::block::compress_with_dict(&values[from..to], &head);
-            put(&mut lengths, block.len() as u64);
-            blocks.extend_from_slice(&block);
-            from = to;
+        let (mut table, mut stored, mut last) = (Vec::new(), Vec::new(), first);
+        for (at, (rev, block)) in self.blocks.iter().enumerate() {
+            let packed = match at {
+                0 => lz4_flex::block::compress(block),
+                _ => lz4_flex::block::compress_with_dict(block, &self.blocks[0].1),
+            };
+            let bytes = match packed.len() < block.len() / 8 * 7 {
+                true => Cow::Owned(packed),
+                false => Cow::Borrowed(&block[..]),
+            };
+            put_rev(&mut table, last, *rev);
+            put(&mut table, block.len() as u64);
+            put(&mut table, bytes.len() as u64);
+            stored.push((block_checksum(*rev, &bytes), bytes));
+            last = *rev;
         }
-        let len = self.places.len() + values.len();
-        if packed_head.len() + lengths.len() + blocks.len() >= len / 8 * 7 {
-            return seal(count, first, &[&self.places, values]);
-        }
-        let mut sizes = Vec::new();
-        for size in [len, head.len(), packed_head.len()] {
-            put(&mut sizes, size as u64);
-        }
-        let parts = [&sizes[..], &packed_head, &lengths, &blocks];
-        seal(count | BLOCKS, first, &parts)
+        let mut table_len = Vec::new();
+        put(&mut table_len, table.len() as u64);
+        let mut parts = vec![&table_len[..], &table];
+        parts.extend(stored.iter().flat_map(|(crc, bytes)| [&crc[..], bytes]));
+        seal(count | TABLE, first, &parts)
     }
+}
+
+/// It covers the revision as well, so that a damaged table cannot pass one block off as another.
+fn block_checksum(first: Revision, stored: &[u8]) -> [u8; CRC_BYTES] {
+    let rev = [first.main.to_le_bytes(), first.sub.to_le_bytes()];
+    crc32c::crc32c_append(crc32c::crc32c(rev.as_flattened()), stored).to_le_bytes()
 }
 
 /// How many bytes an entry would have if it were not packed; of one that is none, its own.
 pub(in crate::mvcc) fn unpacked_len(entry: &[u8]) -> usize {
-    let packed = match start(entry) {
-        Ok((marked, _, mut cursor)) if marked & MARKS != 0 => cursor.size(),
-        _ => None,
-    };
-    packed.unwrap_or(entry.len())
+    let mut len = entry.len();
+    let table = read_table(entry, |row| len = len.saturating_add(row.saved()));
+    table.map_or(entry.len(), |()| len)
 }
 
-/// A values entry, open for reading.
+/// What the table says of a block.
 #[derive(Debug, Clone)]
-pub(in crate::mvcc) struct Values {
-    /// The dictionary of all blocks but the first.
-    head: Bytes,
-    places: Vec<Place>,
-    blocks: Vec<Block>,
-}
-
-/// Where one value lies, in bytes from the first one's begin.
-#[derive(Debug, Clone, Copy)]
-struct Place {
-    rev: Revision,
-    lease: i64,
-    from: u32,
-    to: u32,
-}
-
-/// Neighbouring values.
-#[derive(Debug, Clone)]
-struct Block {
-    /// Where the first one lies.
-    from: usize,
+struct Row {
+    first: Revision,
+    /// Bytes when unpacked.
     len: usize,
-    packed: Bytes,
-    /// Filled when one of them is wanted; nothing if it cannot be.
-    values: OnceLock<Option<Bytes>>,
+    /// Where it lies in the entry, with its checksum.
+    stored: Range<usize>,
+}
+
+impl Row {
+    /// Bytes that packing has saved: none of a block that is not packed.
+    fn saved(&self) -> usize {
+        self.len.saturating_sub(self.stored.len() - CRC_BYTES)
+    }
+
+    /// Verifies and unpacks the block.
+    fn open(&self, stored: &Bytes, dictionary: &[u8]) -> Result<Bytes, Damage> {
+        let (crc, body) = stored.split_first_chunk().ok_or(MALFORMED)?;
+        if *crc != block_checksum(self.first, body) {
+            return Err("checksum does not match");
+        }
+        match self.saved() {
+            0 => Ok(stored.slice(CRC_BYTES..)),
+            _ => unpack(body, self.len, dictionary).map(Bytes::from),
+        }
+    }
+}
+
+/// Visits the rows of the table, which the beginning of an entry has.
+fn read_table(beginning: &[u8], mut visit: impl FnMut(Row)) -> Option<()> {
+    let (marked, mut first, mut cursor) = start(beginning).ok()?;
+    let table_len = cursor.size().filter(|_| marked & MARKS == TABLE)?;
+    let mut table = Cursor::new(cursor.take(table_len)?);
+    let mut from = beginning.len() - cursor.len();
+    while !table.is_empty() {
+        first = take_rev(&mut table, first)?;
+        let len = table.size()?;
+        let to = from.checked_add(CRC_BYTES)?.checked_add(table.size()?)?;
+        visit(Row {
+            first,
+            len,
+            stored: from..to,
+        });
+        from = to;
+    }
+    Some(())
+}
+
+/// The beginning of an entry: its table at least, and its dictionary where blocks need it. Who keeps it finds any value
+/// with one read.
+#[derive(Debug, Clone)]
+pub(in crate::mvcc) struct Head(Bytes);
+
+impl Head {
+    /// Of a whole entry, in any format; it is verified.
+    pub(in crate::mvcc) fn of_entry(entry: Bytes) -> Result<Self, Damage> {
+        verify(&entry)?;
+        match start(&entry)?.0 & MARKS {
+            TABLE => Ok(Self(entry)),
+            _ => Ok(Self(earlier::convert(&entry)?.into())),
+        }
+    }
+
+    /// As much of the `beginning` of an entry as is a head; `None` if that is too short, or of an earlier format.
+    pub(in crate::mvcc) fn of_beginning(beginning: &[u8]) -> Option<Self> {
+        let (mut dictionary, mut is_needed) = (None, false);
+        read_table(beginning, |row| match dictionary {
+            None => dictionary = Some(row.stored),
+            Some(_) => is_needed |= row.saved() > 0,
+        })?;
+        let len = dictionary.map(|stored| if is_needed { stored.end } else { stored.start })?;
+        Some(Self(Bytes::copy_from_slice(beginning.get(..len)?)))
+    }
+
+    /// Bytes it holds.
+    pub(in crate::mvcc) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// The blocks that have the values of `revs`.
+    pub(in crate::mvcc) fn select(self, revs: RangeInclusive<Revision>) -> Result<Values, Damage> {
+        let (mut dictionary, mut blocks) = (None, Vec::new());
+        let table = read_table(&self.0, |row| {
+            dictionary.get_or_insert_with(|| row.clone());
+            if row.first <= *revs.start() {
+                blocks.clear();
+            }
+            if row.first <= *revs.end() {
+                blocks.push(Block::new(row));
+            }
+        });
+        Ok(Values {
+            dictionary: Block::new(table.and(dictionary).ok_or(MALFORMED)?),
+            blocks,
+            head: self.0,
+            rest: (0, Bytes::new()),
+        })
+    }
+}
+
+/// Blocks of an entry that follow one another, open for reading.
+#[derive(Debug)]
+pub(in crate::mvcc) struct Values {
+    /// The entry's first block.
+    dictionary: Block,
+    blocks: Vec<Block>,
+    head: Bytes,
+    /// Another part of the entry, and before it where it begins.
+    rest: (usize, Bytes),
+}
+
+#[derive(Debug)]
+struct Block {
+    row: Row,
+    /// Filled when one of them is wanted.
+    records: OnceCell<Result<Bytes, Damage>>,
+    /// The record that was read last, and where it ends: many are read in their order.
+    read: Cell<(Revision, usize)>,
+}
+
+impl Block {
+    fn new(row: Row) -> Self {
+        Self {
+            read: Cell::new((row.first, 0)),
+            row,
+            records: OnceCell::new(),
+        }
+    }
 }
 
 impl Values {
-    /// Verifies the entry and reads its places.
+    /// All values of a whole entry; it is verified.
     pub(in crate::mvcc) fn open(entry: Bytes) -> Result<Self, Damage> {
-        verify(&entry)?;
-        Self::open_verified(entry, None)
-    }
-
-    /// The same for an entry that was verified, and for `only` one of its values if one is named.
-    pub(in crate::mvcc) fn open_verified(
-        entry: Bytes,
-        only: Option<Revision>,
-    ) -> Result<Self, Damage> {
-        const MALFORMED: Damage = "head is malformed";
-        let (marked, first, mut cursor) = start(&entry)?;
-        let mut size = || cursor.size().ok_or(MALFORMED);
-        let (head, others) = match marked & MARKS {
-            0 => (entry.slice(entry.len() - cursor.len()..), None),
-            PACKED => {
-                let len = size()?;
-                let packed = cursor.take(cursor.len()).unwrap_or_default();
-                (unpack(packed, len, &[])?, None)
-            }
-            _ => {
-                let (_all, len, packed) = (size()?, size()?, size()?);
-                let head = unpack(cursor.take(packed).ok_or(MALFORMED)?, len, &[])?;
-                (head, Some(entry.slice(entry.len() - cursor.len()..)))
-            }
+        let last = Revision {
+            main: i64::MAX,
+            sub: i64::MAX,
         };
-        let count = usize::try_from(marked & !MARKS).map_err(|_| MALFORMED)?;
-        let mut cursor = Cursor::new(&head);
-        let kept = only.map_or(count.min(head.len()), |_| 1);
-        let mut places = Vec::with_capacity(kept);
-        let mut ends = Vec::new();
-        let mut rev = first;
-        let mut bytes = 0_usize;
-        for _ in 0..count {
-            let place = next_place(&mut cursor, rev, &mut bytes).ok_or("a place is malformed")?;
-            rev = place.rev;
-            if others.is_some() && bytes - ends.last().unwrap_or(&0) >= BLOCK_BYTES {
-                ends.push(bytes);
-            }
-            if only.is_none_or(|only| only == rev) {
-                places.push(place);
-            }
-        }
-        ends.push(bytes);
-        let values = head.slice(head.len() - cursor.len()..);
-        if values.len() != ends[0] {
-            return Err("values are not as long as their places say");
-        }
-        let mut blocks = vec![Block {
-            from: 0,
-            len: values.len(),
-            packed: Bytes::new(),
-            values: OnceLock::from(Some(values)),
-        }];
-        if let Some(others) = others {
-            take_blocks(&others, &ends, &mut blocks).ok_or("a block is malformed")?;
-        }
-        Ok(Self {
-            head,
-            places,
-            blocks,
-        })
+        Head::of_entry(entry)?.select(Revision::default()..=last)
     }
 
-    /// How many there are.
-    pub(in crate::mvcc) fn count(&self) -> usize {
-        self.places.len()
+    /// Has `read` bring the part of the entry that the blocks need beside the head, if they need any.
+    pub(in crate::mvcc) fn fetch<E>(
+        mut self,
+        read: impl FnOnce(Range<usize>) -> Result<Bytes, E>,
+    ) -> Result<Self, E> {
+        if let (Some(first), Some(last)) = (self.blocks.first(), self.blocks.last())
+            && last.row.stored.end > self.head.len()
+        {
+            let part = first.row.stored.start..last.row.stored.end;
+            self.rest = (part.start, read(part)?);
+        }
+        Ok(self)
     }
 
-    /// The value and lease of `rev`; the value shares the memory of its neighbours.
-    pub(in crate::mvcc) fn get(&self, rev: Revision) -> Option<(Bytes, i64)> {
-        let at = self
-            .places
-            .binary_search_by_key(&rev, |place| place.rev)
-            .ok()?;
-        let place = self.places[at];
-        let (from, to) = (place.from as usize, place.to as usize);
-        let after = self.blocks.partition_point(|block| block.from <= from);
-        let block = &self.blocks[after - 1];
-        let unpacked = || unpack(&block.packed, block.len, &self.head).ok();
-        let values = block.values.get_or_init(unpacked).as_ref()?;
-        let value = values.slice(from - block.from..to - block.from);
-        Some((value, place.lease))
+    /// The value and lease of `rev`, a value of `len` bytes; it shares the memory of its neighbours.
+    pub(in crate::mvcc) fn get(&self, rev: Revision, len: usize) -> Result<(Bytes, i64), Damage> {
+        const MISSING: Damage = "a record is not as its header says";
+        let after = self.blocks.partition_point(|block| block.row.first <= rev);
+        let block = self.blocks[..after].last().ok_or(MISSING)?;
+        let records = self.records(block)?;
+        let (mut last, from) = match block.read.get() {
+            (last, end) if last < rev => (last, end),
+            _ => (block.row.first, 0),
+        };
+        let mut cursor = Cursor::new(&records[from..]);
+        while let Some(place) = Place::take(&mut cursor, last)
+            && let Some(value) = cursor.take(place.len)
+        {
+            if (place.rev, place.len) == (rev, len) {
+                block.read.set((rev, records.len() - cursor.len()));
+                return Ok((records.slice_ref(value), place.lease));
+            }
+            last = place.rev;
+        }
+        Err(MISSING)
+    }
+
+    fn records<'a>(&'a self, block: &'a Block) -> Result<&'a Bytes, Damage> {
+        let is_first = block.row.stored == self.dictionary.row.stored;
+        let block = if is_first { &self.dictionary } else { block };
+        let records = block.records.get_or_init(|| {
+            let dictionary: &[u8] = match is_first || block.row.saved() == 0 {
+                true => &[],
+                false => self.records(&self.dictionary)?,
+            };
+            let stored = self.stored(&block.row.stored).ok_or(MALFORMED)?;
+            block.row.open(&stored, dictionary)
+        });
+        records.as_ref().map_err(|damage| *damage)
+    }
+
+    /// A part of the entry, if it is at hand.
+    fn stored(&self, part: &Range<usize>) -> Option<Bytes> {
+        let (from, bytes) = match part.end <= self.head.len() {
+            true => (0, &self.head),
+            false => (self.rest.0, &self.rest.1),
+        };
+        let part = part.start.checked_sub(from)?..part.end - from;
+        (part.end <= bytes.len()).then(|| bytes.slice(part))
     }
 }
 
-/// Adds the blocks behind the first one, which `ends` bound.
-fn take_blocks(others: &Bytes, ends: &[usize], blocks: &mut Vec<Block>) -> Option<()> {
-    let mut cursor = Cursor::new(others);
-    let lengths: Option<Vec<usize>> = ends[1..].iter().map(|_| cursor.size()).collect();
-    for (bounds, packed) in ends.windows(2).zip(lengths?) {
-        let start = others.len() - cursor.len();
-        cursor.take(packed)?;
-        blocks.push(Block {
-            from: bounds[0],
-            len: bounds[1] - bounds[0],
-            packed: others.slice(start..start + packed),
-            values: OnceLock::new(),
-        });
+/// What is said of a value.
+pub(super) struct Place {
+    pub(super) rev: Revision,
+    pub(super) lease: i64,
+    pub(super) len: usize,
+}
+
+impl Place {
+    /// That of the record which follows the one at `last`.
+    pub(super) fn take(cursor: &mut Cursor<'_>, last: Revision) -> Option<Self> {
+        let rev = take_rev(cursor, last)?;
+        let flags = cursor.byte()?;
+        let len = cursor.size()?;
+        let lease = match flags & LEASE {
+            0 => 0,
+            _ => cursor.signed()?,
+        };
+        Some(Self { rev, lease, len })
     }
-    cursor.is_empty().then_some(())
 }
 
 /// An LZ4 block of `len` bytes.
-fn unpack(packed: &[u8], len: usize, dictionary: &[u8]) -> Result<Bytes, Damage> {
+pub(super) fn unpack(packed: &[u8], len: usize, dictionary: &[u8]) -> Result<Vec<u8>, Damage> {
     if len > packed.len().saturating_mul(LZ4_RATIO_MAX) {
         return Err("values are not as long as they should be");
     }
     match lz4_flex::block::decompress_with_dict(packed, len, dictionary) {
-        Ok(values) if values.len() == len => Ok(values.into()),
+        Ok(values) if values.len() == len => Ok(values),
         _ => Err("values cannot be unpacked"),
     }
-}
-
-fn next_place(cursor: &mut Cursor<'_>, last: Revision, bytes: &mut usize) -> Option<Place> {
-    let rev = take_rev(cursor, last)?;
-    let flags = cursor.byte()?;
-    let from = *bytes;
-    *bytes = from.checked_add(cursor.size()?)?;
-    let lease = if flags & LEASE != 0 {
-        cursor.signed()?
-    } else {
-        0
-    };
-    Some(Place {
-        rev,
-        lease,
-        from: u32::try_from(from).ok()?,
-        to: u32::try_from(*bytes).ok()?,
-    })
 }

@@ -60,7 +60,7 @@ impl<T> Counted<T> {
     /// Adds what counts of a key's versions, each as `note` has it.
     pub(super) fn add<'a>(
         &mut self,
-        entry: &'a Entry,
+        entry: Entry<'a>,
         rule: &Rule,
         note: impl Fn(&'a Version) -> T,
     ) {
@@ -132,7 +132,7 @@ impl HashPlan {
         let mut seen = 0;
         store.tree.visit(&from, None, Skip::Nothing, |entry| {
             if seen >= SLICE_VERSIONS {
-                self.next = Some(entry.key.clone());
+                self.next = Some(entry.key.into());
                 return ControlFlow::Break(());
             }
             seen += entry.versions.as_slice().len();

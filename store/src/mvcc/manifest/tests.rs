@@ -11,12 +11,12 @@ fn of_format(format: u8) -> Vec<u8> {
 
 #[test]
 fn formats_before_are_read_and_unknown_ones_are_refused() {
-    for format in [2, 3, 4, 5] {
+    for format in [2, 3, 4, 6] {
         let manifest = decode(&of_format(format)).unwrap();
         assert_eq!((manifest.revision, manifest.compacted), (7, 3));
         assert!(manifest.chunks.is_empty());
     }
-    for format in [1, 6] {
+    for format in [1, 5, 7] {
         let error = decode(&of_format(format)).unwrap_err();
         assert!(error.to_string().contains("is not known"), "{error}");
     }

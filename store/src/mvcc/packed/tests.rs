@@ -116,7 +116,17 @@ fn check(packed: &Packed, expected: &[Record]) {
         assert_same(found, expected);
     }
     for expected in expected {
-        assert_same(&packed.get(expected.rev).unwrap(), expected);
+        assert_same(&packed.find(expected.rev).unwrap().record(), expected);
+    }
+    // From any record on, the next one is reached, and never one for another.
+    for (from, first) in expected.iter().enumerate() {
+        for (to, second) in expected.iter().enumerate() {
+            let mut iter = packed.find(first.rev).unwrap();
+            match iter.seek(second.rev) {
+                true => assert_same(&iter.record(), second),
+                false => assert_ne!(to, from + 1),
+            }
+        }
     }
     assert_eq!(packed.last(), expected[expected.len() - 1].rev);
 }
@@ -153,9 +163,9 @@ fn revisions_that_are_not_there_are_not_found() {
     let packed = Packed::new(&all);
     for main in 0..300 {
         let is_there = (10..210).contains(&main) && main % 2 == 0;
-        assert_eq!(packed.get(Revision { main, sub: 3 }).is_some(), is_there);
-        assert!(packed.get(Revision { main, sub: 2 }).is_none());
-        assert!(packed.get(Revision { main, sub: 4 }).is_none());
+        assert_eq!(packed.find(Revision { main, sub: 3 }).is_some(), is_there);
+        assert!(packed.find(Revision { main, sub: 2 }).is_none());
+        assert!(packed.find(Revision { main, sub: 4 }).is_none());
     }
 }
 

@@ -91,12 +91,16 @@ fn keys_in_order_fill_the_leaves() {
     }
     tree.check();
     let leaves = count_leaves(&tree.root);
-    assert_eq!(leaves, 6_400 / LEAF_MAX, "every leaf is full");
+    assert_eq!(leaves, 6_400 / NODE_MAX, "every leaf is full");
 }
 
 fn count_leaves(node: &Node) -> usize {
     match node {
         Node::Leaf(_) => 1,
-        Node::Branch(children) => children.iter().map(|child| count_leaves(&child.node)).sum(),
+        Node::Branch(children) => children
+            .items()
+            .iter()
+            .map(|child| count_leaves(&child.node))
+            .sum(),
     }
 }

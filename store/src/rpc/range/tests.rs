@@ -250,7 +250,7 @@ impl ValueCursor for Log {
     }
 
     /// Every other value is there without a disk.
-    fn read_ready(&mut self, place: LogRef) -> std::io::Result<Option<Bytes>> {
+    fn read_ready(&mut self, place: LogRef, _: LogRef) -> std::io::Result<Option<Bytes>> {
         let is_held = self.0.state.get().is_some_and(|state| state.is_locked());
         assert!(!is_held, "the log is asked while somebody holds the state");
         Ok((place.offset % 2 == 1).then(|| told(place)))

@@ -44,7 +44,10 @@ fn a_cursor_reads_what_is_there_in_any_order() {
             let read = cursor.read(*position).expect("read");
             assert_eq!(read, data(*index, *len), "entry {index} in order {order}");
             // A disk in memory need not be waited for.
-            assert_eq!(hasty.read_ready(*position).expect("read"), Some(read));
+            assert_eq!(
+                hasty.read_ready(*position, *position).expect("read"),
+                Some(read)
+            );
         }
         match order {
             0 => places.reverse(),
@@ -77,7 +80,10 @@ fn a_cursor_reads_on_behind_what_was_the_end() {
         let positions = wal.append(&entries(index..=index, 1, 100)).expect("append");
         let read = cursor.read(positions[0]).expect("read");
         assert_eq!(read, data(index, 100));
-        assert_eq!(hasty.read_ready(positions[0]).expect("read"), Some(read));
+        assert_eq!(
+            hasty.read_ready(positions[0], positions[0]).expect("read"),
+            Some(read)
+        );
     }
 }
 
@@ -95,4 +101,17 @@ fn a_cursor_refuses_a_damaged_entry_and_goes_on() {
     let read: Vec<bool> = read.map(|read| read.is_ok()).collect();
     // The fourth begins in the damaged sector.
     assert_eq!(read, [true, true, false, false, true]);
+}
+
+#[test]
+fn entries_that_were_announced_take_one_read() {
+    let disk = MemoryDisk::new();
+    let mut wal = create(&disk);
+    let positions = wal.append(&entries(1..=5, 1, 600)).expect("append");
+    let (mut cursor, before) = (wal.reader().cursor(), disk.reads());
+    for (index, position) in (1..).zip(&positions) {
+        let read = cursor.read_ready(*position, positions[4]).expect("read");
+        assert_eq!(read, Some(data(index, 600)));
+    }
+    assert_eq!(disk.reads() - before, 1);
 }

@@ -1,0 +1,228 @@
+//! Blobs that are too large for sled's pages: extents of one file, of which the engine keeps the places (docs/adr/0018).
+//!
+//! sled reads a page whole and keeps it in memory. Of an extent, whoever wants one value reads the part that has it, and
+//! only the system caches it.
+//!
+//! ```text
+//! file:   | slot 4 | slot 0      | gap | slot 1 | ...      each begins at a sector
+//! place:  | offset, 8 BE | length, 8 BE |
+//! ```
+//!
+//! Two rules make a crash harmless: the engine hears of a place only when its bytes are durable, and an extent is written
+//! over only when it is durable that nothing names it.
+
+mod space;
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::path::Path;
+
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
+
+use self::space::Space;
+use crate::disk::{Disk, DiskFile, SECTOR};
+
+/// The file's name in the engine's directory.
+const FILE: &str = "extents";
+/// Bytes that may wait for a sync: more at once would hold up the log, which lies on the same disk.
+const UNSYNCED_BYTES_MAX: usize = 2 << 20;
+
+/// Where a blob lies, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Extent {
+    offset: u64,
+    len: u64,
+}
+
+impl Extent {
+    pub(super) fn encode(self) -> Vec<u8> {
+        [self.offset.to_be_bytes(), self.len.to_be_bytes()].concat()
+    }
+
+    pub(super) fn decode(place: &[u8]) -> Option<Self> {
+        let (offset, len) = place.split_first_chunk()?;
+        Some(Self {
+            offset: u64::from_be_bytes(*offset),
+            len: u64::from_be_bytes(len.try_into().ok()?),
+        })
+    }
+
+    /// With the rest of its last sector: a torn write of its neighbour must not reach it.
+    fn sectors(self) -> Range<u64> {
+        self.offset..self.offset + self.len.next_multiple_of(SECTOR as u64)
+    }
+}
+
+/// See the module.
+pub(super) struct Extents {
+    file: Box<dyn DiskFile>,
+    /// By slot.
+    places: RwLock<Vec<Option<Extent>>>,
+    writer: Mutex<Writer>,
+}
+
+/// What readers need not know.
+#[derive(Default)]
+struct Writer {
+    space: Space,
+    unsynced_bytes: usize,
+    /// Slots of which the engine has an older place.
+    changed: BTreeSet<u32>,
+    /// Extents that are no slot's any more, and that the engine may still name.
+    replaced: Vec<Extent>,
+}
+
+impl Extents {
+    /// The file in `dir`, with the slots that the engine has `kept` places of.
+    pub(super) fn open(disk: &dyn Disk, dir: &Path, kept: &[(u32, Extent)]) -> io::Result<Self> {
+        let path = dir.join(FILE);
+        let damaged =
+            |what| io::Error::new(ErrorKind::InvalidData, format!("the file {FILE} {what}"));
+        let file = match disk.open(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => disk.create(&path, 0)?,
+            other => other?,
+        };
+        disk.sync_dir(dir)?;
+        let size = file.size()?;
+        let mut places = Vec::new();
+        for &(slot, extent) in kept {
+            if extent.offset.saturating_add(extent.len) > size {
+                return Err(damaged(format!("ends before slot {slot} does")));
+            }
+            *place_mut(&mut places, slot) = Some(extent);
+        }
+        let space = Space::around(kept.iter().map(|(_, extent)| extent.sectors()).collect());
+        let space = space.ok_or_else(|| damaged("has two slots in one place".to_owned()))?;
+        Ok(Self {
+            file,
+            places: RwLock::new(places),
+            writer: Mutex::new(Writer {
+                space,
+                ..Writer::default()
+            }),
+        })
+    }
+
+    /// Fills a slot; after an error it is as it was.
+    pub(super) fn put(&self, slot: u32, data: &[u8]) -> io::Result<()> {
+        let writer = &mut *self.writer.lock();
+        if writer.unsynced_bytes >= UNSYNCED_BYTES_MAX {
+            self.sync(writer)?;
+        }
+        let len = data.len() as u64;
+        let offset = writer.space.take(len.next_multiple_of(SECTOR as u64));
+        let extent = Extent { offset, len };
+        if let Err(error) = self.file.write_at(data, offset) {
+            writer.space.give(extent.sectors());
+            return Err(error);
+        }
+        writer.unsynced_bytes += data.len();
+        self.replace(writer, slot, Some(extent));
+        Ok(())
+    }
+
+    /// Clears a slot.
+    pub(super) fn clear(&self, slot: u32) {
+        if self.place(slot).is_some() {
+            self.replace(&mut self.writer.lock(), slot, None);
+        }
+    }
+
+    /// As much of `part` as the slot's blob has; `None` if the slot is clear.
+    pub(super) fn read(&self, slot: u32, part: Range<usize>) -> io::Result<Option<Bytes>> {
+        let Some(extent) = self.place(slot) else {
+            return Ok(None);
+        };
+        let part = super::within(part, extent.len as usize);
+        let mut data = vec![0; part.len()];
+        let read = self
+            .file
+            .read_cached(&mut data, extent.offset + part.start as u64)?;
+        match read == data.len() {
+            true => Ok(Some(data.into())),
+            false => Err(ErrorKind::UnexpectedEof.into()),
+        }
+    }
+
+    /// Makes all slots durable as they are. `keep` gets the places that have changed, if any have, and returns when the
+    /// engine has them durably, all or none.
+    pub(super) fn flush(
+        &self,
+        keep: impl FnOnce(Vec<(u32, Option<Extent>)>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let writer = &mut *self.writer.lock();
+        if writer.changed.is_empty() {
+            return Ok(());
+        }
+        self.sync(writer)?;
+        keep(
+            writer
+                .changed
+                .iter()
+                .map(|&slot| (slot, self.place(slot)))
+                .collect(),
+        )?;
+        writer.changed.clear();
+        self.release(writer)
+    }
+
+    /// All slots from here on are clear.
+    pub(super) fn slots_end(&self) -> u32 {
+        self.places.read().len() as u32
+    }
+
+    /// Bytes of all blobs.
+    pub(super) fn bytes(&self) -> u64 {
+        self.places
+            .read()
+            .iter()
+            .flatten()
+            .map(|extent| extent.len)
+            .sum()
+    }
+
+    fn place(&self, slot: u32) -> Option<Extent> {
+        *self.places.read().get(slot as usize)?
+    }
+
+    fn replace(&self, writer: &mut Writer, slot: u32, extent: Option<Extent>) {
+        let before = std::mem::replace(place_mut(&mut self.places.write(), slot), extent);
+        writer.replaced.extend(before);
+        writer.changed.insert(slot);
+    }
+
+    fn sync(&self, writer: &mut Writer) -> io::Result<()> {
+        self.file.sync()?;
+        writer.unsynced_bytes = 0;
+        Ok(())
+    }
+
+    /// Gives the room of replaced extents back, to later ones and to the file system.
+    fn release(&self, writer: &mut Writer) -> io::Result<()> {
+        writer.replaced.sort_unstable_by_key(|extent| extent.offset);
+        let mut gaps: Vec<Range<u64>> = Vec::new();
+        for extent in writer.replaced.drain(..) {
+            let gap = writer.space.give(extent.sectors());
+            gaps.pop_if(|last| last.start == gap.start);
+            gaps.push(gap);
+        }
+        for gap in gaps {
+            self.file.discard(gap.start, gap.end - gap.start);
+        }
+        match self.file.size()? > writer.space.end() {
+            true => self.file.truncate(writer.space.end()),
+            false => Ok(()),
+        }
+    }
+}
+
+fn place_mut(places: &mut Vec<Option<Extent>>, slot: u32) -> &mut Option<Extent> {
+    let at = slot as usize;
+    places.resize(places.len().max(at + 1), None);
+    &mut places[at]
+}
+
+#[cfg(test)]
+mod tests;

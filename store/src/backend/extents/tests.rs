@@ -1,0 +1,122 @@
+use std::collections::BTreeMap;
+
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use super::*;
+use crate::backend::WHOLE;
+use crate::disk::memory::{Loss, MemoryDisk};
+
+const DIR: &str = "/checkpoint";
+
+/// What the engine has durably: for each slot its place, and what should lie there.
+type Kept = BTreeMap<u32, (Extent, Bytes)>;
+
+fn open(disk: &MemoryDisk, kept: &Kept) -> io::Result<Extents> {
+    disk.create_dir_all(Path::new(DIR))?;
+    let places: Vec<_> = kept
+        .iter()
+        .map(|(slot, (extent, _))| (*slot, *extent))
+        .collect();
+    Extents::open(disk, Path::new(DIR), &places)
+}
+
+/// Cuts the power of a copy of the disk, and finds there all that the engine names.
+fn survives(disk: &MemoryDisk, kept: &Kept, seed: u64) {
+    let disk = disk.fork();
+    disk.crash(Loss::Torn, seed);
+    let extents = open(&disk, kept).unwrap();
+    for (slot, (_, data)) in kept {
+        assert!(
+            extents.read(*slot, WHOLE).unwrap().as_ref() == Some(data),
+            "slot {slot}, seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn what_the_engine_names_survives_torn_writes_at_any_moment() {
+    let mut rng = StdRng::seed_from_u64(1);
+    let (disk, mut kept) = (MemoryDisk::new(), Kept::new());
+    for _ in 0..20 {
+        disk.crash(Loss::Torn, rng.random());
+        let extents = open(&disk, &kept).unwrap();
+        let mut written = BTreeMap::<u32, Bytes>::new();
+        for _ in 0..60 {
+            let slot = rng.random_range(0..8);
+            match rng.random_range(0..10) {
+                0 | 1 => extents.clear(slot),
+                2 => drop(extents.flush(|_| Err(ErrorKind::StorageFull.into()))),
+                3 | 4 => {
+                    let flushed = extents.flush(|changes| {
+                        survives(&disk, &kept, rng.random());
+                        for (slot, extent) in changes {
+                            match extent {
+                                Some(extent) => kept.insert(slot, (extent, written[&slot].clone())),
+                                None => kept.remove(&slot),
+                            };
+                        }
+                        survives(&disk, &kept, rng.random());
+                        Ok(())
+                    });
+                    flushed.unwrap();
+                    for slot in 0..8 {
+                        assert_eq!(
+                            kept.get(&slot).map(|(extent, _)| *extent),
+                            extents.place(slot)
+                        );
+                    }
+                }
+                _ => {
+                    let mut data = vec![0; rng.random_range(1..3_000)];
+                    rng.fill(&mut data[..]);
+                    extents.put(slot, &data).unwrap();
+                    written.insert(slot, data.into());
+                }
+            }
+            survives(&disk, &kept, rng.random());
+        }
+    }
+}
+
+#[test]
+fn gaps_grow_together_and_are_filled_before_the_file_grows() {
+    let mut space = Space::around(vec![30..40, 0..10, 10..20, 42..50]).unwrap();
+    assert_eq!(space.take(2), 40, "the smallest that has room");
+    assert_eq!(space.give(0..10), 0..10);
+    assert_eq!(space.take(11), 50);
+    assert_eq!(space.give(10..20), 0..30);
+    assert_eq!((space.take(25), space.take(5)), (0, 25));
+    space.give(42..50);
+    assert_eq!((space.give(50..61), space.end()), (42..61, 42));
+}
+
+#[test]
+fn a_write_without_room_changes_nothing() {
+    let disk = MemoryDisk::new();
+    let extents = open(&disk, &Kept::new()).unwrap();
+    extents.put(0, b"before").unwrap();
+    disk.fill_after(Some(600));
+    assert!(extents.put(0, &[1; 2_000]).is_err());
+    assert_eq!(extents.read(0, WHOLE).unwrap().unwrap(), "before");
+    assert_eq!(extents.writer.lock().space.end(), SECTOR as u64);
+}
+
+#[test]
+fn places_that_cannot_be_are_refused() {
+    let disk = MemoryDisk::new();
+    open(&disk, &Kept::new())
+        .unwrap()
+        .put(0, &[1; 2_000])
+        .unwrap();
+    let refusal = |offset| {
+        let place = |offset| (Extent { offset, len: 1_000 }, Bytes::new());
+        let kept = Kept::from([(0, place(0)), (1, place(offset))]);
+        open(&disk, &kept).err().unwrap().to_string()
+    };
+    assert_eq!(refusal(512), "the file extents has two slots in one place");
+    assert_eq!(
+        refusal(u64::MAX),
+        "the file extents ends before slot 1 does"
+    );
+}

@@ -1,0 +1,53 @@
+//! Room on the disk that is kept for opening the engine.
+//!
+//! sled writes while it opens: the rest of its last segment, and its table of pages. A member has to start on a full disk
+//! all the same, and serve reads. So an empty file takes as much room, and gives it up when there is no other.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FallocateFlags, fallocate};
+
+use crate::disk::{Disk, Real};
+
+/// For segments of 512 KiB, and the pages that an empty engine is given.
+const BYTES_MIN: u64 = 4 << 20;
+/// For a slot's two pages in the table, with ten fragments each.
+const BYTES_PER_SLOT: u64 = 512;
+/// The file grows by so many bytes at once, so that it gets what there is of too little room.
+const STEP_BYTES: u64 = 256 << 10;
+
+/// See the module. Nothing here fails: an engine without a reserve works for as long as there is room.
+pub(super) struct Reserve(PathBuf);
+
+impl Reserve {
+    /// That of the engine in `dir`.
+    pub(super) fn of(dir: &Path) -> Self {
+        Self(dir.join("reserve"))
+    }
+
+    /// Takes the room that an engine with so many slots needs, or as much of it as there is.
+    pub(super) fn take(&self, slots: u32) {
+        let wanted = BYTES_MIN + BYTES_PER_SLOT * u64::from(slots);
+        let Ok(file) = File::options().create(true).append(true).open(&self.0) else {
+            return;
+        };
+        let mut len = self.len();
+        while len < wanted && fallocate(&file, FallocateFlags::empty(), len, STEP_BYTES).is_ok() {
+            len += STEP_BYTES;
+        }
+    }
+
+    /// Gives its room up unless the disk has as much besides.
+    pub(super) fn give_if_needed(&self) {
+        let free = Real::buffered().free_bytes(&self.0);
+        if free.is_ok_and(|free| free < self.len()) {
+            // File systems with a journal give blocks out again only once their release is durable.
+            let _ = File::create(&self.0).and_then(|emptied| emptied.sync_all());
+        }
+    }
+
+    fn len(&self) -> u64 {
+        fs::metadata(&self.0).map_or(0, |file| file.len())
+    }
+}

@@ -1,0 +1,74 @@
+//! Values as checkpoints up to format 4 have them. They are converted when they are read, and go as their chunks die.
+//!
+//! Behind checksum, count and first revision, by the mark in the count:
+//!
+//! ```text
+//! none:    | place * count | value * count |
+//! bit 32:  | bytes of the above | the above as one block of LZ4 |
+//! bit 33:  | bytes of the above | bytes of the first block: unpacked, packed | first block: place * count, values |
+//!          | bytes of a block, packed * other blocks | values, with the first block as dictionary * other blocks |
+//! ```
+
+use super::values::{MARKS, Packer, Place, unpack};
+use super::{Damage, start};
+use crate::mvcc::revision::Revision;
+use crate::mvcc::varint::Cursor;
+
+const PACKED: u64 = 1 << 32;
+const BLOCKS: u64 = 1 << 33;
+/// A block ended with the value that brought it to so many bytes.
+const BLOCK_BYTES: usize = 4 << 10;
+
+/// The same entry in the present format.
+pub(super) fn convert(entry: &[u8]) -> Result<Vec<u8>, Damage> {
+    let (marked, first, body) = start(entry)?;
+    let packer = repack(marked, first, body).ok_or("values are malformed")?;
+    Ok(packer.seal(marked & !MARKS, first))
+}
+
+fn repack(marked: u64, first: Revision, mut body: Cursor<'_>) -> Option<Packer> {
+    let head = match marked & MARKS {
+        0 => body.take(body.len())?.to_vec(),
+        PACKED => {
+            let len = body.size()?;
+            unpack(body.take(body.len())?, len, &[]).ok()?
+        }
+        BLOCKS => {
+            let (_all, len, packed) = (body.size()?, body.size()?, body.size()?);
+            unpack(body.take(packed)?, len, &[]).ok()?
+        }
+        _ => return None,
+    };
+    let mut cursor = Cursor::new(&head);
+    let mut places: Vec<Place> = Vec::new();
+    for _ in 0..marked & !MARKS {
+        let last = places.last().map_or(first, |place| place.rev);
+        places.push(Place::take(&mut cursor, last)?);
+    }
+    let mut values = cursor.take(cursor.len())?.to_vec();
+    if marked & MARKS == BLOCKS {
+        let others = &block_lens(&places)?[1..];
+        let packed: Option<Vec<usize>> = others.iter().map(|_| body.size()).collect();
+        for (len, packed) in others.iter().zip(packed?) {
+            values.extend(unpack(body.take(packed)?, *len, &head).ok()?);
+        }
+    }
+    let (mut values, mut packer) = (Cursor::new(&values), Packer::default());
+    for place in places {
+        packer.push(place.rev, place.lease, values.take(place.len)?);
+    }
+    (values.is_empty() && body.is_empty()).then_some(packer)
+}
+
+/// Bytes of the values in each block; the last one may have none.
+fn block_lens(places: &[Place]) -> Option<Vec<usize>> {
+    let (mut lens, mut len) = (Vec::new(), 0_usize);
+    for place in places {
+        len = len.checked_add(place.len)?;
+        if len >= BLOCK_BYTES {
+            lens.push(std::mem::take(&mut len));
+        }
+    }
+    lens.push(len);
+    Some(lens)
+}
