@@ -20,7 +20,7 @@
 //! ```
 //!
 //! And after every 16 MiB that went through the cache, small pages of all shards are read so often
-//! that the large ones go. Values of more than a page of the system lie in [`super::extents`].
+//! that the large ones go. Values of 4 KiB and more lie in [`super::extents`].
 
 use std::fs::File;
 use std::ops::{ControlFlow, Range};
@@ -40,7 +40,7 @@ use crate::disk::Real;
 
 /// Values of so many bytes and more are an extent.
 const EXTENT_BYTES_MIN: usize = 4 << 10;
-/// Bytes of sled's page cache. Blobs are larger than a shard's part of it, and never stay.
+/// Bytes of sled's page cache.
 const CACHE_BYTES: u64 = 8 << 20;
 /// Bytes of blobs that may pile up in the cache before they are driven out.
 const PILE_BYTES_MAX: u64 = 16 << 20;

@@ -21,6 +21,8 @@ use crate::backend::{Backend, Blob, WHOLE};
 
 /// Bound for the heads of values entries that are kept for further reads, in bytes.
 const CACHE_BYTES_MAX: usize = 8 << 20;
+/// What it takes to keep a head, about; that of a single large value has far fewer bytes itself.
+const KEEPING_BYTES: usize = 96;
 /// So many bytes are read for a head; few are longer.
 const HEAD_BYTES: usize = if cfg!(test) { 64 } else { 4 << 10 };
 
@@ -171,17 +173,21 @@ struct Cache {
 }
 
 impl Cache {
+    fn cost(head: &Head) -> usize {
+        head.len() + KEEPING_BYTES
+    }
+
     fn put(&mut self, slot: u32, entry: Head) {
-        self.bytes += entry.len();
+        self.bytes += Self::cost(&entry);
         match self.entries.insert(slot, entry) {
             // Two readers wanted it at once.
-            Some(same) => self.bytes -= same.len(),
+            Some(same) => self.bytes -= Self::cost(&same),
             None => self.order.push_back(slot),
         }
         while self.bytes > CACHE_BYTES_MAX {
             let oldest = self.order.pop_front();
             let gone = oldest.and_then(|slot| self.entries.remove(&slot));
-            self.bytes -= gone.map_or(0, |entry| entry.len());
+            self.bytes -= gone.as_ref().map_or(0, Self::cost);
         }
     }
 }
