@@ -45,6 +45,7 @@ pub mod cluster;
 pub mod corrupt;
 pub mod lease;
 pub mod mvcc;
+mod pace;
 pub mod watch;
 
 pub mod bolt;

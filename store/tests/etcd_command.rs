@@ -305,7 +305,7 @@ fn systemd_is_told() {
     let data = dir.path().join("data");
     let mut running = Running::start(&data, &[], &[("NOTIFY_SOCKET", &path)]);
     let mut message = [0; 64];
-    let count = socket.recv(&mut message).unwrap();
+    let count = harness::uninterrupted(|| socket.recv(&mut message)).unwrap();
     assert_eq!(&message[..count], b"READY=1\n");
     running.wait_for("successfully notified init daemon");
 }

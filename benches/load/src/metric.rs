@@ -16,6 +16,8 @@ pub enum Metric {
     P99Us,
     /// How many times as long the 99th percentile is as it was without what is measured here.
     TimesQuietP99,
+    /// How long the store's own work took beside the load.
+    TookMs,
     /// The server's user and system time, all threads, over the measured window, per operation;
     /// of a cluster, as all figures of processes here, the sum over its members.
     CpuUsPerOp,
@@ -55,6 +57,7 @@ impl Metric {
             Self::P50Us => "p50 ms",
             Self::P99Us => "p99 ms",
             Self::TimesQuietP99 => "p99 / quiet",
+            Self::TookMs => "took ms",
             Self::CpuUsPerOp => "CPU us/op",
             Self::TimesFirstCpu => "CPU / first",
             Self::WrittenBytesPerOp => "written B/op",

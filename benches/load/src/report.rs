@@ -14,11 +14,12 @@ use crate::plan::Goal;
 pub use self::json::json;
 
 /// The columns of the table of figures.
-const FIGURE_COLUMNS: [Metric; 16] = [
+const FIGURE_COLUMNS: [Metric; 17] = [
     Metric::OpsPerSecond,
     Metric::P50Us,
     Metric::P99Us,
     Metric::TimesQuietP99,
+    Metric::TookMs,
     Metric::CpuUsPerOp,
     Metric::GeneratorCpuUsPerOp,
     Metric::WrittenBytesPerOp,

@@ -1,6 +1,6 @@
 //! Who runs the state machine ([`crate::desk`]): changes the state batch by batch, tells the watchers,
-//! then answers who waits. It also starts checkpoints, clears away compacted history when there is
-//! nothing else to do, and puts a received snapshot in the state's place.
+//! then answers who waits. It also starts checkpoints, clears away compacted history between
+//! commands, and puts a received snapshot in the state's place.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,14 +19,15 @@ use crate::clock;
 use crate::cluster::Members;
 use crate::desk::{Desk, HEAVY, Hand, Inbox, Work};
 use crate::metrics::Metrics;
+use crate::pace::Pace;
 use crate::raft::{Committed, Handle, Received};
 use crate::wal::SnapshotMark;
 use crate::{auth, lease, mvcc, read, watch};
 
 /// How long the thread waits for work before it looks after itself.
 const IDLE: Duration = Duration::from_millis(500);
-/// How often a slice of history is removed while there is other work.
-const SLICE_INTERVAL: Duration = Duration::from_millis(10);
+/// How often a compaction looks whether the checkpoint or the hash that it waits for is done.
+const COMPACTION_POLL: Duration = Duration::from_millis(10);
 /// Tasks of one turn at most: whoever took it may have other things to do.
 const TASKS_PER_TURN_MAX: usize = 16;
 /// Commands carried out under one hold of the state's lock at most, so that readers get in.
@@ -118,9 +119,9 @@ pub struct Worker {
 
 struct Run {
     worker: Worker,
-    /// Nothing had been left when it was looked last.
-    is_idle: bool,
-    last_slice: Instant,
+    /// How fast history is removed, and when its next slice is due.
+    pace: Pace,
+    next_slice: Instant,
     /// When a checkpoint that failed is tried again.
     checkpoint_retry: Retry,
     account: Account,
@@ -137,9 +138,9 @@ impl Worker {
         let desk = self.desk.clone();
         let run = Run {
             account: Account::new(self.metrics.clone(), self.warn_after),
+            pace: Pace::between_commands(self.raft.link().applied_index()),
             worker: self,
-            is_idle: true,
-            last_slice: Instant::now(),
+            next_slice: Instant::now(),
             checkpoint_retry: Retry::default(),
             compaction_since: None,
         };
@@ -151,12 +152,10 @@ impl Worker {
 
 impl Hand for Run {
     fn work(&mut self) -> bool {
-        self.is_idle = true;
         for _ in 0..TASKS_PER_TURN_MAX {
             let Some(task) = self.worker.tasks.next() else {
                 break;
             };
-            self.is_idle = false;
             match task {
                 Task::Apply(entries) => self.apply(entries),
                 Task::Read { index, waiters } => {
@@ -179,14 +178,14 @@ impl Hand for Run {
     }
 
     fn look_after(&mut self) -> Duration {
-        if self.is_idle || self.last_slice.elapsed() > SLICE_INTERVAL {
+        if Instant::now() >= self.next_slice {
             self.compact();
         }
         self.start_checkpoint();
         let machine = &self.worker.machine;
         match (machine.is_compacting(), machine.is_hash_waiting()) {
-            (true, false) => Duration::ZERO,
-            (true, true) => SLICE_INTERVAL,
+            (true, false) => self.next_slice.saturating_duration_since(Instant::now()),
+            (true, true) => COMPACTION_POLL,
             (false, _) => IDLE,
         }
     }
@@ -281,8 +280,10 @@ impl Run {
         let slice = Instant::now();
         self.start_hash();
         let outcome = self.worker.machine.compact();
-        self.account.slice(slice.elapsed());
-        self.last_slice = Instant::now();
+        let worked = slice.elapsed();
+        self.account.slice(worked);
+        let applied = self.worker.raft.link().applied_index();
+        self.next_slice = slice + worked + self.pace.rest(worked, applied);
         match outcome {
             Compaction::Idle => return,
             Compaction::More => {}

@@ -32,6 +32,10 @@ use super::revision::Revision;
 use super::state::Store;
 use super::values::ValueReader;
 use crate::backend::{Backend, Batch};
+use crate::pace::Pacer;
+
+/// Bytes that may be written before an export stops giving way: the log grows for as long as it lasts.
+const PATIENCE_BYTES: u64 = 128 << 20;
 
 /// A view of all records, for [`ExportJob::run`] on any thread.
 pub struct ExportJob {
@@ -102,12 +106,15 @@ impl ExportJob {
     }
 
     /// Shows each record to `visit`: where it stands, whether it is a deletion, and the pair (of a
-    /// deletion only the key).
+    /// deletion only the key). Sleeps now and then while others write to the store.
     pub fn run<E: From<Error>>(
         self,
         mut visit: impl FnMut(Revision, bool, KeyValue) -> Result<(), E>,
     ) -> Result<(), E> {
+        let writes = || self.written_since().min(PATIENCE_BYTES);
+        let mut pacer = Pacer::new(writes());
         for chunk in &self.directory {
+            pacer.give_way(writes());
             for (header, value) in live_records(chunk, &*self.backend)? {
                 let (rev, tombstone) = (header.rev, header.tombstone);
                 visit(rev, tombstone, pair(header, value))?;
@@ -115,6 +122,7 @@ impl ExportJob {
         }
         let mut values = ValueReader::new(self.values.as_deref());
         for record in self.sealed.records().filter(|record| !record.is_dead()) {
+            pacer.give_way(writes());
             let value = values.read(&record)?;
             let pair = pair_of(&record, value);
             visit(record.rev, record.tombstone, pair)?;

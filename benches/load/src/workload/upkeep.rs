@@ -1,7 +1,7 @@
 //! What puts feel of the store's own work: of a compaction, and of a snapshot that somebody takes.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use clap::Args;
@@ -86,15 +86,19 @@ impl Upkeep {
         let window = stage.window().await?;
         let quota = Arc::new(Quota::new(Budget::endless()));
         let work = async {
+            let began = Instant::now();
             let done = work.await;
             quota.end();
-            done
+            (done, began.elapsed())
         };
-        let (mut outcome, done) = tokio::join!(closed_loop_of(&pool, clients, puts, &quota), work);
+        let (mut outcome, (done, took)) =
+            tokio::join!(closed_loop_of(&pool, clients, puts, &quota), work);
         if let Err(error) = done {
             outcome.fail(&error);
         }
-        window.close(&stage.phase(phase), outcome).await
+        let mut row = window.close(&stage.phase(phase), outcome).await?;
+        row.figures.insert(Metric::TookMs, took.as_secs_f64() * 1e3);
+        Ok(row)
     }
 }
 
