@@ -2,6 +2,9 @@
 
 use std::fmt::Write;
 
+use prost::Message;
+use proto::etcdserverpb::MemberAddResponse;
+
 /// What one side's outputs contain that the other's do not.
 pub(crate) struct Mask {
     endpoint: String,
@@ -30,9 +33,9 @@ impl Mask {
         format!("{:x}", self.members.last().copied().unwrap_or_default())
     }
 
-    /// Notes the member that `member add` has printed in the simple format or in JSON, or that
+    /// Notes the member that `member add` has printed in the simple format, JSON or protobuf, or that
     /// `member list` shows as one that never started.
-    fn learn_member(&mut self, text: &str) {
+    fn learn_member(&mut self, stdout: &[u8], text: &str) {
         let hex = |id: &str| u64::from_str_radix(id.trim(), 16).ok();
         let simple = text.strip_prefix("Member ").and_then(|rest| {
             let (id, _) = rest.split_once(" added ")?;
@@ -52,7 +55,17 @@ impl Mask {
             let rest = text.strip_prefix("Added member named ")?;
             hex(rest.split_once(" with ID ")?.1.split_once(" to ")?.0)
         };
-        let id = simple.or_else(json).or_else(list).or_else(named);
+        let protobuf = || {
+            let added = MemberAddResponse::decode(stdout).ok()?;
+            // Other answers may decode as well, but do not have it twice.
+            let member = added.member.filter(|new| added.members.contains(new))?;
+            Some(member.id)
+        };
+        let id = simple
+            .or_else(json)
+            .or_else(protobuf)
+            .or_else(list)
+            .or_else(named);
         self.members
             .extend(id.filter(|id| !self.members.contains(id)));
     }
@@ -60,7 +73,7 @@ impl Mask {
     /// Notes the lease that `lease grant` has printed in the simple format, or in JSON.
     pub(crate) fn learn(&mut self, stdout: &[u8]) {
         let text = String::from_utf8_lossy(stdout);
-        self.learn_member(&text);
+        self.learn_member(stdout, &text);
         let simple = text
             .strip_prefix("lease ")
             .filter(|_| text.contains(" granted with TTL(") && !text.contains("remaining"))
@@ -148,8 +161,8 @@ impl Mask {
         }
         for (at, member) in self.members.iter().enumerate() {
             let name = format!("<member {at}>");
-            // Padded as in "Member %16x added", else as it is.
-            text = text.replace(&format!("{member:16x}"), &name);
+            // Padded as in "Member %16x added", else as it is: a blank before a short id is no part of it.
+            text = text.replace(&format!("Member {member:16x}"), &format!("Member {name}"));
             text = text.replace(&format!("{member:x}"), &name);
             text = text.replace(&member.to_string(), &name);
         }
@@ -276,4 +289,25 @@ fn durations(text: &str) -> String {
     }
     out.push_str(rest);
     out
+}
+
+/// Two servers make up the same id only if they are asked within the same second.
+#[test]
+fn members_of_different_ids_look_alike() {
+    let masked = |id: u64| {
+        let member = proto::etcdserverpb::Member {
+            id,
+            ..Default::default()
+        };
+        let added = MemberAddResponse {
+            header: None,
+            member: Some(member.clone()),
+            members: vec![member],
+        };
+        let mut mask = Mask::new("127.0.0.1:1");
+        mask.learn(&added.encode_to_vec());
+        let text = format!("Member {id:16x} removed\n\"ID\" : {id:x}\n");
+        [added.encode_to_vec(), text.into()].map(|printed| mask.bytes(&printed, "/dir"))
+    };
+    assert_eq!(masked(0xfedc_ba98_7654_3210), masked(0x0123_4567_89ab_cdef));
 }

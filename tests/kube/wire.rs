@@ -183,7 +183,7 @@ impl Wire {
     /// Some more bytes; none at the end.
     fn more(&mut self) -> io::Result<usize> {
         let mut piece = [0; 16 * 1024];
-        let length = match self.stream.read(&mut piece) {
+        let length = match harness::uninterrupted(|| self.stream.read(&mut piece)) {
             Ok(length) => length,
             // Some servers end the connection without a word of farewell.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,

@@ -116,7 +116,7 @@ pub(crate) fn datagram(socket: &UdpSocket, target: &str) -> String {
     let mut buffer = [0; 16];
     let answered = socket
         .send_to(b"?", target)
-        .and_then(|_| socket.recv(&mut buffer));
+        .and_then(|_| harness::uninterrupted(|| socket.recv(&mut buffer)));
     answered.map_or_else(
         |error| error.to_string(),
         |length| String::from_utf8_lossy(&buffer[..length]).into_owned(),

@@ -56,7 +56,7 @@ pub use process::signal;
 pub use registry::Registry;
 pub use rustix::process::Signal;
 pub use server::{Options, Server};
-pub use wait::{eventually, eventually_async};
+pub use wait::{eventually, eventually_async, uninterrupted};
 
 /// Finds one of our own built binaries, such as `etcd` or `etcdctl`.
 ///

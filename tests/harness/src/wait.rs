@@ -1,5 +1,6 @@
 //! Waiting for a condition that no one tells of.
 
+use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -43,5 +44,19 @@ pub async fn eventually_async(limit: Duration, mut condition: impl AsyncFnMut() 
             return false;
         }
         tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Reads again if a signal came in between. A read from a socket with a time-out is never resumed by the kernel
+/// (signal(7)), and the child of any other test in the process may end meanwhile.
+///
+/// # Errors
+/// All others of `read`.
+pub fn uninterrupted<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    loop {
+        match read() {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            outcome => return outcome,
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use super::*;
+use crate::uninterrupted;
 
 /// How long bytes that must not arrive are waited for.
 const SILENCE: Duration = Duration::from_millis(100);
@@ -58,14 +59,14 @@ fn receives(stream: &mut TcpStream, text: &str) {
 #[track_caller]
 fn is_silent(stream: &mut TcpStream) {
     stream.set_read_timeout(Some(SILENCE)).unwrap();
-    let error = stream.read(&mut [0]).unwrap_err();
+    let error = uninterrupted(|| stream.read(&mut [0])).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::WouldBlock);
 }
 
 #[track_caller]
 fn is_closed(stream: &mut TcpStream) {
     stream.set_read_timeout(Some(LIMIT)).unwrap();
-    match stream.read(&mut [0]) {
+    match uninterrupted(|| stream.read(&mut [0])) {
         Ok(0) => {}
         Err(error) if error.kind() == ErrorKind::ConnectionReset => {}
         other => panic!("{other:?}"),
