@@ -1,10 +1,13 @@
 //! `cargo xtask ci`: everything that has to hold, in the order in which a failure shows soonest.
 //! `cargo xtask fix` mends what a machine can mend.
 
+use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitStatus, Stdio};
 
 use anyhow::{Context, ensure};
+
+use crate::failures::Failures;
 
 /// A step: what it is called, and the arguments of cargo.
 struct Step(&'static str, &'static [&'static str]);
@@ -74,11 +77,23 @@ fn run_step(workspace: &Path, Step(name, arguments): &Step) -> anyhow::Result<()
         cargo.env("RUSTDOCFLAGS", "-D warnings");
         read_as_the_lints_did(&mut cargo)?;
     }
-    let status = cargo
-        .status()
-        .with_context(|| format!("start cargo for {name}"))?;
-    ensure!(status.success(), "{name} failed ({status})");
+    let (status, report) = follow(&mut cargo).with_context(|| format!("run cargo for {name}"))?;
+    ensure!(status.success(), "{name} failed ({status})\n{report}");
     Ok(())
+}
+
+/// Runs cargo and passes on what it prints: how it ended, and what failed tests have said.
+fn follow(cargo: &mut Command) -> io::Result<(ExitStatus, String)> {
+    let mut child = cargo.stdout(Stdio::piped()).spawn()?;
+    let printed = BufReader::new(child.stdout.take().expect("it is piped"));
+    let mut failures = Failures::default();
+    for line in printed.split(b'\n') {
+        let line = line?;
+        let line = String::from_utf8_lossy(&line);
+        writeln!(io::stdout(), "{line}")?;
+        failures.read(&line);
+    }
+    Ok((child.wait()?, failures.report))
 }
 
 /// Has cargo find what the lints have just read, which it takes for something else when another

@@ -3,6 +3,7 @@
 mod bench;
 mod ci;
 mod codegen;
+mod failures;
 mod kinds;
 mod peers;
 
