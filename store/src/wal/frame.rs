@@ -19,6 +19,8 @@ pub(super) const PAYLOAD_BYTES_MAX: usize = 1 << 30;
 
 /// Memory that an unusually large frame may leave allocated.
 const KEPT_BYTES_MAX: usize = 4 << 20;
+/// After so many smaller frames in a row a large one was unusual. Fresh memory costs more than filling it.
+const SMALL_FRAMES: u8 = 8;
 
 /// Builds frames, one at a time, in the same memory.
 #[derive(Default)]
@@ -26,6 +28,8 @@ pub(super) struct Builder {
     buffer: AlignedBuffer,
     /// Bytes of the frame so far, header included.
     used: usize,
+    /// Frames since the last one beyond [`KEPT_BYTES_MAX`].
+    small_frames: u8,
 }
 
 /// How many bytes a frame with `payload` bytes takes on disk.
@@ -36,7 +40,13 @@ pub(super) fn disk_bytes(payload: usize) -> u64 {
 impl Builder {
     /// Begins a frame that will hold `payload` bytes.
     pub(super) fn begin(&mut self, payload: usize) {
-        self.buffer.shrink(KEPT_BYTES_MAX);
+        self.small_frames = match payload > KEPT_BYTES_MAX {
+            true => 0,
+            false => self.small_frames.saturating_add(1),
+        };
+        if self.small_frames >= SMALL_FRAMES {
+            self.buffer.shrink(KEPT_BYTES_MAX);
+        }
         self.buffer.reset(disk_bytes(payload) as usize);
         self.used = HEADER;
     }
