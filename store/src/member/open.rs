@@ -165,12 +165,17 @@ fn check_mark(
 
 type Log = (Wal, wal::Summary, Vec<(wal::Entry, wal::Position)>);
 
+/// Opens the log, with those of its entries that may have to be carried out again.
 fn read_log(disk: &Arc<dyn Disk>, dir: &Path, options: &wal::Options) -> Result<Log, wal::Error> {
     let mut entries: Vec<(wal::Entry, wal::Position)> = Vec::new();
     let (wal, summary) =
         Wal::open_with(disk.clone(), dir, options.clone(), &mut |step| match step {
             wal::Step::Entry(entry, position) => entries.push((entry.to_entry(), position)),
             wal::Step::Truncate { from } => entries.retain(|(entry, _)| entry.index < from),
+            // A log that is whole may have to stand in for a lost checkpoint; see `check_mark`.
+            wal::Step::Covered(_) if entries.first().is_some_and(|(entry, _)| entry.index == 1) => {
+            }
+            wal::Step::Covered(index) => entries.retain(|(entry, _)| entry.index > index),
         })?;
     if summary.torn_bytes > 0 {
         tracing::warn!(

@@ -1,5 +1,5 @@
-//! Opening: the index is rebuilt from the headers of the chunks that the manifest names. One thread reads them, another
-//! puts the versions into the index.
+//! Opening: the index is rebuilt from the headers of the chunks that the manifest names. One thread reads and sorts them,
+//! another puts the versions into the index.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -121,7 +121,7 @@ fn newest_leases(tree: &Tree, leases: Leases) -> Vec<(Bytes, i64)> {
 
 /// Versions put into the index at once. They are sorted first, because a walk through the tree in
 /// key order finds its nodes in the processor's cache: a third of the time of random order.
-const SORTED_AT_ONCE: usize = 128 << 10;
+const SORTED_AT_ONCE: usize = 64 << 10;
 /// Batches that may wait for the index.
 const BATCHES_MAX: usize = 1;
 
@@ -134,14 +134,15 @@ struct Batch {
 }
 
 impl Batch {
-    fn insert(mut self, tree: &mut Tree) {
+    /// The sort is stable: the versions of a key stay in the order of their revisions.
+    fn sort(&mut self) {
         let keys = &self.keys;
-        self.versions.sort_unstable_by(|(a, version), (b, other)| {
-            let by_key = keys[a.clone()].cmp(&keys[b.clone()]);
-            by_key.then_with(|| version.rev().cmp(&other.rev()))
-        });
+        self.versions.sort_by_key(|(key, _)| &keys[key.clone()]);
+    }
+
+    fn insert(self, tree: &mut Tree) {
         for (key, version) in self.versions {
-            tree.push(&keys[key], |_| version);
+            tree.push(&self.keys[key], |_| version);
         }
     }
 }
@@ -167,6 +168,7 @@ impl Load {
     }
 
     fn hand_over(&mut self) {
+        self.batch.sort();
         // Whoever puts them in ends before this only by a panic, which is passed on.
         let _ = self.full.send(std::mem::take(&mut self.batch));
     }

@@ -109,6 +109,7 @@ impl Wal {
                 let kept = entries.partition_point(|(entry, _)| entry.index < from);
                 entries.truncate(kept);
             }
+            Step::Covered(_) => {}
         })?;
         let replay = Replay {
             metadata: summary.metadata,

@@ -179,6 +179,8 @@ pub enum Step<'a> {
         /// The lowest void index; 0 voids all.
         from: u64,
     },
+    /// A snapshot mark: a checkpoint holds what the entries up to this index did. It never goes back.
+    Covered(u64),
 }
 
 /// What a log says besides its entries.

@@ -288,6 +288,7 @@ impl Reading<'_> {
     fn snapshot(&mut self, mark: SnapshotMark, visit: &mut Visit<'_>) -> Result<(), Error> {
         let effect = self.state.span.mark(&mark);
         self.report(effect, visit)?;
+        visit(Step::Covered(mark.index));
         self.state.snapshot = Some(mark);
         Ok(())
     }

@@ -32,6 +32,15 @@ fn command(number: u64) -> Command {
     })
 }
 
+fn entry(index: u64) -> Entry {
+    Entry {
+        index,
+        term: TERM,
+        kind: 0,
+        data: command(index).encode(index),
+    }
+}
+
 fn carry_out(state: &mut State, numbers: std::ops::RangeInclusive<u64>) {
     for number in numbers {
         let place = Place {
@@ -126,14 +135,8 @@ fn behind() -> (Host, Opened) {
         disk: MemoryDisk::new(),
     };
     let mut opened = host.open();
-    let entries = (1..=ENTRIES).map(|index| Entry {
-        index,
-        term: TERM,
-        kind: 0,
-        data: command(index).encode(index),
-    });
     let batch = Batch {
-        entries: entries.collect(),
+        entries: (1..=ENTRIES).map(entry).collect(),
         hard_state: Some(HardState {
             term: TERM,
             vote: 0,
@@ -332,4 +335,24 @@ fn a_state_that_the_log_went_past_does_not_count() {
     let opened = host.open();
     assert_eq!(opened.state.applied.0, ENTRIES);
     assert!(!received.path.exists());
+}
+
+#[test]
+fn what_a_checkpoint_covers_is_kept_only_of_a_log_that_is_whole() {
+    let (host, mut opened) = behind();
+    let kept = || {
+        let disk: Arc<dyn Disk> = Arc::new(host.disk.fork());
+        let log = read_log(&disk, &host.member().join("wal"), &wal::Options::default());
+        Vec::from_iter(log.unwrap().2.iter().map(|(entry, _)| entry.index))
+    };
+    assert_eq!(kept(), Vec::from_iter(1..=ENTRIES));
+
+    log_mark(&mut opened, AHEAD);
+    let batch = Batch {
+        entries: (AHEAD + 1..=AHEAD + 3).map(entry).collect(),
+        ..Batch::default()
+    };
+    opened.wal.append(&batch).unwrap();
+    log_mark(&mut opened, AHEAD + 2);
+    assert_eq!(kept(), [AHEAD + 3]);
 }

@@ -243,6 +243,7 @@ fn a_visitor_is_told_what_to_drop() {
         steps.push(match step {
             Step::Entry(entry, _) => ("entry", entry.index),
             Step::Truncate { from } => ("truncate", from),
+            Step::Covered(index) => ("covered", index),
         });
     })
     .expect("open");
@@ -253,6 +254,7 @@ fn a_visitor_is_told_what_to_drop() {
         ("truncate", 2),
         ("entry", 2),
         ("truncate", 0),
+        ("covered", 9),
     ];
     assert_eq!(steps, expected);
 }
