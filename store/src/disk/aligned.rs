@@ -22,13 +22,21 @@ impl AlignedBuffer {
 
     /// Makes the buffer `len` zero bytes, dropping what it held.
     pub fn reset(&mut self, len: usize) {
-        if self.bytes.len() < self.start + len || self.bytes.is_empty() {
+        self.start = self.bytes.as_ptr().align_offset(ALIGNMENT);
+        if self.bytes.len() < self.start + len {
             self.bytes = vec![0; len.next_multiple_of(ALIGNMENT) + ALIGNMENT];
             self.start = self.bytes.as_ptr().align_offset(ALIGNMENT);
         } else {
             self.bytes[self.start..self.start + len].fill(0);
         }
         self.len = len;
+    }
+
+    /// The same without the alignment, for a read through the page cache: a sector then costs no two pages of zeros.
+    pub fn reset_anywhere(&mut self, len: usize) {
+        self.bytes.clear();
+        self.bytes.resize(len, 0);
+        (self.start, self.len) = (0, len);
     }
 
     /// Gives memory back if the buffer holds more than `bytes_max` of it.

@@ -44,16 +44,14 @@ impl Window {
         (self.segment == segment && held.len() >= place.sectors * SECTOR).then_some(held)
     }
 
-    /// Has `read` put `len` bytes from `place` on here; nothing is here after an error.
+    /// Has `read` put the bytes from `place` on into the buffer; nothing is here after an error.
     fn fill(
         &mut self,
         segment: u64,
         place: Place,
-        len: u64,
         read: impl FnOnce(&mut [u8], u64) -> io::Result<usize>,
     ) -> io::Result<()> {
         (self.segment, self.start) = (segment, place.start());
-        self.buffer.reset(len as usize);
         let read = read(self.buffer.as_mut_slice(), self.start);
         if read.is_err() {
             self.buffer.reset(0);
@@ -110,12 +108,13 @@ impl Cursor {
             let open = self.reader.open(segment)?;
             let len = self.reader.place(last)?.end().max(place.end()) - place.start();
             open.fetch(place.start(), len);
-            let read = self.window.fill(segment, place, len, |buffer, start| {
+            self.window.buffer.reset_anywhere(len as usize);
+            let read = self.window.fill(segment, place, |buffer, start| {
                 open.file.read_ready(buffer, start)
             });
             match read {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(None),
-                read => read.map_err(Error::io("read", &self.reader.path(segment)))?,
+                read => read.map_err(|source| self.reader.failed(segment, source))?,
             }
         }
         let raw = self.window.sectors(segment, place);
@@ -129,9 +128,10 @@ impl Cursor {
         let start = place.start();
         let len = open.end().saturating_sub(start).min(WINDOW_BYTES);
         self.next = (segment, start + len);
-        let read = self.window.fill(segment, place, len, |buffer, start| {
+        self.window.buffer.reset(len as usize);
+        let read = self.window.fill(segment, place, |buffer, start| {
             open.file.read_at(buffer, start)
         });
-        read.map_err(Error::io("read", &self.reader.path(segment)))
+        read.map_err(|source| self.reader.failed(segment, source))
     }
 }

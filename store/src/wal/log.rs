@@ -251,7 +251,7 @@ impl Wal {
     /// A reader of this log's entries.
     pub fn reader(&self) -> Reader {
         Reader {
-            dir: self.dir.clone(),
+            dir: self.dir.as_path().into(),
             files: self.files.clone(),
         }
     }

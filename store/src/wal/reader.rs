@@ -1,7 +1,7 @@
 //! Reads single entries back, checked.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,7 +20,7 @@ pub(super) type Files = Arc<RwLock<BTreeMap<u64, Arc<Ahead>>>>;
 /// Reads entries of a log, while it is written, from any thread. Clones are cheap.
 #[derive(Clone)]
 pub struct Reader {
-    pub(super) dir: PathBuf,
+    pub(super) dir: Arc<Path>,
     pub(super) files: Files,
 }
 
@@ -36,7 +36,7 @@ impl Reader {
         open.fetch(place.start(), raw.len() as u64);
         open.file
             .read_cached(&mut raw, place.start())
-            .map_err(|source| Error::io("read", &self.path(position.segment))(source))?;
+            .map_err(|source| self.failed(position.segment, source))?;
         self.take(&raw, position, place)
     }
 
@@ -50,7 +50,11 @@ impl Reader {
         open.ok_or(Error::Gone { segment })
     }
 
-    pub(super) fn path(&self, segment: u64) -> PathBuf {
+    pub(super) fn failed(&self, segment: u64, source: std::io::Error) -> Error {
+        Error::io("read", &self.path(segment))(source)
+    }
+
+    fn path(&self, segment: u64) -> PathBuf {
         segment::path(&self.dir, segment)
     }
 
