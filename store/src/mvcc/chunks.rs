@@ -7,7 +7,7 @@
 //! Invariants: chunks ascend and do not overlap; a slot belongs to at most one chunk; a slot that
 //! a published directory names is not written to.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
@@ -167,7 +167,7 @@ impl Slots {
 /// Heads of values entries by their slots; the first ones in are the first to go.
 #[derive(Debug, Default)]
 struct Cache {
-    entries: HashMap<u32, Head>,
+    entries: Vec<Option<Head>>,
     order: VecDeque<u32>,
     bytes: usize,
 }
@@ -177,16 +177,22 @@ impl Cache {
         head.len() + KEEPING_BYTES
     }
 
+    fn get(&self, slot: u32) -> Option<Head> {
+        self.entries.get(slot as usize)?.clone()
+    }
+
     fn put(&mut self, slot: u32, entry: Head) {
+        let at = slot as usize;
+        self.entries.resize(self.entries.len().max(at + 1), None);
         self.bytes += Self::cost(&entry);
-        match self.entries.insert(slot, entry) {
+        match self.entries[at].replace(entry) {
             // Two readers wanted it at once.
             Some(same) => self.bytes -= Self::cost(&same),
             None => self.order.push_back(slot),
         }
         while self.bytes > CACHE_BYTES_MAX {
             let oldest = self.order.pop_front();
-            let gone = oldest.and_then(|slot| self.entries.remove(&slot));
+            let gone = oldest.and_then(|slot| self.entries[slot as usize].take());
             self.bytes -= gone.as_ref().map_or(0, Self::cost);
         }
     }
@@ -207,8 +213,7 @@ impl Chunks {
     }
 
     fn position(&self, rev: Revision) -> Option<usize> {
-        let after = self.directory.partition_point(|chunk| chunk.first <= rev);
-        let at = after.checked_sub(1)?;
+        let at = rev.locate(self.directory.len(), |at| self.directory[at].first)?;
         (rev <= self.directory[at].last).then_some(at)
     }
 
@@ -236,7 +241,7 @@ impl Chunks {
         chunk: &Chunk,
         revs: RangeInclusive<Revision>,
     ) -> Result<Values, Error> {
-        let cached = self.cache.lock().entries.get(&chunk.slot).cloned();
+        let cached = self.cache.lock().get(chunk.slot);
         let head = match cached {
             Some(head) => head,
             None => {

@@ -141,8 +141,8 @@ impl Packed {
 
     /// An iterator that has just stepped over the header and value of `rev`.
     pub(super) fn find(&self, rev: Revision) -> Option<Iter<'_>> {
-        let after = self.runs.partition_point(|run| run.first <= rev);
-        let mut iter = Iter::new(self, after.checked_sub(1)?);
+        let run = rev.locate(self.runs.len(), |at| self.runs[at].first)?;
+        let mut iter = Iter::new(self, run);
         iter.seek(rev).then_some(iter)
     }
 }

@@ -338,8 +338,7 @@ impl Recents {
 
     /// The block that has the record at `rev` if any has.
     fn block_of(&self, rev: Revision) -> Option<usize> {
-        let after = self.blocks.partition_point(|slot| slot.first <= rev);
-        after.checked_sub(1)
+        rev.locate(self.blocks.len(), |at| self.blocks[at].first)
     }
 
     /// The records from `from` on, dead ones included.

@@ -17,6 +17,32 @@ impl Revision {
     pub const fn first_of(main: i64) -> Self {
         Self { main, sub: 0 }
     }
+
+    /// Of `len` stretches of history in their order, the last one whose `first` revision is not behind this one.
+    ///
+    /// Stretches tend to be of a length, so it looks first where the revision would lie if all were, and from there in steps
+    /// that double. That is two or three looks where halving takes a dozen, most of them a miss of the cache; at worst it is
+    /// twice as many.
+    pub(super) fn locate(self, len: usize, first: impl Fn(usize) -> Self) -> Option<usize> {
+        let (mut low, mut high) = (0, len.checked_sub(1)?);
+        let oldest = Some(first(low)).filter(|oldest| *oldest <= self)?;
+        let newest = first(high);
+        if newest <= self {
+            return Some(high);
+        }
+        let part = (self.main - oldest.main) as f64 / (newest.main - oldest.main).max(1) as f64;
+        let (mut at, mut step) = ((part * high as f64) as usize, 1);
+        // `low` begins at or before the revision, `high` behind it.
+        while high - low > 1 {
+            at = at.clamp(low + 1, high - 1);
+            let is_before = first(at) <= self;
+            (low, high) = if is_before { (at, high) } else { (low, at) };
+            step = step.min((high - low) / 2);
+            at = if is_before { low + step } else { high - step };
+            step *= 2;
+        }
+        Some(low)
+    }
 }
 
 /// One version of a key as the index holds it. `main` is never zero, which leaves the index a
@@ -84,3 +110,6 @@ impl Version {
         self.value_len as usize
     }
 }
+
+#[cfg(test)]
+mod tests;

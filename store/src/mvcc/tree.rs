@@ -153,7 +153,7 @@ impl Tree {
                 node: std::mem::replace(&mut self.root, Node::Leaf(Row::new())),
             };
             let mut children = Row::new();
-            children.insert(0, &[], left);
+            adopt(&mut children, 0, left);
             adopt(&mut children, 1, right);
             self.root = Node::Branch(children);
         }
@@ -260,7 +260,7 @@ fn child_of(children: &Row<Child>, key: &[u8]) -> usize {
     children.search(1, key).unwrap_or_else(|after| after - 1)
 }
 
-/// Puts the half that a split has taken off into a branch.
+/// Puts a half of what was split into a branch.
 fn adopt(children: &mut Row<Child>, at: usize, half: Child) {
     let low = match &half.node {
         Node::Leaf(entries) => entries.key(0).to_vec(),

@@ -1,17 +1,30 @@
 //! The contents of a node: items in the order of their keys.
 //!
-//! The keys lie end to end in one buffer. A key costs its bytes and eight more, and a search touches a few neighbouring
-//! cache lines, where keys with an allocation each would cost a miss for every comparison.
+//! The keys lie end to end in one buffer, and each has a mark of eight bytes. The marks ascend as the keys do, so a search
+//! reads marks, and of the keys those few that marks do not tell apart: in a large index every comparison of keys is a
+//! miss of the cache that waits for the one before it.
+//!
+//! ```text
+//! mark:  | hint: the three bytes behind those that all keys of the row begin with | where the key ends, 40 bits |
+//! ```
+
+use std::cmp::Ordering;
 
 /// A row grows by so many places, so that its slack stays small.
 const STEP: usize = 8;
+const HINT_BYTES: usize = 3;
+/// The bits of a mark that tell where its key ends. No request has 4 GiB, and no row 256 keys.
+const END: u64 = u64::MAX >> (8 * HINT_BYTES);
+/// So many marks fill a line of the cache.
+const LINE_MARKS: usize = 8;
 
 /// See the module.
 #[derive(Debug)]
 pub(super) struct Row<T> {
     keys: Vec<u8>,
-    /// Where each key ends.
-    ends: Vec<usize>,
+    /// So many first bytes are the same in all keys.
+    shared: usize,
+    marks: Vec<u64>,
     items: Vec<T>,
 }
 
@@ -19,7 +32,8 @@ impl<T> Row<T> {
     pub(super) fn new() -> Self {
         Self {
             keys: Vec::new(),
-            ends: Vec::new(),
+            shared: 0,
+            marks: Vec::new(),
             items: Vec::new(),
         }
     }
@@ -29,7 +43,7 @@ impl<T> Row<T> {
     }
 
     pub(super) fn key(&self, at: usize) -> &[u8] {
-        &self.keys[self.start(at)..self.ends[at]]
+        &self.keys[self.start(at)..self.start(at + 1)]
     }
 
     pub(super) fn items(&self) -> &[T] {
@@ -41,14 +55,36 @@ impl<T> Row<T> {
     }
 
     /// Where `key` is, or where it would have to go, among the keys from `low` on.
-    pub(super) fn search(&self, mut low: usize, key: &[u8]) -> Result<usize, usize> {
-        let mut high = self.len();
+    pub(super) fn search(&self, low: usize, key: &[u8]) -> Result<usize, usize> {
+        let hint = hint(key, self.shared);
+        // The lines do not depend on one another, so the processor fetches them all at once.
+        let lines = self.marks[low..].chunks_exact(LINE_MARKS);
+        let passed = lines.filter(|line| line[LINE_MARKS - 1] < hint).count();
+        let from = self.skip(low + passed * LINE_MARKS, |mark| mark < hint);
+        let to = self.skip(from, |mark| mark <= hint | END);
+        // Who has not found the key does not know yet whether its hint says anything.
+        self.bisect(from, to, key).map_err(|at| {
+            match key[..self.shared.min(key.len())].cmp(&self.keys[..self.shared]) {
+                Ordering::Less => low,
+                Ordering::Equal => at,
+                Ordering::Greater => self.len(),
+            }
+        })
+    }
+
+    /// The first place from `at` on whose mark is not passed.
+    fn skip(&self, at: usize, is_passed: impl Fn(u64) -> bool) -> usize {
+        let marks = self.marks[at..].iter();
+        at + marks.take_while(|mark| is_passed(**mark)).count()
+    }
+
+    fn bisect(&self, mut low: usize, mut high: usize, key: &[u8]) -> Result<usize, usize> {
         while low < high {
             let middle = low.midpoint(high);
             match self.key(middle).cmp(key) {
-                std::cmp::Ordering::Less => low = middle + 1,
-                std::cmp::Ordering::Equal => return Ok(middle),
-                std::cmp::Ordering::Greater => high = middle,
+                Ordering::Less => low = middle + 1,
+                Ordering::Equal => return Ok(middle),
+                Ordering::Greater => high = middle,
             }
         }
         Err(low)
@@ -57,24 +93,36 @@ impl<T> Row<T> {
     pub(super) fn insert(&mut self, at: usize, key: &[u8], item: T) {
         if self.items.len() == self.items.capacity() {
             self.items.reserve_exact(STEP);
-            self.ends.reserve_exact(STEP);
+            self.marks.reserve_exact(STEP);
         }
         if self.keys.capacity() - self.keys.len() < key.len() {
             self.keys.reserve_exact(key.len() + self.keys.len() / 4);
         }
+        let is_alike = self.len() > 0 && key.starts_with(&self.keys[..self.shared]);
         let (start, end) = (self.start(at), self.keys.len());
         self.keys.resize(end + key.len(), 0);
         self.keys.copy_within(start..end, start + key.len());
         self.keys[start..start + key.len()].copy_from_slice(key);
-        self.ends.insert(at, start);
-        self.ends[at..].iter_mut().for_each(|end| *end += key.len());
+        self.marks.insert(at, hint(key, self.shared) | start as u64);
+        for mark in &mut self.marks[at..] {
+            *mark += key.len() as u64;
+        }
         self.items.insert(at, item);
+        if !is_alike {
+            self.renew_hints();
+        }
     }
 
     pub(super) fn remove(&mut self, at: usize) -> T {
-        let key = self.start(at)..self.ends.remove(at);
-        self.ends[at..].iter_mut().for_each(|end| *end -= key.len());
+        let key = self.start(at)..self.start(at + 1);
+        self.marks.remove(at);
+        for mark in &mut self.marks[at..] {
+            *mark -= key.len() as u64;
+        }
         self.keys.drain(key);
+        if self.marks.is_empty() {
+            self.shared = 0;
+        }
         if self.keys.len() < self.keys.capacity() / 4 {
             self.keys.shrink_to_fit();
         }
@@ -84,29 +132,65 @@ impl<T> Row<T> {
     /// Takes all from `at` on; what stays keeps no slack.
     pub(super) fn split_off(&mut self, at: usize) -> Self {
         let start = self.start(at);
-        let right = Self {
+        let mut right = Self {
             keys: self.keys.split_off(start),
-            ends: self.ends.drain(at..).map(|end| end - start).collect(),
+            shared: 0,
+            marks: self
+                .marks
+                .drain(at..)
+                .map(|mark| mark - start as u64)
+                .collect(),
             items: self.items.split_off(at),
         };
         self.keys.shrink_to_fit();
-        self.ends.shrink_to_fit();
+        self.marks.shrink_to_fit();
         self.items.shrink_to_fit();
+        self.renew_hints();
+        right.renew_hints();
         right
     }
 
     /// Adds a row whose keys are all greater.
     pub(super) fn append(&mut self, right: Self) {
-        let start = self.keys.len();
+        let start = self.keys.len() as u64;
         self.keys.reserve_exact(right.keys.len());
-        self.ends.reserve_exact(right.len());
+        self.marks.reserve_exact(right.len());
         self.items.reserve_exact(right.len());
         self.keys.extend(right.keys);
-        self.ends.extend(right.ends.iter().map(|end| start + end));
+        self.marks
+            .extend(right.marks.iter().map(|mark| mark + start));
         self.items.extend(right.items);
+        self.renew_hints();
+    }
+
+    /// Finds what all keys begin with, and takes the hints from behind it. It looks at all: the first key of a branch may be
+    /// out of order.
+    fn renew_hints(&mut self) {
+        let keys = (0..self.len()).map(|at| self.key(at));
+        self.shared = keys.reduce(common_prefix).map_or(0, <[u8]>::len);
+        for at in 0..self.len() {
+            self.marks[at] = hint(self.key(at), self.shared) | (self.marks[at] & END);
+        }
     }
 
     fn start(&self, at: usize) -> usize {
-        at.checked_sub(1).map_or(0, |before| self.ends[before])
+        at.checked_sub(1)
+            .map_or(0, |before| (self.marks[before] & END) as usize)
     }
 }
+
+/// The bytes of `key` behind the `shared` ones as the highest bits of a mark; zeros where it has none.
+fn hint(key: &[u8], shared: usize) -> u64 {
+    let byte = |at| u64::from(key.get(shared + at).copied().unwrap_or(0));
+    (0..HINT_BYTES).fold(0, |hint, at| hint << 8 | byte(at)) << END.count_ones()
+}
+
+fn common_prefix<'a>(one: &'a [u8], other: &'a [u8]) -> &'a [u8] {
+    match other.starts_with(one) {
+        true => one,
+        false => &one[..one.iter().zip(other).take_while(|(a, b)| a == b).count()],
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,46 @@
+use std::cell::Cell;
+
+use proptest::collection::btree_set;
+use proptest::prelude::*;
+
+use super::*;
+
+fn revision() -> impl Strategy<Value = Revision> {
+    let main = prop_oneof![20 => 0..40i64, 1 => 0..=i64::MAX];
+    (main, 0..4i64).prop_map(|(main, sub)| Revision { main, sub })
+}
+
+proptest! {
+    #[test]
+    fn locates_what_a_walk_finds(firsts in btree_set(revision(), 0..40), wanted in revision()) {
+        let firsts = Vec::from_iter(firsts);
+        let walked = firsts.iter().rposition(|first| *first <= wanted);
+        prop_assert_eq!(wanted.locate(firsts.len(), |at| firsts[at]), walked);
+    }
+}
+
+/// The most looks that it takes to find one of 4,096 stretches, beside those at both ends.
+fn looks(first: impl Fn(i64) -> i64) -> usize {
+    let first = |at| Revision::first_of(first(at as i64));
+    let each = (1..4096).map(|wanted| {
+        let looks = Cell::new(0);
+        let found = first(wanted).locate(4096, |at| {
+            looks.set(looks.get() + 1);
+            first(at)
+        });
+        assert_eq!(found, Some(wanted));
+        looks.get() - 2
+    });
+    each.max().unwrap()
+}
+
+#[test]
+fn few_looks_find_one_of_even_stretches() {
+    assert!(looks(|at| at * 117) <= 4);
+}
+
+#[test]
+fn uneven_stretches_take_twice_the_looks_of_halving_at_most() {
+    assert!(looks(|at| at.pow(5)) <= 24);
+    assert!(looks(|at| at + (at.min(1) << 40)) <= 24);
+}
