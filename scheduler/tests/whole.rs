@@ -63,6 +63,9 @@ impl Cluster {
             "the cluster is not up"
         );
         let client = process::client(Some(&kubeconfig), None).await.unwrap();
+        // Pods need it.
+        let account = "/api/v1/namespaces/default/serviceaccounts/default";
+        comes(&client, account, |_| true).await;
         let cluster = Self { folder, _up: up };
         (cluster, client)
     }
