@@ -17,6 +17,7 @@ mod kubelet;
 mod memory;
 mod papers;
 mod python;
+mod races;
 mod refusals;
 mod rust;
 mod up;

@@ -90,11 +90,15 @@ async fn remove_if(
 ) -> Result<Written> {
     let endpoint = &call.endpoint;
     let mut options = options.clone();
+    let mut marked: Option<Written> = None;
     loop {
         let mut again = false;
         let written = store::update(cache, call, rest, |found| {
-            let found =
-                found.ok_or_else(|| Status::not_found(&endpoint.group, &endpoint.plural, name))?;
+            // What has taken the name of the marked one is not meant.
+            let uid = marked.as_ref().map(|it| object::text(&it.object, "uid"));
+            let found = found
+                .filter(|it| uid.is_none_or(|uid| uid == object::text(&it.object, "uid")))
+                .ok_or_else(|| Status::not_found(&endpoint.group, &endpoint.plural, name))?;
             deletion::check(&found.object, &options)
                 .map_err(|unmet| Status::conflict(&endpoint.group, &endpoint.kind, name, unmet))?;
             may(&found.object)?;
@@ -123,7 +127,15 @@ async fn remove_if(
                 },
             )
         });
-        let written = written.await?;
+        let written = written.await;
+        let written = match (written, marked) {
+            // Who saw the mark was faster, a kubelet for one. Upstream counts that as a success, too.
+            (Err(status), Some(marked)) if status.code == 404 => Written {
+                is_deleted: true,
+                ..marked
+            },
+            (written, _) => written?,
+        };
         if !again || written.is_deleted || options.is_dry {
             return Ok(written);
         }
@@ -131,6 +143,7 @@ async fn remove_if(
         if options.revision.is_some() {
             options.revision = Some(object::text(&written.object, "resourceVersion").to_owned());
         }
+        marked = Some(written);
     }
 }
 
