@@ -71,7 +71,10 @@ async fn a_pod_runs_restarts_and_goes() {
 
     cluster.delete(&json!({})).await;
     cluster.until_gone().await;
-    assert!(cluster.runtime.is_empty());
+    // As upstream's, the kubelet lets a pod go when nothing of it runs, and removes the remains afterwards.
+    assert!(cluster.runtime.is_stopped());
+    let is_removed = harness::eventually(cluster::LIMIT, || cluster.runtime.is_empty());
+    assert!(is_removed);
 }
 
 #[tokio::test(flavor = "multi_thread")]

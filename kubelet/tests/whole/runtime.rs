@@ -70,6 +70,13 @@ impl Runtime {
         books.sandboxes.is_empty() && books.containers.is_empty()
     }
 
+    /// Whether no pod is ready; their containers end with them.
+    pub(crate) fn is_stopped(&self) -> bool {
+        let books = self.books.lock().unwrap();
+        let mut all = books.sandboxes.values();
+        all.all(|one| one.state() == cri::PodSandboxState::SandboxNotready)
+    }
+
     /// Lets no sandbox be finished until what is returned goes.
     pub(crate) async fn hold(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.door.clone().lock_owned().await
