@@ -38,10 +38,12 @@ async fn every_workload_runs_on_both_sides() {
 async fn the_floor_answers_what_is_measured_on_it() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let floor = env!("CARGO_BIN_EXE_floor");
-    for workload in ["put", "range", "txn-put", "watch-latency"] {
+    let workloads = ["put", "range", "txn-put", "watch-latency"].map(|workload| (workload, 1));
+    for (workload, nodes) in workloads.into_iter().chain([("put", 3)]) {
         let arguments = [
             "load".into(),
             workload.into(),
+            format!("--nodes={nodes}"),
             "--total=200".into(),
             "--settle-ms=0".into(),
             format!("--ours={floor}"),

@@ -2,6 +2,12 @@
 //!
 //! It speaks as much of etcd's API as the generator needs to put, get and watch, on tonic as it comes. Run in place of a
 //! store (`load table --ours target/dist/floor`) it shows how much of a figure is gRPC's own.
+//!
+//! Of several members the first one leads, and [tells the others](relay) of each single put that it gets. With `--durable`
+//! each of them [writes a sector](log) for it. Nothing is batched, so both are floors for one client.
+
+mod log;
+mod relay;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -19,17 +25,19 @@ use tokio::sync::broadcast;
 use tokio_stream::wrappers::BroadcastStream;
 use tonic::service::Routes;
 use tonic::transport::Server;
+use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
+
+use self::log::Log;
+use self::relay::{Follower, Followers};
 
 #[global_allocator]
 static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 
-/// Where to listen; all else that a store is told has no meaning here.
-const LISTEN: &str = "--listen-client-urls=http://";
 /// Events that a watcher may be behind.
 const EVENTS_MAX: usize = 1 << 14;
-/// The only member, and so the leader.
-const MEMBER: u64 = 1;
+/// Members are numbered from here in the order of `--initial-cluster`.
+const LEADER: u64 = 1;
 
 const ABSENT: &str = "the floor has only what is measured on it";
 
@@ -48,8 +56,12 @@ macro_rules! absent {
         }
     )*};
 }
+use absent;
 
 struct Floor {
+    member: u64,
+    followers: Followers,
+    log: Option<Log>,
     revision: AtomicI64,
     /// The first that was put stands for all.
     value: OnceLock<Bytes>,
@@ -59,15 +71,32 @@ struct Floor {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     allocator::give_back();
-    let address: SocketAddr = std::env::args()
-        .find_map(|argument| argument.strip_prefix(LISTEN).map(str::to_owned))
-        .with_context(|| format!("where to listen is missing: {LISTEN}ADDRESS"))?
-        .parse()?;
+    let address: SocketAddr = flag("--listen-client-urls=http://")?.parse()?;
+    let peer_address: SocketAddr = flag("--listen-peer-urls=http://")?.parse()?;
+    let (name, cluster) = (flag("--name=")?, flag("--initial-cluster=")?);
+    let members = cluster.split(',').filter_map(|one| one.split_once('='));
+    let (names, urls): (Vec<&str>, Vec<&str>) = members.unzip();
+    let place = names.iter().position(|one| *one == name);
+    let member = LEADER + place.context("--name is not in --initial-cluster")? as u64;
     let floor = Arc::new(Floor {
+        member,
+        followers: match member {
+            LEADER => Followers::connect(&urls[1..]).await?,
+            _ => Followers::default(),
+        },
+        log: match flag("--durable") {
+            Ok(_) => Some(Log::create(flag("--data-dir=")?.as_ref())?),
+            Err(_) => None,
+        },
         revision: AtomicI64::new(1),
         value: OnceLock::new(),
         events: broadcast::Sender::new(EVENTS_MAX),
     });
+    if member != LEADER {
+        let follower = proto::peer::peer_server::PeerServer::new(Follower(floor.clone()));
+        let incoming = TcpIncoming::bind(peer_address)?.with_nodelay(Some(true));
+        tokio::spawn(Server::builder().serve_with_incoming(follower, incoming));
+    }
     let http = Router::new()
         .route("/readyz", get(|| async { "ok" }))
         .route("/version", get(|| async { r#"{"floor":"tonic"}"# }));
@@ -79,11 +108,18 @@ async fn main() -> anyhow::Result<()> {
     Ok(server.add_routes(routes).serve(address).await?)
 }
 
+/// The rest of the argument that begins so. All others that a store is given have no meaning here.
+fn flag(start: &str) -> anyhow::Result<String> {
+    std::env::args()
+        .find_map(|argument| argument.strip_prefix(start).map(str::to_owned))
+        .with_context(|| format!("{start}... is missing"))
+}
+
 impl Floor {
     fn header(&self, revision: i64) -> Option<pb::ResponseHeader> {
         Some(pb::ResponseHeader {
-            cluster_id: MEMBER,
-            member_id: MEMBER,
+            cluster_id: 1,
+            member_id: self.member,
             revision,
             raft_term: 1,
         })
@@ -91,6 +127,11 @@ impl Floor {
 
     fn now(&self) -> i64 {
         self.revision.load(Ordering::Relaxed)
+    }
+
+    /// Does what makes a put durable, if that is asked for.
+    fn keep(&self) -> Result<(), Status> {
+        Ok(self.log.as_ref().map_or(Ok(()), Log::append)?)
     }
 
     /// Says that the pair was put; returns the revision.
@@ -159,7 +200,10 @@ impl pb::kv_server::Kv for Floor {
         request: Request<pb::PutRequest>,
     ) -> Result<Response<pb::PutResponse>, Status> {
         let pb::PutRequest { key, value, .. } = request.into_inner();
-        let revision = self.put(key, value);
+        let revision = self.put(key, value.clone());
+        self.followers.send(revision.cast_unsigned(), &value).await;
+        self.keep()?;
+        self.followers.quorum(revision.cast_unsigned()).await;
         Ok(Response::new(pb::PutResponse {
             header: self.header(revision),
             prev_kv: None,
@@ -246,7 +290,7 @@ impl pb::maintenance_server::Maintenance for Floor {
     ) -> Result<Response<pb::StatusResponse>, Status> {
         Ok(Response::new(pb::StatusResponse {
             header: self.header(self.now()),
-            leader: MEMBER,
+            leader: LEADER,
             raft_term: 1,
             ..pb::StatusResponse::default()
         }))
