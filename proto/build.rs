@@ -1,6 +1,9 @@
 //! Compiles the .proto files at build time with protox, so that no `protoc` has to be installed.
 
 use prost::Message as _;
+use tonic_prost_build::manual;
+
+const CODEC: &str = "crate::codec::FittingCodec";
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     const FILES: [&str; 19] = [
@@ -30,7 +33,26 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
     tonic_prost_build::configure()
         .bytes(".")
-        .codec_path("crate::codec::FittingCodec")
+        .codec_path(CODEC)
         .compile_fds(descriptors)?;
+    encoded_watch();
     Ok(())
+}
+
+/// The server of `src/encoded.rs`.
+fn encoded_watch() {
+    let method = manual::Method::builder()
+        .name("watch")
+        .route_name("Watch")
+        .input_type("crate::etcdserverpb::WatchRequest")
+        .output_type("crate::encoded::WatchResponse")
+        .codec_path(CODEC)
+        .client_streaming()
+        .server_streaming();
+    let service = manual::Service::builder()
+        .package("etcdserverpb")
+        .name("Watch")
+        .method(method.build());
+    let builder = manual::Builder::new().build_client(false);
+    builder.compile(&[service.build()]);
 }

@@ -11,6 +11,7 @@
 )]
 
 pub mod codec;
+pub mod encoded;
 
 /// All of this as a `FileDescriptorSet`, for those who read messages by the names of their fields.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

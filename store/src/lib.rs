@@ -13,6 +13,7 @@ pub mod gateway;
 pub mod http;
 pub mod logging;
 pub mod metrics;
+mod seldom;
 pub mod serve;
 pub mod spans;
 pub mod together;

@@ -210,6 +210,12 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
             |watchers| watch(watchers, 0),
         ),
         Sweep::new(
+            "a put and its event",
+            "watched prefixes",
+            &[1, 100, 1_000, 10_000, 100_000],
+            |prefixes| Workload::Watch(plan::prefixes(prefixes.into(), 20_000)),
+        ),
+        Sweep::new(
             "a lease kept alive",
             "leases",
             &[1, 100, 1_000, 10_000, 100_000],

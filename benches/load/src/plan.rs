@@ -346,6 +346,7 @@ pub fn quick() -> Vec<Case> {
             Workload::WatchLatency(watchers(20, 50, 100.0)),
         ),
         case("watch", Workload::Watch(watch(500))),
+        case("watch of prefixes", Workload::Watch(prefixes(100, 500))),
         case(
             "lease-keepalive",
             Workload::LeaseKeepalive(leases(200, 2_000)),
@@ -378,6 +379,21 @@ pub(crate) fn watch(total: u64) -> Watch {
         total,
         value_size: 256,
         filled: 0,
+        prefix: false,
+        prev_kv: false,
+    }
+}
+
+/// So many prefixes with a watcher each who wants previous pairs, too; and so many changes.
+pub(crate) fn prefixes(prefixes: u64, total: u64) -> Watch {
+    Watch {
+        watchers: prefixes,
+        streams: prefixes.min(100),
+        key_space_size: prefixes,
+        filled: prefixes,
+        prefix: true,
+        prev_kv: true,
+        ..watch(total)
     }
 }
 

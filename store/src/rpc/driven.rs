@@ -13,16 +13,24 @@ use futures::{FutureExt as _, Stream};
 use parking_lot::Mutex;
 use tonic::Status;
 
-type Place<T> = Arc<Mutex<Option<Result<T, Status>>>>;
+use crate::seldom::Seldom;
+
+struct Place<T> {
+    answer: Option<Result<T, Status>>,
+    /// The session has the next one ready.
+    is_awaited: bool,
+}
 
 /// See the module.
 pub(super) struct Driven<T> {
     session: Option<BoxFuture<'static, ()>>,
-    place: Place<T>,
+    /// Whoever sends asks for answers until there is none, and again when it has sent them.
+    seldom: Seldom,
+    place: Arc<Mutex<Place<T>>>,
 }
 
 /// Where a session puts its answers.
-pub(super) struct Outbox<T>(Place<T>);
+pub(super) struct Outbox<T>(Arc<Mutex<Place<T>>>);
 
 impl<T: Send + 'static> Driven<T> {
     /// The stream of a session; it ends with it.
@@ -30,9 +38,13 @@ impl<T: Send + 'static> Driven<T> {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let place = Place::default();
+        let place = Arc::new(Mutex::new(Place {
+            answer: None,
+            is_awaited: false,
+        }));
         Self {
             session: Some(session(Outbox(place.clone())).boxed()),
+            seldom: Seldom::default(),
             place,
         }
     }
@@ -45,10 +57,11 @@ impl<T> Outbox<T> {
         let mut answer = Some(answer);
         poll_fn(|_| {
             let mut place = self.0.lock();
-            if place.is_some() {
+            place.is_awaited = place.answer.is_some();
+            if place.is_awaited {
                 return Poll::Pending;
             }
-            *place = answer.take();
+            place.answer = answer.take();
             Poll::Ready(())
         })
         .await;
@@ -58,15 +71,22 @@ impl<T> Outbox<T> {
 impl<T> Stream for Driven<T> {
     type Item = Result<T, Status>;
 
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if let Some(session) = &mut self.session
-            && session.poll_unpin(context).is_ready()
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        if let Some(session) = &mut this.session
+            && this
+                .seldom
+                .poll(context, |it| session.poll_unpin(it))
+                .is_ready()
         {
-            self.session = None;
+            this.session = None;
         }
-        let answer = self.place.lock().take();
-        match answer {
-            None if self.session.is_some() => Poll::Pending,
+        let mut place = this.place.lock();
+        if place.is_awaited {
+            this.seldom.rouse();
+        }
+        match place.answer.take() {
+            None if this.session.is_some() => Poll::Pending,
             answer => Poll::Ready(answer),
         }
     }

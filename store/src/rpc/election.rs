@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use proto::encoded;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::request_op::Request as Op;
 use proto::mvccpb::KeyValue;
@@ -260,7 +261,7 @@ impl Observer {
         };
         let mut stream = self.watch(spec)?;
         match stream.next().await.ok()? {
-            Update::Events { events, .. } => events.into_iter().next()?.kv,
+            Update::Events { events, .. } => events.first()?.decode().kv,
             Update::Compacted { .. } => None,
         }
     }
@@ -278,7 +279,7 @@ impl Observer {
                 Update::Events {
                     revision, events, ..
                 } => {
-                    for event in events {
+                    for event in events.iter().map(encoded::Event::decode) {
                         if event.r#type() == EventType::Delete {
                             return Some(());
                         }

@@ -150,7 +150,7 @@ impl Member {
         let (refused, asked) = (Learners::Refused, Learners::Asked);
         add!(pb::kv_server::KvServer, kv::Service(self.clone()), asked);
         add!(
-            pb::watch_server::WatchServer,
+            proto::encoded::watch_server::WatchServer,
             watch::Service(self.clone()),
             refused
         );

@@ -223,7 +223,7 @@ impl Member {
                 Update::Events { events, .. } => {
                     if events
                         .iter()
-                        .any(|event| event.r#type() == EventType::Delete)
+                        .any(|event| event.decode().r#type() == EventType::Delete)
                     {
                         return Ok(());
                     }

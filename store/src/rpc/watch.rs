@@ -1,11 +1,15 @@
 //! Watch: one stream of requests that creates and cancels watches, one of what they have to tell.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::StreamExt as _;
 use prost::Message;
+use proto::encoded::{self, WatchResponse};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::watch_create_request::FilterType;
 use proto::etcdserverpb::watch_request::RequestUnion;
@@ -16,6 +20,7 @@ use super::credentials::Credentials;
 use super::driven::{Driven, Outbox};
 use super::leaderless::Guarded;
 use super::{Member, status};
+use crate::seldom::Seldom;
 use crate::watch::{Spec, Stream, Update};
 
 /// The id in responses that concern no watch.
@@ -27,9 +32,9 @@ const JITTER_PART: u64 = 10;
 pub(super) struct Service(pub(super) Arc<Member>);
 
 #[tonic::async_trait]
-impl pb::watch_server::Watch for Service {
+impl encoded::watch_server::Watch for Service {
     /// While its client does not read, the session stands still, and its watches lag.
-    type WatchStream = Guarded<Driven<pb::WatchResponse>>;
+    type WatchStream = Guarded<Driven<WatchResponse>>;
 
     async fn watch(
         &self,
@@ -66,7 +71,14 @@ struct Session {
     member: Arc<Member>,
     stream: Stream,
     watches: HashMap<i64, Manner>,
-    outbox: Outbox<pb::WatchResponse>,
+    outbox: Outbox<WatchResponse>,
+}
+
+/// What a session waits for besides events.
+enum Rare {
+    /// The client's next word; nothing if it has no more.
+    Request(Option<Result<pb::WatchRequest, Status>>),
+    ProgressDue,
 }
 
 impl Session {
@@ -75,20 +87,30 @@ impl Session {
         let mut progress = tokio::time::interval_at(Instant::now() + period, period);
         progress.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut is_open = true;
+        let mut seldom = Seldom::default();
         loop {
+            let rare = poll_fn(|context| {
+                seldom.poll(context, |context| match progress.poll_tick(context) {
+                    Poll::Ready(_) => Poll::Ready(Rare::ProgressDue),
+                    Poll::Pending if is_open => {
+                        requests.poll_next_unpin(context).map(Rare::Request)
+                    }
+                    Poll::Pending => Poll::Pending,
+                })
+            });
             tokio::select! {
-                request = requests.message(), if is_open => match request {
-                    Ok(Some(request)) => self.requested(request).await,
+                rare = rare => match rare {
+                    Rare::Request(Some(Ok(request))) => self.requested(request).await,
                     // A client that asks for nothing more may go on listening.
-                    Ok(None) => is_open = false,
+                    Rare::Request(None) => is_open = false,
                     // It has gone.
-                    Err(_) => return,
+                    Rare::Request(Some(Err(_))) => return,
+                    Rare::ProgressDue => self.report_progress().await,
                 },
                 update = self.stream.next() => match update {
                     Ok(update) => self.updated(update).await,
                     Err(error) => return self.outbox.send(Err(error.into())).await,
                 },
-                _ = progress.tick() => self.report_progress().await,
             }
         }
     }
@@ -236,24 +258,26 @@ impl Session {
                 manner.is_quiet = false;
                 let fragment = manner.fragment;
                 let header = self.member.header(revision);
-                let response = pb::WatchResponse {
+                let head = pb::WatchResponse {
                     header,
                     watch_id,
-                    events,
                     ..Default::default()
                 };
+                let response = WatchResponse { head, events };
                 if !fragment {
-                    return self.send(response).await;
+                    return self.outbox.send(Ok(response)).await;
                 }
                 for piece in fragments(response, self.member.limits.request_bytes_max) {
-                    self.send(piece).await;
+                    self.outbox.send(Ok(piece)).await;
                 }
             }
         }
     }
 
-    async fn send(&mut self, response: pb::WatchResponse) {
-        self.outbox.send(Ok(response)).await;
+    /// A response without events.
+    async fn send(&mut self, head: pb::WatchResponse) {
+        let events = Vec::new();
+        self.outbox.send(Ok(WatchResponse { head, events })).await;
     }
 }
 
@@ -276,22 +300,23 @@ fn spec(request: pb::WatchCreateRequest) -> Spec {
 
 /// Splits a response so that each piece stays below `bytes_max`, or holds a single event. All
 /// pieces but the last say that there is more.
-fn fragments(response: pb::WatchResponse, bytes_max: usize) -> Vec<pb::WatchResponse> {
+fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
     if response.encoded_len() < bytes_max || response.events.len() < 2 {
         return vec![response];
     }
-    let shell = pb::WatchResponse {
+    let shell = WatchResponse {
+        head: pb::WatchResponse {
+            fragment: true,
+            ..response.head
+        },
         events: Vec::new(),
-        fragment: true,
-        ..response.clone()
     };
     let shell_len = shell.encoded_len();
     let mut pieces = Vec::new();
     let mut piece = shell.clone();
     let mut len = shell_len;
     for event in response.events {
-        let event_len = event.encoded_len();
-        let added = 1 + prost::length_delimiter_len(event_len) + event_len;
+        let added = event.size();
         if !piece.events.is_empty() && len + added >= bytes_max {
             pieces.push(std::mem::replace(&mut piece, shell.clone()));
             len = shell_len;
@@ -299,7 +324,7 @@ fn fragments(response: pb::WatchResponse, bytes_max: usize) -> Vec<pb::WatchResp
         len += added;
         piece.events.push(event);
     }
-    piece.fragment = false;
+    piece.head.fragment = false;
     pieces.push(piece);
     pieces
 }

@@ -8,6 +8,7 @@ use super::slow::Slow;
 use super::stopped;
 use crate::metrics::{Call, Code};
 use crate::rpc::Held;
+use crate::seldom::Seldom;
 use crate::spans;
 use axum::body::Body as AxumBody;
 use bytes::Bytes;
@@ -108,7 +109,7 @@ pub(super) struct Measured {
 enum End {
     Never,
     /// Once this is ready and there is nothing left to send.
-    After(Pin<Box<dyn Future<Output = ()> + Send>>),
+    After(Seldom, Pin<Box<dyn Future<Output = ()> + Send>>),
     Ended,
 }
 
@@ -132,7 +133,8 @@ impl Measured {
     /// Ends the stream when `stop` turns true.
     pub(super) fn until(mut self, stop: Option<watch::Receiver<bool>>) -> Self {
         if let Some(mut stop) = stop {
-            self.end = End::After(Box::pin(async move { stopped(&mut stop).await }));
+            let stopped = Box::pin(async move { stopped(&mut stop).await });
+            self.end = End::After(Seldom::default(), stopped);
         }
         self
     }
@@ -151,9 +153,9 @@ impl Measured {
         }
         let next = Pin::new(&mut self.body).poll_frame(context);
         if next.is_pending()
-            && let End::After(stop) = &mut self.end
+            && let End::After(seldom, stop) = &mut self.end
         {
-            ready!(stop.as_mut().poll(context));
+            ready!(seldom.poll(context, |context| stop.as_mut().poll(context)));
             self.end = End::Ended;
             let mut trailers = HeaderMap::new();
             // Not etcd's words for it: its client takes those for an answer, and does not try the

@@ -1,6 +1,6 @@
 //! Fan-out: which watchers an event concerns.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +8,9 @@ use parking_lot::Mutex;
 use proto::mvccpb::Event;
 use proto::mvccpb::event::EventType;
 
-use super::mailbox::{Delivery, Mailbox};
+use super::change::Change;
+use super::mailbox::{Changes, Delivery, Mailbox};
+use super::ranges::{Range, Ranges};
 use super::stream::Spec;
 use crate::apply::Shared;
 use crate::metrics::Metrics;
@@ -23,14 +25,16 @@ pub(super) struct Member {
     pub(super) mailbox: Arc<Mailbox>,
 }
 
+/// The watchers of one key or range, by their serial numbers.
+type Members = BTreeMap<u64, Arc<Member>>;
+
 #[derive(Default)]
 struct Inner {
     /// The newest revision whose events have been delivered.
     published: i64,
     next_serial: u64,
-    exact: HashMap<Bytes, Vec<Arc<Member>>>,
-    /// Watchers of ranges, those of the same range together.
-    ranges: HashMap<(Bytes, Bytes), Vec<Arc<Member>>>,
+    exact: HashMap<Bytes, Members>,
+    ranges: Ranges<Members>,
 }
 
 /// See the module.
@@ -85,7 +89,7 @@ impl Hub {
             if inner.exact.is_empty() && inner.ranges.is_empty() {
                 continue;
             }
-            for late in inner.deliver(revision, &events) {
+            for late in inner.deliver(revision, events) {
                 inner.remove(&late);
             }
         }
@@ -98,11 +102,10 @@ impl Hub {
         let mut inner = self.inner.lock();
         let from = inner.published + 1;
         inner.published = revision;
-        let ranges = std::mem::take(&mut inner.ranges).into_values();
-        let exact = std::mem::take(&mut inner.exact).into_values();
-        for member in ranges.chain(exact).flatten() {
+        for member in inner.members() {
             member.mailbox.lag(member.watch_id, from.max(member.from));
         }
+        (inner.exact, inner.ranges) = Default::default();
     }
 
     /// Joins a watcher that wants events from `from` on, if it has missed none.
@@ -125,16 +128,14 @@ impl Hub {
             from,
             mailbox: mailbox.clone(),
         });
-        inner.members_of(spec).push(member.clone());
+        inner.members_of(spec).insert(member.serial, member.clone());
         Joined::Synced(member)
     }
 
     /// Number of synced watchers.
     #[cfg(test)]
     pub(super) fn members_len(&self) -> usize {
-        let inner = self.inner.lock();
-        let exact = inner.exact.values().map(Vec::len).sum::<usize>();
-        exact + inner.ranges.values().map(Vec::len).sum::<usize>()
+        self.inner.lock().members().count()
     }
 
     /// Delivers nothing more to it.
@@ -144,61 +145,62 @@ impl Hub {
 }
 
 impl Inner {
-    fn members_of(&mut self, spec: &Spec) -> &mut Vec<Arc<Member>> {
-        if spec.range_end.is_empty() {
-            self.exact.entry(spec.key.clone()).or_default()
-        } else {
-            self.ranges
-                .entry((spec.key.clone(), spec.range_end.clone()))
-                .or_default()
+    fn members(&self) -> impl Iterator<Item = &Arc<Member>> {
+        let all = self.ranges.items().chain(self.exact.values());
+        all.flat_map(Members::values)
+    }
+
+    fn members_of(&mut self, spec: &Spec) -> &mut Members {
+        match Range::of(&spec.key, &spec.range_end) {
+            None => self.exact.entry(spec.key.clone()).or_default(),
+            Some(range) => self.ranges.entry(&range),
         }
     }
 
-    fn remove(&mut self, member: &Arc<Member>) {
-        let Spec { key, range_end, .. } = &member.spec;
-        let members = self.members_of(&member.spec);
-        members.retain(|other| other.serial != member.serial);
+    fn remove(&mut self, member: &Member) {
+        let spec = &member.spec;
+        let members = self.members_of(spec);
+        members.remove(&member.serial);
         if !members.is_empty() {
             return;
         }
-        if range_end.is_empty() {
-            self.exact.remove(key);
-        } else {
-            self.ranges.remove(&(key.clone(), range_end.clone()));
+        match Range::of(&spec.key, &spec.range_end) {
+            None => drop(self.exact.remove(&spec.key)),
+            Some(range) => self.ranges.remove(&range),
         }
     }
 
     /// Watchers whose mailbox had no room are returned: they lag now.
-    fn deliver(&self, revision: i64, events: &[Event]) -> Vec<Arc<Member>> {
+    fn deliver(&self, revision: i64, events: Vec<Event>) -> Vec<Arc<Member>> {
         let mut late = Vec::new();
-        let mut post = |member: &Arc<Member>, events: Vec<Event>| {
+        let mut post = |member: &Arc<Member>, changes: Changes| {
             let delivery = Delivery {
                 watch_id: member.watch_id,
                 revision,
-                events,
+                changes,
             };
             if !member.mailbox.deliver(delivery) {
                 late.push(member.clone());
             }
         };
-        if let [event] = events {
-            self.for_each_concerned(revision, event, |member| {
-                post(member, vec![member.spec.view(event)]);
-            });
+        let share = |event| Arc::new(Change::new(event));
+        let changes: Changes = events.into_iter().map(share).collect();
+        if let [change] = &*changes {
+            self.for_each_concerned(revision, change, |member| post(member, changes.clone()));
             return late;
         }
         // A revision is delivered whole, so its events are gathered per watcher first.
-        let mut gathered: HashMap<u64, (Arc<Member>, Vec<Event>)> = HashMap::new();
-        for event in events {
-            self.for_each_concerned(revision, event, |member| {
-                let (_, events) = gathered
+        let mut gathered: HashMap<u64, (Arc<Member>, Vec<Arc<Change>>)> = HashMap::new();
+        for change in changes.iter() {
+            self.for_each_concerned(revision, change, |member| {
+                let (_, own) = gathered
                     .entry(member.serial)
                     .or_insert_with(|| (member.clone(), Vec::new()));
-                events.push(member.spec.view(event));
+                own.push(change.clone());
             });
         }
-        for (member, events) in gathered.into_values() {
-            post(&member, events);
+        for (member, own) in gathered.into_values() {
+            post(&member, own.into());
         }
         late
     }
@@ -206,19 +208,18 @@ impl Inner {
     fn for_each_concerned(
         &self,
         revision: i64,
-        event: &Event,
+        change: &Change,
         mut visit: impl FnMut(&Arc<Member>),
     ) {
-        let Some(kv) = &event.kv else { return };
+        let Some(key) = change.key() else { return };
+        let event = change.event();
         let wanted = |member: &&Arc<Member>| revision >= member.from && member.spec.wants(event);
-        if let Some(members) = self.exact.get(&kv.key) {
-            members.iter().filter(wanted).for_each(&mut visit);
+        let mut visit_all =
+            |members: &Members| members.values().filter(wanted).for_each(&mut visit);
+        if let Some(members) = self.exact.get(key) {
+            visit_all(members);
         }
-        for ((start, end), members) in &self.ranges {
-            if kv.key >= *start && (end.as_ref() == b"\0" || kv.key < *end) {
-                members.iter().filter(wanted).for_each(&mut visit);
-            }
-        }
+        self.ranges.containing(key, &mut visit_all);
     }
 }
 
@@ -228,15 +229,6 @@ impl Spec {
         match event.r#type() {
             EventType::Put => !self.no_put,
             EventType::Delete => !self.no_delete,
-        }
-    }
-
-    /// The event as this watcher sees it: a previous pair only where it asked for one.
-    pub(super) fn view(&self, event: &Event) -> Event {
-        Event {
-            r#type: event.r#type,
-            kv: event.kv.clone(),
-            prev_kv: event.prev_kv.clone().filter(|_| self.prev_kv),
         }
     }
 }

@@ -1,11 +1,13 @@
 //! What waits for one stream to pick it up: a bounded queue.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
 
-use parking_lot::Mutex;
-use prost::Message;
-use proto::mvccpb::Event;
-use tokio::sync::Notify;
+use parking_lot::{Mutex, MutexGuard};
+
+use super::change::Change;
 
 /// Deliveries that wait for a stream at most. When it is full, the watcher concerned is marked as
 /// lagging and reads the history instead.
@@ -13,12 +15,15 @@ pub(super) const DELIVERIES_MAX: usize = 1_024;
 /// Bytes of events that wait for a stream at most, unless a single delivery is larger.
 pub(super) const BYTES_MAX: usize = 1024 * 1024;
 
+/// Events in their order; those who get the same ones share the list, too.
+pub(super) type Changes = Arc<[Arc<Change>]>;
+
 /// All events of one revision for one watch.
 #[derive(Debug)]
 pub(super) struct Delivery {
     pub(super) watch_id: i64,
     pub(super) revision: i64,
-    pub(super) events: Vec<Event>,
+    pub(super) changes: Changes,
 }
 
 /// What a stream finds in its mailbox.
@@ -46,19 +51,26 @@ struct Queue {
     deliveries: VecDeque<(usize, Delivery)>,
     bytes: usize,
     lagging: VecDeque<(i64, i64)>,
+    /// Who waits for the next mail.
+    reader: Option<Waker>,
+}
+
+impl Queue {
+    fn is_empty(&self) -> bool {
+        self.deliveries.is_empty() && self.lagging.is_empty()
+    }
 }
 
 /// See the module.
 #[derive(Default)]
 pub(super) struct Mailbox {
     queue: Mutex<Queue>,
-    arrived: Notify,
 }
 
 impl Mailbox {
     /// False when it did not fit: the watch lags from this revision on.
     pub(super) fn deliver(&self, delivery: Delivery) -> bool {
-        let size: usize = delivery.events.iter().map(Message::encoded_len).sum();
+        let size: usize = delivery.changes.iter().map(|change| change.size()).sum();
         let mut queue = self.queue.lock();
         let full = queue.deliveries.len() >= DELIVERIES_MAX
             || (queue.bytes + size > BYTES_MAX && !queue.deliveries.is_empty());
@@ -70,15 +82,15 @@ impl Mailbox {
             queue.bytes += size;
             queue.deliveries.push_back((size, delivery));
         }
-        drop(queue);
-        self.arrived.notify_one();
+        wake_reader(queue);
         !full
     }
 
     /// The watch lags from this revision on.
     pub(super) fn lag(&self, watch_id: i64, from: i64) {
-        self.queue.lock().lagging.push_back((watch_id, from));
-        self.arrived.notify_one();
+        let mut queue = self.queue.lock();
+        queue.lagging.push_back((watch_id, from));
+        wake_reader(queue);
     }
 
     /// The next thing, if any. Deliveries come before the marks that follow them.
@@ -102,12 +114,27 @@ impl Mailbox {
 
     /// Whether nothing waits.
     pub(super) fn is_empty(&self) -> bool {
-        let queue = self.queue.lock();
-        queue.deliveries.is_empty() && queue.lagging.is_empty()
+        self.queue.lock().is_empty()
     }
 
-    /// Waits until something may have arrived.
+    /// Waits until something has arrived.
     pub(super) async fn arrived(&self) {
-        self.arrived.notified().await;
+        poll_fn(|context| {
+            let mut queue = self.queue.lock();
+            if !queue.is_empty() {
+                return Poll::Ready(());
+            }
+            queue.reader = Some(context.waker().clone());
+            Poll::Pending
+        })
+        .await;
+    }
+}
+
+fn wake_reader(mut queue: MutexGuard<'_, Queue>) {
+    let reader = queue.reader.take();
+    drop(queue);
+    if let Some(reader) = reader {
+        reader.wake();
     }
 }

@@ -4,11 +4,11 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use proto::mvccpb::Event;
-use proto::mvccpb::event::EventType;
+use proto::encoded::Event;
 
+use super::change::Change;
 use super::hub::{Hub, Joined, Member};
-use super::mailbox::{Mail, Mailbox};
+use super::mailbox::{Delivery, Mail, Mailbox};
 use crate::mvcc;
 
 /// Bytes of history read for a lagging watch at a time: bounds what a slow client holds.
@@ -219,8 +219,7 @@ impl Stream {
         while let Some(mail) = self.pending.take().or_else(|| self.mailbox.take()) {
             match mail {
                 Mail::Delivery(delivery) => {
-                    let (id, revision) = (delivery.watch_id, delivery.revision);
-                    if let Some(update) = self.delivered(id, revision, delivery.events)? {
+                    if let Some(update) = self.delivered(delivery)? {
                         return Ok(Step::Update(update));
                     }
                 }
@@ -237,39 +236,32 @@ impl Stream {
     }
 
     /// Puts together what waits for the same watch.
-    fn delivered(
-        &mut self,
-        watch_id: i64,
-        mut revision: i64,
-        mut events: Vec<Event>,
-    ) -> Result<Option<Update>, mvcc::Error> {
-        if !self.watches.contains_key(&watch_id) {
+    fn delivered(&mut self, mut delivery: Delivery) -> Result<Option<Update>, mvcc::Error> {
+        let watch_id = delivery.watch_id;
+        let Some(watch) = self.watches.get(&watch_id) else {
             return Ok(None);
-        }
-        let size = |events: &[Event]| {
-            events
-                .iter()
-                .map(prost::Message::encoded_len)
-                .sum::<usize>()
         };
-        let mut bytes = size(&events);
-        while bytes < JOINED_BYTES {
+        let mut events = Vec::with_capacity(delivery.changes.len());
+        let mut bytes = 0;
+        loop {
+            for change in delivery.changes.iter() {
+                bytes += change.size();
+                events.push(change.told(watch.spec.prev_kv, self.hub.state())?);
+            }
+            if bytes >= JOINED_BYTES {
+                break;
+            }
             match self.mailbox.take() {
-                Some(Mail::Delivery(next)) if next.watch_id == watch_id => {
-                    bytes += size(&next.events);
-                    revision = next.revision;
-                    events.extend(next.events);
-                }
+                Some(Mail::Delivery(next)) if next.watch_id == watch_id => delivery = next,
                 other => {
                     self.pending = other;
                     break;
                 }
             }
         }
-        self.add_previous(watch_id, &mut events)?;
         Ok(Some(Update::Events {
             watch_id,
-            revision,
+            revision: delivery.revision,
             events,
         }))
     }
@@ -321,46 +313,21 @@ impl Stream {
             Err(error) => return Err(error),
         };
         let revision = store.revision();
-        let mut events: Vec<Event> = history
-            .events
-            .iter()
-            .filter(|e| spec.wants(e))
-            .map(|e| spec.view(e))
-            .collect();
         drop(state);
+        let wanted = history.events.into_iter().filter(|event| spec.wants(event));
+        let told = wanted.map(|event| Change::new(event).told(spec.prev_kv, self.hub.state()));
+        let events = told.collect::<Result<Vec<Event>, _>>()?;
         watch.phase = Phase::Lagging {
             from: history.next_revision,
         };
         if events.is_empty() {
             return Ok(None);
         }
-        self.add_previous(id, &mut events)?;
         Ok(Some(Update::Events {
             watch_id: id,
             revision,
             events,
         }))
-    }
-
-    /// Looks up what was there before, where the watch asks for it. A pair that has been
-    /// compacted meanwhile stays away, as in etcd.
-    fn add_previous(&self, id: i64, events: &mut [Event]) -> Result<(), mvcc::Error> {
-        if !self
-            .watches
-            .get(&id)
-            .is_some_and(|watch| watch.spec.prev_kv)
-        {
-            return Ok(());
-        }
-        let state = self.hub.state().read();
-        for event in events {
-            let Some(kv) = &event.kv else { continue };
-            let is_new = event.r#type() == EventType::Put && kv.create_revision == kv.mod_revision;
-            if event.prev_kv.is_none() && !is_new {
-                event.prev_kv = state.store.previous(&kv.key, kv.mod_revision)?;
-            }
-        }
-        Ok(())
     }
 
     fn enter(&mut self, id: i64, spec: Spec, from: i64) -> Watch {

@@ -158,6 +158,7 @@ fn texts(updates: &[Update]) -> Vec<String> {
             Update::Events {
                 watch_id, events, ..
             } => texts.extend(events.iter().map(|event| {
+                let event = event.decode();
                 let sign = match event.r#type() {
                     EventType::Put => '=',
                     EventType::Delete => '-',
@@ -189,10 +190,10 @@ fn assert_whole(updates: &[Update], per_revision: usize) {
         for group in events.chunks(per_revision) {
             let mains: HashSet<i64> = group
                 .iter()
-                .map(|e| e.kv.as_ref().unwrap().mod_revision)
+                .map(|e| e.decode().kv.unwrap().mod_revision)
                 .collect();
             assert_eq!(mains.len(), 1, "a revision came in parts");
-            let main = group[0].kv.as_ref().unwrap().mod_revision;
+            let main = group[0].decode().kv.unwrap().mod_revision;
             assert!(main > last && main <= *revision, "{main} after {last}");
             last = main;
         }
@@ -276,7 +277,9 @@ async fn the_previous_pair_comes_where_it_is_asked_for_and_known() {
             Update::Events { events, .. } => events.clone(),
             Update::Compacted { .. } => Vec::new(),
         });
-        events.map(|e| e.prev_kv.map(|kv| kv.value)).collect()
+        events
+            .map(|e| e.decode().prev_kv.map(|kv| kv.value))
+            .collect()
     };
     let mut live = fixture.stream();
     live.create(0, wants(range("a", ""))).unwrap();
@@ -304,6 +307,31 @@ async fn the_previous_pair_comes_where_it_is_asked_for_and_known() {
     let mut later = fixture.stream();
     later.create(0, wants(from(6, range("a", "")))).unwrap();
     assert_eq!(previous(&drain(&mut later).await), [None]);
+}
+
+#[tokio::test]
+async fn the_previous_pair_is_looked_up_once_for_all() {
+    let fixture = Fixture::new();
+    fixture.run(vec![put("a", b"1")]);
+    let mut streams = [fixture.stream(), fixture.stream()];
+    for stream in &mut streams {
+        let spec = Spec {
+            prev_kv: true,
+            ..range("a", "")
+        };
+        stream.create(0, spec).unwrap();
+    }
+    fixture.run(vec![put("a", b"2")]);
+    for (number, stream) in streams.iter_mut().enumerate() {
+        let Some(Update::Events { events, .. }) = stream.try_next().await.unwrap() else {
+            panic!("watcher {number} is told nothing");
+        };
+        assert_eq!(events[0].decode().prev_kv.unwrap().value, "1");
+        if number == 0 {
+            // The store has it no more.
+            fixture.run(vec![compact(3)]);
+        }
+    }
 }
 
 #[tokio::test]
@@ -437,7 +465,7 @@ fn watch_all(fixture: &Fixture, seed: u64, last: i64) {
                 panic!("seed {seed}: nothing was compacted");
             };
             for pair in events.chunks(2) {
-                let kvs: Vec<_> = pair.iter().map(|e| e.kv.clone().unwrap()).collect();
+                let kvs: Vec<_> = pair.iter().map(|e| e.decode().kv.unwrap()).collect();
                 let told: Vec<(&[u8], i64)> =
                     kvs.iter().map(|kv| (&*kv.key, kv.mod_revision)).collect();
                 assert_eq!(told, [(&b"a"[..], next), (b"b", next)], "seed {seed}");

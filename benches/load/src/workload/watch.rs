@@ -46,6 +46,12 @@ pub struct Watch {
     /// Keys in the store before, these among them
     #[arg(long, default_value_t = 0)]
     pub filled: u64,
+    /// Watch the range of all that begins with a key, as Kubernetes does, instead of the key
+    #[arg(long)]
+    pub prefix: bool,
+    /// Ask for the pair that was there before, as Kubernetes does
+    #[arg(long)]
+    pub prev_kv: bool,
 }
 
 impl Watch {
@@ -61,7 +67,8 @@ impl Watch {
         for stream in 0..self.streams.max(1) {
             let connection = &watching[stream as usize % watching.len()];
             let watched = self.watched(stream);
-            let duplex = open(connection, &keys, &watched).await?;
+            let requests = watched.iter().map(|key| self.request(keys.at(*key)));
+            let duplex = open(connection, requests.collect()).await?;
             let events = watched.iter().map(|key| self.puts_of(*key)).sum();
             streams.push((duplex, events));
         }
@@ -92,6 +99,21 @@ impl Watch {
             .collect()
     }
 
+    fn request(&self, key: Bytes) -> WatchCreateRequest {
+        let mut range_end = Vec::new();
+        if self.prefix {
+            // Keys end in a digit.
+            range_end = key.to_vec();
+            range_end[key.len() - 1] += 1;
+        }
+        WatchCreateRequest {
+            key,
+            range_end: range_end.into(),
+            prev_kv: self.prev_kv,
+            ..WatchCreateRequest::default()
+        }
+    }
+
     /// How many of the puts go to one key.
     fn puts_of(&self, key: u64) -> u64 {
         let keys = self.key_space_size.max(1);
@@ -99,32 +121,25 @@ impl Watch {
     }
 }
 
-/// Opens a stream with one watcher for each of `watched`, and waits until all are created.
+/// Opens a stream with these watchers, and waits until all are created.
 pub(super) async fn open(
     connection: &Connection,
-    keys: &Keys,
-    watched: &[u64],
+    watchers: Vec<WatchCreateRequest>,
 ) -> Result<Duplex, CallError> {
     let mut duplex = connection.clone().duplex(Rpc::Watch).await?;
-    for key in watched {
-        duplex.send(create(keys.at(*key)))?;
+    let count = watchers.len();
+    for watcher in watchers {
+        duplex.send(framed(&WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(watcher)),
+        }))?;
     }
-    for _ in watched {
+    for _ in 0..count {
         let reply = duplex.next().await?;
         if reply.number(3) != 1 || reply.number(4) == 1 {
             return Err(CallError::Wrong("a watcher was not created".into()));
         }
     }
     Ok(duplex)
-}
-
-fn create(key: Bytes) -> Bytes {
-    framed(&WatchRequest {
-        request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
-            key,
-            ..WatchCreateRequest::default()
-        })),
-    })
 }
 
 /// The number of events in the next reply.

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use proto::etcdserverpb::WatchCreateRequest;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -47,7 +48,11 @@ impl WatchLatency {
         let pool = stage.pool(self.watchers, self.connections).await?;
         let mut streams = Vec::new();
         for watcher in 0..self.watchers {
-            streams.push(open(&pool[watcher % pool.len()], &puts.keys, &[0]).await?);
+            let request = WatchCreateRequest {
+                key: puts.keys.at(0),
+                ..WatchCreateRequest::default()
+            };
+            streams.push(open(&pool[watcher % pool.len()], vec![request]).await?);
         }
         let mut putter = stage.pool(1, 1).await?.remove(0);
 

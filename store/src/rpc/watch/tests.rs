@@ -35,7 +35,18 @@ fn pieces_stay_below_the_limit_and_say_that_there_is_more() {
     ];
     for (sizes, bytes_max, expected) in table {
         let whole = response(sizes);
-        let pieces = fragments(whole.clone(), *bytes_max);
+        let response = WatchResponse {
+            head: pb::WatchResponse {
+                events: Vec::new(),
+                ..whole.clone()
+            },
+            events: whole.events.iter().map(encoded::Event::new).collect(),
+        };
+        assert_eq!(response.encode_to_vec(), whole.encode_to_vec());
+        assert_eq!(response.encoded_len(), whole.encoded_len());
+        let received = |piece: WatchResponse| pb::WatchResponse::decode(&*piece.encode_to_vec());
+        let pieces = fragments(response, *bytes_max).into_iter().map(received);
+        let pieces: Vec<_> = pieces.map(Result::unwrap).collect();
         let counts: Vec<usize> = pieces.iter().map(|p| p.events.len()).collect();
         assert_eq!(counts, *expected, "{sizes:?}");
         let (last, others) = pieces.split_last().unwrap();

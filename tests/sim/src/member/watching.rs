@@ -102,6 +102,7 @@ impl Member {
                 Update::Events {
                     revision, events, ..
                 } => {
+                    let events: Vec<_> = events.iter().map(|event| event.decode()).collect();
                     let last = events.iter().filter_map(|e| e.kv.as_ref()).next_back();
                     watch.next = last.map(|kv| kv.mod_revision + 1).or(watch.next);
                     let seen = Seen::Events { revision, events };

@@ -1,0 +1,73 @@
+//! The Watch service for a server that encodes an event once, however many are told of it. On the wire it is
+//! [`crate::etcdserverpb::watch_server`].
+
+use bytes::{Buf, BufMut, Bytes};
+use prost::encoding::{self, DecodeContext, WireType};
+use prost::{DecodeError, Message};
+
+use crate::{etcdserverpb, mvccpb};
+
+tonic::include_proto!("etcdserverpb.Watch");
+
+/// The number of the field `events`, the last one of a response.
+const EVENTS: u32 = 11;
+
+/// An event as the field of a response: number, length, message. Clones share it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Event(Bytes);
+
+impl Event {
+    /// Encodes it.
+    pub fn new(event: &mvccpb::Event) -> Self {
+        let mut field = Vec::with_capacity(encoding::message::encoded_len(EVENTS, event));
+        encoding::message::encode(EVENTS, event, &mut field);
+        Self(field.into())
+    }
+
+    /// By how many bytes it makes a response longer.
+    pub fn size(&self) -> usize {
+        self.0.len()
+    }
+
+    /// What was encoded.
+    pub fn decode(&self) -> mvccpb::Event {
+        let message = self.0.slice(encoding::key_len(EVENTS)..);
+        mvccpb::Event::decode_length_delimited(message).expect("it was encoded here")
+    }
+}
+
+/// A response, and behind it further events.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct WatchResponse {
+    /// All other fields.
+    pub head: etcdserverpb::WatchResponse,
+    /// In order.
+    pub events: Vec<Event>,
+}
+
+impl Message for WatchResponse {
+    fn encode_raw(&self, buffer: &mut impl BufMut) {
+        self.head.encode_raw(buffer);
+        for event in &self.events {
+            buffer.put_slice(&event.0);
+        }
+    }
+
+    fn merge_field(
+        &mut self,
+        number: u32,
+        wire_type: WireType,
+        buffer: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        self.head.merge_field(number, wire_type, buffer, context)
+    }
+
+    fn encoded_len(&self) -> usize {
+        self.head.encoded_len() + self.events.iter().map(Event::size).sum::<usize>()
+    }
+
+    fn clear(&mut self) {
+        *self = Self::default();
+    }
+}

@@ -1,0 +1,82 @@
+//! An event as all its watchers share it: each form of it is made once, by the first who wants it.
+
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use prost::Message as _;
+use proto::encoded;
+use proto::mvccpb::event::EventType;
+use proto::mvccpb::{Event, KeyValue};
+
+use crate::apply::Shared;
+use crate::mvcc;
+
+/// See the module.
+#[derive(Debug)]
+pub(super) struct Change {
+    /// It has the previous pair only where its transaction had to read that.
+    event: Event,
+    /// Bytes that it holds, about.
+    size: usize,
+    plain: OnceLock<encoded::Event>,
+    with_previous: OnceLock<encoded::Event>,
+}
+
+impl Change {
+    pub(super) fn new(event: Event) -> Self {
+        Self {
+            size: event.encoded_len(),
+            event,
+            plain: OnceLock::new(),
+            with_previous: OnceLock::new(),
+        }
+    }
+
+    pub(super) fn event(&self) -> &Event {
+        &self.event
+    }
+
+    pub(super) fn key(&self) -> Option<&Bytes> {
+        self.event.kv.as_ref().map(|kv| &kv.key)
+    }
+
+    pub(super) fn size(&self) -> usize {
+        self.size
+    }
+
+    /// The event for a watcher, with the pair that was there before if that is wanted. One that has been compacted
+    /// meanwhile stays away, as in etcd.
+    ///
+    /// # Errors
+    /// That pair could not be read.
+    pub(super) fn told(
+        &self,
+        wants_previous: bool,
+        state: &Shared,
+    ) -> Result<encoded::Event, mvcc::Error> {
+        let Some(kv) = self.event.kv.as_ref().filter(|_| wants_previous) else {
+            return Ok(self.form(&self.plain, None));
+        };
+        if let Some(told) = self.with_previous.get() {
+            return Ok(told.clone());
+        }
+        let is_new = self.event.r#type() == EventType::Put && kv.create_revision == kv.mod_revision;
+        let previous = match self.event.prev_kv.clone() {
+            None if is_new => return Ok(self.form(&self.plain, None)),
+            None => state.read().store.previous(&kv.key, kv.mod_revision)?,
+            known => known,
+        };
+        Ok(self.form(&self.with_previous, previous))
+    }
+
+    fn form(&self, form: &OnceLock<encoded::Event>, prev_kv: Option<KeyValue>) -> encoded::Event {
+        let encode = || {
+            encoded::Event::new(&Event {
+                r#type: self.event.r#type,
+                kv: self.event.kv.clone(),
+                prev_kv,
+            })
+        };
+        form.get_or_init(encode).clone()
+    }
+}
