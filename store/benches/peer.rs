@@ -16,7 +16,6 @@ use store::metrics::Metrics;
 use store::peer::{Dialer, Local, Peers, Settings};
 use store::raft::Outbox;
 use store::serve::{self, Options, Services};
-use store::writers::Writers;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 
@@ -99,7 +98,7 @@ fn node(id: u64, answered: Option<Sender<usize>>, threads: usize) -> io::Result<
         metrics_http: axum::Router::new(),
         metrics,
         spans: None,
-        writers: Writers::default(),
+        apart: peers.entries().clone(),
     };
     let (stop, stopped) = watch::channel(false);
     runtime.spawn(serve::run(

@@ -9,8 +9,8 @@ use store::etcd::{Failure, Start};
 use store::http::{Access, Alarm, Probe, client_router, metrics_router};
 use store::metrics::Metrics;
 use store::serve::{Options, Services, run};
+use store::threads::Threads;
 use store::version;
-use store::writers::Writers;
 
 /// A member that is always well.
 struct Well;
@@ -74,7 +74,7 @@ async fn serve(start: Start) -> Result<(), Failure> {
         metrics_http: metrics_router(Arc::new(Well), Arc::clone(&metrics)),
         metrics,
         spans: None,
-        writers: Writers::default(),
+        apart: Threads::for_writers(),
     };
     let options = Options::new(&start.config);
     start.ready.tell();

@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use crate::apply::Outcome;
-use crate::writers::Writers;
+use crate::threads::Threads;
 use crate::{propose, read};
 
 /// Batches that may wait; with more, whoever brings one delivers it.
@@ -21,7 +21,7 @@ const FEW: usize = 4;
 #[derive(Clone)]
 pub struct Answers {
     batches: Sender<Batch>,
-    writers: Writers,
+    writers: Threads,
 }
 
 enum Batch {
@@ -31,7 +31,7 @@ enum Batch {
 
 impl Answers {
     /// Starts the task; it ends once nobody can give it answers any more.
-    pub fn start(runtime: &Handle, writers: Writers) -> Self {
+    pub fn start(runtime: &Handle, writers: Threads) -> Self {
         let (batches, inbox) = channel(BATCHES_MAX);
         runtime.spawn(deliver(inbox));
         Self { batches, writers }
@@ -39,7 +39,7 @@ impl Answers {
 
     /// Tells proposers what became of their commands.
     pub fn outcomes(&self, outcomes: Vec<(propose::Waiter, Outcome)>) {
-        match self.writers.threads() {
+        match self.writers.started() {
             // A crowd that writes is woken on its own threads.
             Some(threads) if outcomes.len() > FEW => {
                 threads.spawn(async move { Batch::Outcomes(outcomes).deliver() });

@@ -16,10 +16,10 @@ pub mod metrics;
 mod seldom;
 pub mod serve;
 pub mod spans;
+pub mod threads;
 pub mod together;
 pub mod v2;
 pub mod version;
-pub mod writers;
 
 pub mod alarm;
 pub mod answers;

@@ -35,7 +35,7 @@ use proto::etcdserverpb as pb;
 use store::config::{Keepalive, Url};
 use store::metrics::Metrics;
 use store::serve::{self, Options, Services};
-use store::writers::Writers;
+use store::threads::Threads;
 use tokio::signal::unix::{SignalKind, signal};
 use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
@@ -88,7 +88,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
         metrics_http: paths,
         metrics,
         spans: None,
-        writers: Writers::default(),
+        apart: Threads::for_writers(),
     };
     let keepalive = Keepalive {
         min_time: flags.grpc_keepalive_min_time,

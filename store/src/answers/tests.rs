@@ -27,7 +27,7 @@ fn all_are_told(answers: &Answers, count: usize) {
 #[test]
 fn everybody_is_told_be_they_few_or_many() {
     let runtime = Runtime::new().unwrap();
-    let answers = Answers::start(runtime.handle(), Writers::default());
+    let answers = Answers::start(runtime.handle(), Threads::for_writers());
     for count in [0, 1, FEW, FEW + 1, 10 * FEW] {
         all_are_told(&answers, count);
     }
@@ -42,7 +42,7 @@ fn those_for_whom_no_room_is_left_are_told_at_once() {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
         .unwrap();
-    let answers = Answers::start(runtime.handle(), Writers::default());
+    let answers = Answers::start(runtime.handle(), Threads::for_writers());
     let batch = || (0..=FEW).map(|_| oneshot::channel::<Result<(), _>>());
     let mut waiting = Vec::new();
     for _ in 0..BATCHES_MAX {

@@ -43,6 +43,10 @@ impl peer::Local for Local {
         }
     }
 
+    fn step_and_stay(&self, _from: u64, messages: Vec<Bytes>) {
+        self.member.raft.step_and_stay(messages);
+    }
+
     fn is_busy(&self) -> bool {
         self.member.raft.is_busy()
     }

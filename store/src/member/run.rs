@@ -34,8 +34,8 @@ use crate::propose::Proposer;
 use crate::raft::{self, Outbox, Progress, ProposeError, ReadError, Settings};
 use crate::read;
 use crate::rpc::{Limits, Member, Others, Room};
+use crate::threads::Threads;
 use crate::watch::Hub;
-use crate::writers::Writers;
 
 /// Besides two election time-outs, how long a request may take inside the server; etcd's figure.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -62,7 +62,7 @@ pub struct Running {
     /// Who belongs to the cluster, as far as this member knows.
     pub members: watch::Receiver<Members>,
     /// The threads of a crowd that writes.
-    pub writers: Writers,
+    pub writers: Threads,
     background: JoinSet<()>,
 }
 
@@ -102,7 +102,7 @@ pub fn start(
         nonce: random(&directory)?,
     };
     let (failed_sender, failed) = tokio::sync::oneshot::channel();
-    let writers = Writers::default();
+    let writers = Threads::for_writers();
     let answers = Answers::start(&tokio::runtime::Handle::current(), writers.clone());
     let start = raft::Start {
         settings,

@@ -22,7 +22,6 @@ use crate::peer::{self, Dialer, Peers};
 use crate::rpc::Member;
 use crate::serve::{self, Bound, Options, Services};
 use crate::spans::Spans;
-use crate::writers::Writers;
 
 /// How long a connection to another member may take to come about: what etcd gives it, which is
 /// one second and one election time-out.
@@ -225,7 +224,7 @@ fn serve_peers(
         metrics_http: http::peer_router(probe),
         metrics: running.member.metrics.clone(),
         spans: None,
-        writers: Writers::default(),
+        apart: peers.entries().clone(),
     };
     tokio::spawn(serve::run(bound, services, Options::peers(config), stop))
 }
@@ -258,7 +257,7 @@ async fn serve_clients(
         metrics_http: http::metrics_router(probe, metrics.clone()),
         metrics,
         spans,
-        writers: running.writers.clone(),
+        apart: running.writers.clone(),
     };
     ready.tell();
     let (stop, stopped) = watch::channel(false);

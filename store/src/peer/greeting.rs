@@ -1,6 +1,6 @@
 //! Who speaks to whom: the metadata of every call, and why a call is refused.
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue, Request};
 use tonic::{Code, Status};
 
 use super::Settings;
@@ -48,6 +48,12 @@ pub enum Refusal {
     /// The metadata is missing or cannot be read.
     #[error("invalid from")]
     InvalidFrom,
+}
+
+/// Whether a call opens another member's stream of log entries.
+pub fn brings_entries<B>(request: &Request<B>) -> bool {
+    request.uri().path() == "/pintle.peer.v1.Peer/Messages"
+        && Kind::from_word(text(request.headers(), &STREAM)) == Kind::Append
 }
 
 impl Refusal {

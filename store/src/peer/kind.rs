@@ -2,14 +2,14 @@
 //!
 //! Messages are opaque, but for their first two bytes: raft's encoding begins with the type, and
 //! only those with log entries must keep their order and may be large. Proposals that a follower
-//! passes on to its leader have entries, too.
+//! passes on to its leader have entries, too. The answers to entries go with them, since the same thread has both.
 
 /// The streams from one member to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Kind {
-    /// Everything but log entries: small, and must never wait behind large ones.
+    /// Everything else: small, and must never wait behind large ones.
     Control,
-    /// Log entries, in order.
+    /// Log entries, in order, and the answers to them.
     Append,
 }
 
@@ -18,12 +18,14 @@ const TYPE_KEY: u8 = 1 << 3;
 /// The types of messages with log entries.
 const TYPE_PROPOSE: u8 = 2;
 const TYPE_APPEND: u8 = 3;
+/// The type of the answer to entries.
+const TYPE_APPENDED: u8 = 4;
 
 impl Kind {
     /// The stream of an encoded message.
     pub(super) fn of(message: &[u8]) -> Self {
         match message {
-            [TYPE_KEY, TYPE_PROPOSE | TYPE_APPEND, ..] => Self::Append,
+            [TYPE_KEY, TYPE_PROPOSE | TYPE_APPEND | TYPE_APPENDED, ..] => Self::Append,
             _ => Self::Control,
         }
     }

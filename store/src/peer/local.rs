@@ -23,6 +23,11 @@ pub trait Local: Send + Sync + 'static {
     /// Hands on raft's messages from a member, in order. Never blocks.
     fn step(&self, from: u64, messages: Vec<Bytes>);
 
+    /// The same on a thread that may wait for the disk.
+    fn step_and_stay(&self, from: u64, messages: Vec<Bytes>) {
+        self.step(from, messages);
+    }
+
     /// Whether many requests of clients are under way here.
     fn is_busy(&self) -> bool {
         false

@@ -13,6 +13,8 @@
 //! - Everything queued for a member goes in one message, one frame and one write ([`queue`]).
 //!   Messages are [`bytes::Bytes`] that nobody looks into, except to tell log entries from the rest
 //!   ([`kind`]), which never waits behind them.
+//! - The streams of log entries, in both directions, have a thread of their own, on which a follower may write them to
+//!   its log (docs/adr/0019).
 //! - Nothing here blocks raft: queues are bounded, and what finds no room is dropped and reported.
 //! - A snapshot has a connection of its own, and threads of the two members at its ends
 //!   ([`snapshot`]); single calls take the connection of small messages.
@@ -36,7 +38,7 @@ mod status;
 
 pub use ask::{AskError, members};
 pub use dial::{Caller, Client, DialError, Dialer};
-pub use greeting::Refusal;
+pub use greeting::{Refusal, brings_entries};
 pub use local::{Frames, Local};
 pub use peers::{Peers, Settings};
 

@@ -22,6 +22,7 @@ use super::snapshot;
 use crate::config::Url;
 use crate::metrics::{Latency, Metrics};
 use crate::raft::Outbox;
+use crate::threads::Threads;
 
 /// Members that are written to before the cluster's state names them, at most: those who wrote
 /// first. More than a few mean that somebody plays.
@@ -100,6 +101,7 @@ pub struct Peers {
     renewals: Arc<Renewals>,
     links: RwLock<HashMap<u64, Entry>>,
     runtime: Handle,
+    entries: Threads,
     /// Serializes changes of the links.
     changing: Mutex<()>,
 }
@@ -121,7 +123,7 @@ impl Drop for Entry {
 }
 
 impl Peers {
-    /// A transport without members; its tasks run on `runtime`.
+    /// A transport without members; its tasks run on `runtime`, but for those of [`Self::entries`].
     pub fn new(settings: Settings, metrics: Arc<Metrics>, runtime: Handle) -> Arc<Self> {
         Arc::new(Self {
             shared: Arc::new(Shared {
@@ -134,8 +136,14 @@ impl Peers {
             renewals: Arc::default(),
             links: RwLock::new(HashMap::new()),
             runtime,
+            entries: Threads::for_entries(),
             changing: Mutex::new(()),
         })
+    }
+
+    /// The thread of the streams of log entries; those that other members open belong there, too.
+    pub fn entries(&self) -> &Threads {
+        &self.entries
     }
 
     /// From now on what comes in goes to `local`. Until then calls of other members are put off.
@@ -264,12 +272,21 @@ impl Peers {
         } else {
             let link = Arc::new(Link::new(own, id, parsed.into(), &self.shared.metrics));
             let lanes = [Kind::Control, Kind::Append].map(|kind| {
+                // What raft says before the lane has had its first turn waits for it.
+                link.queue(kind).open();
                 let lane = Lane {
                     shared: self.shared.clone(),
                     link: link.clone(),
                     kind,
                 };
-                self.runtime.spawn(lane.run()).abort_handle()
+                let apart = match kind {
+                    Kind::Control => None,
+                    Kind::Append => self.entries.start(),
+                };
+                apart
+                    .unwrap_or(&self.runtime)
+                    .spawn(lane.run())
+                    .abort_handle()
             });
             let entry = Entry {
                 link,

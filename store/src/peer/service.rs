@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use bytes::Bytes;
 use futures::{Future, Stream};
 use parking_lot::Mutex;
 use prometheus::IntCounter;
@@ -22,6 +23,7 @@ use super::greeting::{Greeting, Refusal};
 use super::kind::Kind;
 use super::{Local, Peers, snapshot};
 use crate::clock;
+use crate::threads::Threads;
 use crate::version;
 
 /// Refusals that are remembered, so that each is logged once.
@@ -170,6 +172,7 @@ impl peer_server::Peer for Service {
             batches: request.into_inner(),
             over: Some(over),
             received,
+            entries: self.peers.entries().clone(),
         }))
     }
 
@@ -250,9 +253,34 @@ pub(super) struct Inbound {
     /// Resolves when the stream has to end.
     over: Option<oneshot::Receiver<()>>,
     received: IntCounter,
+    entries: Threads,
 }
 
 impl Inbound {
+    /// Takes all messages that have come, up to the next thing to be answered.
+    fn poll_batches(
+        &mut self,
+        context: &mut Context<'_>,
+        messages: &mut Vec<Bytes>,
+    ) -> Poll<Option<Result<Receipt, Status>>> {
+        while let Some(batch) = std::task::ready!(Pin::new(&mut self.batches).poll_next(context)?) {
+            messages.extend(batch.messages);
+            if batch.probe != 0 {
+                return Poll::Ready(Some(Ok(receipt(batch.probe))));
+            }
+        }
+        Poll::Ready(None)
+    }
+
+    fn hand_on(&self, messages: Vec<Bytes>) {
+        let bytes: usize = messages.iter().map(Bytes::len).sum();
+        self.received.inc_by(bytes as u64);
+        match self.entries.are_here() {
+            true => self.local.step_and_stay(self.from, messages),
+            false => self.local.step(self.from, messages),
+        }
+    }
+
     /// Why a stream that the other side would go on with ends.
     fn end(&self) -> Status {
         if self.local.is_removed(self.from) {
@@ -274,22 +302,13 @@ impl Stream for Inbound {
             this.over = None;
             return Poll::Ready(Some(Err(this.end())));
         }
-        loop {
-            match std::task::ready!(Pin::new(&mut this.batches).poll_next(context)) {
-                Some(Ok(batch)) => {
-                    if !batch.messages.is_empty() {
-                        let bytes: usize = batch.messages.iter().map(bytes::Bytes::len).sum();
-                        this.received.inc_by(bytes as u64);
-                        this.local.step(this.from, batch.messages);
-                    }
-                    if batch.probe != 0 {
-                        return Poll::Ready(Some(Ok(receipt(batch.probe))));
-                    }
-                }
-                Some(Err(status)) => return Poll::Ready(Some(Err(status))),
-                None => return Poll::Ready(None),
-            }
+        // Together, so that entries which came while the last ones were written share one sync.
+        let mut messages = Vec::new();
+        let next = this.poll_batches(context, &mut messages);
+        if !messages.is_empty() {
+            this.hand_on(messages);
         }
+        next
     }
 }
 

@@ -23,7 +23,6 @@ use crate::metrics::Metrics;
 use crate::raft::Outbox as _;
 use crate::serve::{self, Options, Services};
 use crate::together::Together;
-use crate::writers::Writers;
 
 const CLUSTER: u64 = 0xc1;
 
@@ -53,6 +52,8 @@ struct Member {
     gone: Mutex<Vec<u64>>,
     /// While this is there and the other end lives, log entries are not taken.
     gate: Mutex<Option<std::sync::mpsc::Receiver<()>>>,
+    /// While its other end lives, a thread that may wait for the disk does.
+    disk: Mutex<Option<std::sync::mpsc::Receiver<()>>>,
     /// While this is true, renewals are not answered.
     holds_renewals: tokio::sync::watch::Sender<bool>,
     /// While its other end lives, the next snapshot is not read.
@@ -76,6 +77,14 @@ impl Local for Member {
         record
             .messages
             .extend(messages.into_iter().map(|message| (from, message)));
+    }
+
+    fn step_and_stay(&self, from: u64, messages: Vec<Bytes>) {
+        let disk = self.disk.lock().take();
+        if let Some(disk) = disk {
+            let _ = disk.recv();
+        }
+        self.step(from, messages);
     }
 
     fn unreachable(&self, id: u64) {
@@ -228,7 +237,7 @@ impl Node {
             metrics_http: axum::Router::new(),
             metrics: metrics.clone(),
             spans: None,
-            writers: Writers::default(),
+            apart: peers.entries().clone(),
         };
         let (stop, stopped) = watch::channel(false);
         let options = Options::peers(&config);
@@ -645,6 +654,34 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
     // meanwhile, and what the stream before still held comes late.
     let overtaken = came.windows(2).filter(|pair| pair[1] < pair[0]).count();
     assert!(overtaken <= 1, "{came:?}");
+    a.stop().await;
+    b.stop().await;
+}
+
+/// This runtime has one thread: were it the one to wait, nothing would go on.
+#[tokio::test]
+async fn the_thread_that_may_wait_for_the_disk_holds_up_no_heartbeat() {
+    let (a, b) = pair().await;
+    let (release, disk) = std::sync::mpsc::channel::<()>();
+    *b.member.disk.lock() = Some(disk);
+    until("entries come on their own thread", || {
+        a.peers.send(2, vec![append(0, 10)]);
+        b.member.disk.lock().is_none()
+    })
+    .await;
+    a.peers.send(2, vec![append(1, 10), heartbeat(1)]);
+    b.peers.send(1, vec![heartbeat(2)]);
+    until("heartbeats came", || {
+        numbers(&b, 8) == [1] && numbers(&a, 8) == [2]
+    })
+    .await;
+    assert!(!numbers(&b, 3).contains(&1));
+    drop(release);
+    until("entries flow again", || {
+        a.peers.send(2, vec![append(2, 10)]);
+        numbers(&b, 3).contains(&2)
+    })
+    .await;
     a.stop().await;
     b.stop().await;
 }

@@ -114,6 +114,20 @@ impl Engine {
         self.desk.wake();
     }
 
+    /// The same on a thread that nobody else needs: what is little is written and carried out here as well.
+    pub(super) fn tell_and_stay(&self, events: impl Iterator<Item = Event>) {
+        events.for_each(|event| self.leave(event));
+        if self.is_busy() {
+            return self.wake();
+        }
+        self.run_here();
+        match self.spot.is_with_entries() {
+            true => self.log.work_here(),
+            false => self.log.wake(),
+        }
+        self.desk.work_here();
+    }
+
     /// The same of entries that have become durable: unless much is under way, those that are committed by that are
     /// carried out here as well. Whoever tells of them looks for more to write afterwards.
     pub(super) fn persisted(&self, event: Event) {
@@ -220,6 +234,8 @@ pub(super) struct Rounds {
     pub(super) next_tick: Instant,
     /// Until when nothing has to come for followers to be told what is committed.
     pub(super) quiet_at: Option<Instant>,
+    /// Whether that was set since the thread last went to sleep.
+    pub(super) was_untold: bool,
     /// Until when reads gather.
     pub(super) gathering_until: Option<Instant>,
     /// Until when the thread sleeps.
@@ -245,8 +261,13 @@ impl Rounds {
     }
 
     fn thread_waits(&mut self) -> Duration {
+        let now = Instant::now();
         self.thread_until = self.due();
-        self.thread_until.saturating_duration_since(Instant::now())
+        // While commit follows on commit it looks by itself, instead of being woken for each only to sleep again.
+        if std::mem::take(&mut self.was_untold) {
+            self.thread_until = self.thread_until.min(now + QUIET);
+        }
+        self.thread_until.saturating_duration_since(now)
     }
 
     /// Takes in what has come and what time brings. False when nobody is left to act for.
@@ -272,6 +293,7 @@ impl Rounds {
     fn round(&mut self, events: Vec<Event>) -> bool {
         let actions = self.driver.handle(events);
         self.quiet_at = actions.is_commit_untold.then(|| Instant::now() + QUIET);
+        self.was_untold |= actions.is_commit_untold;
         if actions.is_gathering_reads && self.gathering_until.is_none() {
             self.gathering_until = Some(Instant::now() + GATHER);
         }

@@ -71,6 +71,12 @@ impl Handle {
         self.engine.tell_now(Event::Message(message));
     }
 
+    /// Messages have arrived on a thread that may wait for the disk, and do whatever else follows from them.
+    pub fn step_and_stay(&self, messages: Vec<Bytes>) {
+        self.engine
+            .tell_and_stay(messages.into_iter().map(Event::Message));
+    }
+
     /// Whether many requests of this member are under way.
     pub fn is_busy(&self) -> bool {
         self.engine.is_busy()

@@ -3,9 +3,11 @@
 //! Waking the log's thread, and being woken by it, takes about as long as a quick disk does. But the caller's thread does
 //! nothing else meanwhile, and is one of the few that serve all clients: so that is done for a client who is alone. Nor is
 //! it done by a member that others wait for: what it has to send them leaves by the same threads.
+//!
+//! A follower's entries come on a thread of their own, which has nothing to send before they are written.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::Link;
@@ -26,6 +28,8 @@ pub(super) struct Spot {
     answered: AtomicU64,
     /// Writes in a row that were calm and quick.
     calm: AtomicU32,
+    /// Whether the last one was quick.
+    was_quick: AtomicBool,
 }
 
 impl Spot {
@@ -35,6 +39,7 @@ impl Spot {
             metrics,
             answered: AtomicU64::new(0),
             calm: AtomicU32::new(0),
+            was_quick: AtomicBool::new(false),
         }
     }
 
@@ -48,11 +53,18 @@ impl Spot {
             false => 0,
         };
         self.calm.store(calm, Ordering::Relaxed);
+        self.was_quick.store(took <= QUICK, Ordering::Relaxed);
     }
 
     /// Whether the log is to be written here.
     pub(super) fn is_here(&self) -> bool {
         self.calm.load(Ordering::Relaxed) >= CALM && self.link.is_sole_voter()
+    }
+
+    /// Whether the log is to be written on the thread of other members' entries. A leader sends its own by that thread, and
+    /// proposals that a follower passes on are not to wait for a slow disk.
+    pub(super) fn is_with_entries(&self) -> bool {
+        self.was_quick.load(Ordering::Relaxed) && !self.link.is_leader()
     }
 }
 

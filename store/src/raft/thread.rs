@@ -124,6 +124,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         tick,
         next_tick: now + tick,
         quiet_at: None,
+        was_untold: false,
         gathering_until: None,
         thread_until: now,
     };

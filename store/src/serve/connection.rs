@@ -14,6 +14,7 @@ use super::sniff::{FIRST_BYTES_WITHIN, Protocol, protocol};
 use super::socket::Socket;
 use super::{ARRIVING_BYTES_MAX, Options, Services, lanes, stopped};
 use crate::metrics::Grpc;
+use crate::peer;
 use crate::rpc::{CommonName, Held};
 use crate::together::Together;
 use axum::body::Body;
@@ -275,10 +276,12 @@ pub(super) async fn serve(
     let (shared, seat) = (front.clone(), lane.clone());
     let service = service_fn(move |request: Request<Incoming>| {
         let (front, shown) = (Arc::clone(&shared), shown.clone());
-        seat.began(
-            request.uri().path(),
-            front.under_way.load(Ordering::Relaxed),
-        );
+        let under_way = front.under_way.load(Ordering::Relaxed);
+        match traffic {
+            Traffic::Peer if peer::brings_entries(&request) => seat.leave(),
+            Traffic::Peer => {}
+            _ => seat.began(request.uri().path(), under_way),
+        }
         async move {
             let _under_way = UnderWay::new(&front.under_way);
             Ok::<_, Infallible>(front.answer(request, traffic, shown, remote).await)
@@ -304,7 +307,7 @@ pub(super) async fn serve(
             let together = Together::default();
             let connection = http2(&options, together.clone()).serve_connection(io, service);
             let attended = attend(connection, |open| open.graceful_shutdown(), stop);
-            together.run(attended).await;
+            lanes::run(together.run(attended), lane, &front.services.apart).await;
         }
         Protocol::Http2 => {
             let socket = Lenient::new(socket, start);
@@ -313,7 +316,7 @@ pub(super) async fn serve(
             let connection = http2(&options, few.clone()).serve_connection(io, service);
             let attended = attend(connection, |open| open.graceful_shutdown(), stop);
             let connection = few.together.run(attended);
-            lanes::run(connection, lane, &front.services.writers).await;
+            lanes::run(connection, lane, &front.services.apart).await;
         }
     }
 }

@@ -1,10 +1,9 @@
-//! Where a connection runs: in a crowd it moves to the threads of the [writers](crate::writers) with its first write, and
-//! stays there.
+//! Where a connection runs: it may move to [threads apart](crate::threads), and stays there.
 //!
 //! ```text
 //! accept ─► first threads ──a write in a crowd──► writers' threads
-//!           reads, renewals, watches,             all that these connections ask
-//!           peers, writes of few
+//!           │                                     all that these connections ask
+//!           └──a member's stream of log entries─► the thread of entries
 //! ```
 
 use std::future::poll_fn;
@@ -14,7 +13,7 @@ use std::task::Poll;
 
 use tokio::task::JoinSet;
 
-use crate::writers::Writers;
+use crate::threads::Threads;
 
 /// With more requests under way than these, there is a crowd.
 const CROWD: usize = 64;
@@ -30,18 +29,18 @@ const WRITES: [&str; 3] = [
 pub(super) async fn run(
     connection: impl Future<Output = ()> + Send + 'static,
     lane: Arc<Lane>,
-    writers: &Writers,
+    apart: &Threads,
 ) {
     let mut connection = Box::pin(connection);
     let ended = poll_fn(|context| match connection.as_mut().poll(context) {
         Poll::Ready(()) => Poll::Ready(true),
-        Poll::Pending if lane.is(Lane::WRITES) => Poll::Ready(false),
+        Poll::Pending if lane.is(Lane::LEAVES) => Poll::Ready(false),
         Poll::Pending => Poll::Pending,
     });
     if ended.await {
         return;
     }
-    let Some(threads) = writers.start() else {
+    let Some(threads) = apart.start() else {
         return connection.await;
     };
     lane.set(Lane::MOVES);
@@ -58,8 +57,8 @@ pub(super) struct Lane(AtomicU8);
 impl Lane {
     /// It runs on the first threads.
     const FIRST: u8 = 0;
-    /// It has written in a crowd, and is to move.
-    const WRITES: u8 = 1;
+    /// It is to move.
+    const LEAVES: u8 = 1;
     /// It has moved; its socket still wakes the threads where it was.
     const MOVES: u8 = 2;
     /// It has moved with all it has.
@@ -67,8 +66,15 @@ impl Lane {
 
     /// A request has begun, among so many that are under way.
     pub(super) fn began(&self, path: &str, under_way: usize) {
-        if under_way > CROWD && self.is(Self::FIRST) && WRITES.contains(&path) {
-            self.set(Self::WRITES);
+        if under_way > CROWD && WRITES.contains(&path) {
+            self.leave();
+        }
+    }
+
+    /// The connection is to move, unless it has.
+    pub(super) fn leave(&self) {
+        if self.is(Self::FIRST) {
+            self.set(Self::LEAVES);
         }
     }
 

@@ -36,7 +36,7 @@ pub use listen::{Bound, Error, bind, bind_at, bind_metrics, bind_metrics_at, bin
 use crate::config::{Config, Keepalive};
 use crate::metrics::Metrics;
 use crate::spans::Spans;
-use crate::writers::Writers;
+use crate::threads::Threads;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
@@ -157,8 +157,8 @@ pub struct Services {
     pub metrics: Arc<Metrics>,
     /// Tells a collector of calls, if it is to be told.
     pub spans: Option<Arc<Spans>>,
-    /// The threads of a crowd that writes.
-    pub writers: Writers,
+    /// Where connections move to: a crowd that writes, or another member's log entries.
+    pub apart: Threads,
 }
 
 /// Serves all listeners until `stop` turns true, then ends streams and connections.

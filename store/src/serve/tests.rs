@@ -73,7 +73,7 @@ impl Served {
             metrics_http: axum::Router::new().route("/hello", get(async || "metrics")),
             metrics: Arc::clone(&metrics),
             spans: None,
-            writers: Writers::default(),
+            apart: Threads::for_writers(),
         };
         let mut bound = bind(config).unwrap();
         bound.extend(bind_metrics(config).unwrap());

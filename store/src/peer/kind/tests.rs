@@ -5,15 +5,18 @@ use protobuf::{Message as _, ProtobufEnum as _};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 #[test]
-fn only_messages_with_entries_go_with_the_entries() {
+fn only_entries_and_the_answers_to_them_go_with_the_entries() {
     for kind in MessageType::values() {
         let mut message = Message::default();
         message.set_msg_type(*kind);
         message.set_to(2);
         message.set_entries(vec![Entry::default()].into());
         let bytes = message.write_to_bytes().unwrap();
-        let has_entries = matches!(kind, MessageType::MsgAppend | MessageType::MsgPropose);
-        assert_eq!(Kind::of(&bytes) == Kind::Append, has_entries, "{kind:?}");
+        let is_of_entries = matches!(
+            kind,
+            MessageType::MsgAppend | MessageType::MsgAppendResponse | MessageType::MsgPropose
+        );
+        assert_eq!(Kind::of(&bytes) == Kind::Append, is_of_entries, "{kind:?}");
     }
     assert_eq!(Kind::of(&[]), Kind::Control);
 }

@@ -38,3 +38,24 @@ fn a_client_alone_with_a_quick_disk_has_its_thread_write() {
         assert!(spot.is_here());
     }
 }
+
+#[test]
+fn only_a_follower_with_a_quick_disk_writes_where_entries_come() {
+    let link = Arc::new(Link::default());
+    let spot = Spot::new(link.clone(), Arc::new(Metrics::new(false).unwrap()));
+    let table = [
+        (false, QUICK, true),
+        (false, QUICK * 2, false),
+        (true, QUICK, false),
+    ];
+    for (is_leader, took, expected) in table {
+        link.set_standing(Standing {
+            term: 1,
+            leader: 1,
+            is_leader,
+            is_sole_voter: false,
+        });
+        spot.wrote(1, took);
+        assert_eq!(spot.is_with_entries(), expected, "{is_leader}, {took:?}");
+    }
+}

@@ -1,10 +1,12 @@
 //! The driver on its thread and on those of its callers: nothing that is told gets lost between them.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
+use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use raft::eraftpb::{Entry, Message, MessageType};
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
@@ -12,15 +14,17 @@ use super::{ID, alone};
 use crate::answers::Answers;
 use crate::apply::Reply;
 use crate::apply::worker::Task;
+use crate::cluster::Conf;
 use crate::command::Command;
 use crate::desk::{Desk, Hand, Inbox};
 use crate::disk::memory::MemoryDisk;
 use crate::metrics::Metrics;
 use crate::raft::driver::Settings;
+use crate::raft::log::Boot;
 use crate::raft::persist::RETRY_INTERVAL;
-use crate::raft::{Handle, Nowhere, Start, Started, start};
+use crate::raft::{Handle, Nowhere, Outbox, Start, Started, convert, start};
+use crate::threads::Threads;
 use crate::wal::Wal;
-use crate::writers::Writers;
 
 /// No tick comes to anybody's help.
 const TICK: Duration = Duration::from_secs(3600);
@@ -29,6 +33,15 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 /// A sole voter.
 fn sole_voter(runtime: &Runtime, disk: Arc<MemoryDisk>) -> (Started, Arc<Desk<Task>>) {
+    member(runtime, disk, &alone(), Arc::new(Nowhere))
+}
+
+fn member(
+    runtime: &Runtime,
+    disk: Arc<MemoryDisk>,
+    boot: &Boot,
+    outbox: Arc<dyn Outbox>,
+) -> (Started, Arc<Desk<Task>>) {
     let (desk, inbox) = Desk::new();
     let (failed, _) = oneshot::channel();
     let settings = Settings {
@@ -45,12 +58,12 @@ fn sole_voter(runtime: &Runtime, disk: Arc<MemoryDisk>) -> (Started, Arc<Desk<Ta
             tick: TICK,
             wal: Wal::create(disk, Path::new("/wal"), b"", Default::default()).unwrap(),
             desk: desk.clone(),
-            outbox: Arc::new(Nowhere),
-            answers: Answers::start(runtime.handle(), Writers::default()),
+            outbox,
+            answers: Answers::start(runtime.handle(), Threads::for_writers()),
             metrics: Arc::new(Metrics::new(false).unwrap()),
             failed,
         },
-        &alone(),
+        boot,
     )
     .unwrap();
     let (raft, at) = (started.handle.clone(), desk.clone());
@@ -161,6 +174,79 @@ fn a_full_disk_is_tried_again_after_a_rest() {
     assert!(full.elapsed() >= RETRY_INTERVAL, "there was no rest");
     disk.fill_after(None);
     answer(&runtime, waiting);
+    started.handle.stop();
+    started.driver.join().unwrap();
+    started.persister.join().unwrap().unwrap();
+    desk.tell(Task::Stop);
+}
+
+/// Tells which entries a follower says that it holds, and on which thread.
+struct Acknowledged(mpsc::Sender<(u64, ThreadId)>);
+
+impl Outbox for Acknowledged {
+    fn send(&self, _: u64, messages: Vec<Bytes>) {
+        for message in messages.iter().filter_map(convert::message_from_bytes) {
+            assert_eq!(message.get_msg_type(), MessageType::MsgAppendResponse);
+            assert!(!message.reject);
+            let _ = self.0.send((message.index, std::thread::current().id()));
+        }
+    }
+
+    fn send_snapshot(&self, _: u64, _: Bytes) {}
+}
+
+#[test]
+fn a_follower_writes_where_it_may_stay_and_promises_only_what_is_written() {
+    const LEADER: u64 = 1;
+    let runtime = Runtime::new().unwrap();
+    let disk = Arc::new(MemoryDisk::new());
+    let boot = Boot {
+        conf: Conf::of_voters([LEADER, ID]),
+        ..Default::default()
+    };
+    let (outbox, acknowledged) = mpsc::channel();
+    let outbox = Arc::new(Acknowledged(outbox));
+    let (started, desk) = member(&runtime, disk.clone(), &boot, outbox);
+    let mut last = 0;
+    let mut append = || {
+        let mut message = Message {
+            msg_type: MessageType::MsgAppend,
+            from: LEADER,
+            to: ID,
+            term: 1,
+            index: last,
+            log_term: last.min(1),
+            commit: last,
+            ..Default::default()
+        };
+        last += 1;
+        message.entries.push(Entry {
+            term: 1,
+            index: last,
+            ..Default::default()
+        });
+        let message = convert::message_to_bytes(&message);
+        started.handle.step_and_stay(vec![message]);
+        last
+    };
+    // Not each time: another thread may be at it just then.
+    let is_written_here = harness::eventually(ANSWER_WITHIN, || {
+        let sent = append();
+        let (index, thread) = acknowledged.recv_timeout(ANSWER_WITHIN).unwrap();
+        assert_eq!(index, sent);
+        thread == std::thread::current().id()
+    });
+    assert!(is_written_here);
+
+    disk.fill_after(Some(0));
+    let sent = append();
+    let is_tried = harness::eventually(ANSWER_WITHIN, || disk.refusals() >= 4);
+    assert!(is_tried, "it is not tried again");
+    assert!(acknowledged.try_recv().is_err(), "it is not written");
+    disk.fill_after(None);
+    assert_eq!(acknowledged.recv_timeout(ANSWER_WITHIN).unwrap().0, sent);
+    let applied = || started.handle.link().applied_index();
+    assert!(harness::eventually(ANSWER_WITHIN, || applied() == sent - 1));
     started.handle.stop();
     started.driver.join().unwrap();
     started.persister.join().unwrap().unwrap();

@@ -28,7 +28,7 @@ async fn who_writes_in_a_crowd_moves_with_the_socket() {
     let socket = Plain::new(Either::Left(listener.accept().await.unwrap().0));
     let served = tokio::spawn(async move {
         let lane = socket.lane().clone();
-        run(connection(socket), lane, &Writers::default()).await;
+        run(connection(socket), lane, &Threads::for_writers()).await;
     });
     // The last of them is answered before it has moved.
     for under_way in [1, CROWDED - 1, CROWDED] {

@@ -1,0 +1,83 @@
+//! Threads beside the runtime's own, for connections that are better off apart. Nobody has them before they are needed.
+
+use std::num::NonZeroUsize;
+use std::sync::{Arc, OnceLock};
+
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// See the module. Clones share them.
+#[derive(Clone)]
+pub struct Threads {
+    name: &'static str,
+    /// One for each processor unless it says otherwise.
+    count: Option<NonZeroUsize>,
+    started: Arc<OnceLock<Started>>,
+}
+
+/// Nothing if they could not be started.
+struct Started(Option<Runtime>);
+
+impl Drop for Started {
+    fn drop(&mut self) {
+        // To wait for them is not allowed where this may be dropped, and there is nothing left for them to do.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+impl Threads {
+    /// For a crowd that writes (docs/adr/0017).
+    ///
+    /// The commands of a thousand writers become durable together, so all their connections have something to do at once.
+    /// Whoever reads a key, renews a lease or watches would have to wait until each of them has had its turn. On other
+    /// threads the system gives both kinds their share of the processors.
+    #[must_use]
+    pub fn for_writers() -> Self {
+        Self::new("writers", None)
+    }
+
+    /// One for the streams of log entries between members (docs/adr/0019). It may wait for the disk, since no heartbeat and
+    /// no client depends on it.
+    #[must_use]
+    pub fn for_entries() -> Self {
+        Self::new("entries", Some(NonZeroUsize::MIN))
+    }
+
+    fn new(name: &'static str, count: Option<NonZeroUsize>) -> Self {
+        let started = Arc::default();
+        Self {
+            name,
+            count,
+            started,
+        }
+    }
+
+    /// The threads, if they have been needed.
+    pub fn started(&self) -> Option<&Handle> {
+        self.started.get()?.0.as_ref().map(Runtime::handle)
+    }
+
+    /// The same; now they are.
+    pub fn start(&self) -> Option<&Handle> {
+        self.started.get_or_init(|| {
+            let mut builder = Builder::new_multi_thread();
+            if let Some(count) = self.count {
+                builder.worker_threads(count.get());
+            }
+            let built = builder.thread_name(self.name).enable_all().build();
+            if let Err(error) = &built {
+                tracing::warn!(%error, threads = self.name, "failed to start threads");
+            }
+            Started(built.ok())
+        });
+        self.started()
+    }
+
+    /// Whether the caller runs on them.
+    pub fn are_here(&self) -> bool {
+        let here = Handle::try_current().ok();
+        let both = self.started().zip(here);
+        both.is_some_and(|(threads, here)| threads.id() == here.id())
+    }
+}
