@@ -32,8 +32,12 @@ const CHECKS: [Step; 3] = [
     ),
 ];
 
-/// What is built once for the tests that start programs.
-const BUILD: Step = Step("programs", &["build", "--workspace", "--bins"]);
+/// The programs that tests start, and the tests themselves. Apart they would be built twice from tokio upward, since
+/// tests ask for more of its features.
+const BUILD: Step = Step(
+    "programs",
+    &["build", "--workspace", "--bins", "--tests", "--examples"],
+);
 
 /// The tests. Those of one package's library and those that start servers are told apart only by
 /// where they live.
@@ -46,8 +50,8 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     for step in &CHECKS[1..] {
         run_step(workspace, step)?;
     }
-    crate::codegen::run(workspace, true)?;
     run_step(workspace, &BUILD)?;
+    crate::codegen::run(workspace, true)?;
     run_step(workspace, &TESTS)
 }
 

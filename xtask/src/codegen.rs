@@ -1,7 +1,8 @@
 //! `cargo xtask codegen`: files in the tree that are made from the code.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, ensure};
 
@@ -11,11 +12,9 @@ const MADE: [(&str, &str); 1] = [("docs/flags.md", "flags")];
 /// Writes them, or only sees whether they are as they should be.
 pub(crate) fn run(workspace: &Path, check: bool) -> anyhow::Result<()> {
     for (file, example) in MADE {
-        let output = crate::cargo()
-            .args(["run", "--quiet", "-p", "store", "--example", example])
-            .current_dir(workspace)
+        let output = Command::new(build(workspace, example)?)
             .output()
-            .context("start cargo")?;
+            .with_context(|| format!("start the example {example}"))?;
         let error = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "example {example} failed: {error}");
         let path = workspace.join(file);
@@ -30,4 +29,19 @@ pub(crate) fn run(workspace: &Path, check: bool) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Builds an example with the features of the whole workspace, so that what the tests have built serves again.
+fn build(workspace: &Path, example: &str) -> anyhow::Result<PathBuf> {
+    let status = crate::cargo()
+        .args(["build", "--quiet", "--workspace", "--example", example])
+        .current_dir(workspace)
+        .status()
+        .context("start cargo")?;
+    ensure!(
+        status.success(),
+        "example {example} was not built ({status})"
+    );
+    let own = std::env::current_exe().context("find this program")?;
+    Ok(own.with_file_name("examples").join(example))
 }

@@ -68,9 +68,11 @@ fn cargo() -> Command {
             cargo.env_remove(name);
         }
     }
-    // Where nobody builds a second time, what would make that faster only takes time and room.
+    // Where nobody builds a second time, what would make that faster only takes time and room. So do the tables
+    // of lines: a panic says its own, and a backtrace still has the functions.
     if std::env::var_os("CI").is_some() {
         cargo.env("CARGO_INCREMENTAL", "0");
+        cargo.env("CARGO_PROFILE_DEV_DEBUG", "0");
     }
     cargo
 }
