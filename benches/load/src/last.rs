@@ -11,6 +11,7 @@ use serde::Deserialize;
 use crate::compare::Compared;
 use crate::metric::Metric;
 use crate::plan::Goal;
+use crate::report::show_ratio;
 
 /// What is read of a report.
 #[derive(Debug, Deserialize)]
@@ -41,9 +42,15 @@ impl Earlier {
     }
 }
 
-/// By how much a ratio has to be worse before it counts. What was counted repeats well, what a clock said does not.
-fn tolerance(metric: Metric) -> f64 {
+/// Below this ratio of processor times the two sides do not do the same kind of work: one walks through memory where
+/// the other only answers, and a busy machine does not slow both alike.
+const UNLIKE_WORK: f64 = 0.1;
+
+/// By how much a ratio has to be worse than it was `then` before it counts. What was counted repeats well, what a clock
+/// said does not.
+fn tolerance(metric: Metric, then: f64) -> f64 {
     match metric {
+        Metric::CpuUsPerOp if then < UNLIKE_WORK => 2.0,
         Metric::CpuUsPerOp | Metric::WrittenBytesPerOp | Metric::RssMib | Metric::PeakRssMib => {
             1.25
         }
@@ -107,11 +114,13 @@ fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
     } else {
         (least, least / then)
     };
-    (worse > tolerance(goal.metric)).then(|| {
+    (worse > tolerance(goal.metric, then)).then(|| {
         format!(
-            "{}, {}: {then:.3}x before, at best {best:.3}x now",
+            "{}, {}: {} before, at best {} now",
             goal.row,
-            goal.metric.title()
+            goal.metric.title(),
+            show_ratio(then),
+            show_ratio(best),
         )
     })
 }

@@ -181,7 +181,8 @@ pub fn verdict(ratio: Option<f64>, goal: &Goal) -> &'static str {
     }
 }
 
-fn show_ratio(ratio: f64) -> String {
+/// A ratio as the tables write it: small ones with more places.
+pub(crate) fn show_ratio(ratio: f64) -> String {
     if ratio < 0.1 {
         format!("{ratio:.4}x")
     } else {

@@ -63,10 +63,24 @@ fn what_is_clearly_worse_than_the_newest_run_is_told() {
     assert_eq!(
         fallen(&now([0.7, 0.9], 0.9)),
         [
-            "put, CPU us/op: 0.500x before, at best 0.700x now",
-            "put, ops/s: 2.000x before, at best 0.900x now",
+            "put, CPU us/op: 0.50x before, at best 0.70x now",
+            "put, ops/s: 2.00x before, at best 0.90x now",
             "compared with the run of 2026-02-01T00:00:00Z on Linux 6.1",
         ]
+    );
+}
+
+#[test]
+fn work_of_another_kind_than_etcds_has_to_fall_further() {
+    let folder = tempfile::tempdir().unwrap();
+    let last = folder.path().join("last.json");
+    std::fs::write(&last, report("2026-01-01T00:00:00Z", 1, 0.0007, 1.0)).unwrap();
+    let fallen = |cpu| fallen_behind(&last, 1, &now([cpu; 2], 1.0), &[CPU]).unwrap();
+
+    assert_eq!(fallen(0.0010), [""; 0]);
+    assert_eq!(
+        fallen(0.0015)[0],
+        "put, CPU us/op: 0.0007x before, at best 0.0015x now"
     );
 }
 
