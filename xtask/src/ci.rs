@@ -2,8 +2,10 @@
 //! `cargo xtask fix` mends what a machine can mend.
 
 use std::io::{self, BufRead, BufReader, Write};
+use std::panic::resume_unwind;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
+use std::thread;
 
 use anyhow::{Context, ensure};
 
@@ -46,13 +48,23 @@ const TESTS: Step = Step("tests", &["test", "--workspace", "--no-fail-fast"]);
 /// Runs all checks and tests.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     run_step(workspace, &CHECKS[0])?;
-    crate::peers::run(workspace)?;
+    crate::peers::install_packages()?;
+    // Go waits for its modules, and cargo for one large package at a time: together they keep the cores busy.
+    thread::scope(|scope| {
+        let peers = scope.spawn(|| crate::peers::build_programs(workspace));
+        check_and_build(workspace)?;
+        peers.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })?;
+    run_step(workspace, &TESTS)
+}
+
+/// All that needs none of the peers' programs.
+fn check_and_build(workspace: &Path) -> anyhow::Result<()> {
     for step in &CHECKS[1..] {
         run_step(workspace, step)?;
     }
     run_step(workspace, &BUILD)?;
-    crate::codegen::run(workspace, true)?;
-    run_step(workspace, &TESTS)
+    crate::codegen::run(workspace, true)
 }
 
 /// Formats, and applies what clippy proposes.
@@ -76,6 +88,9 @@ fn run_step(workspace: &Path, Step(name, arguments): &Step) -> anyhow::Result<()
     // Wherever cargo builds to, the real etcd's programs are found where they were put.
     if std::env::var_os("PINTLE_PEERS_DIR").is_none() {
         cargo.env("PINTLE_PEERS_DIR", workspace.join("target/peers/bin"));
+    }
+    if *name == TESTS.0 {
+        cargo.env("GOFLAGS", crate::peers::flags_for_tests()?);
     }
     if *name == "documentation" {
         cargo.env("RUSTDOCFLAGS", "-D warnings");

@@ -30,6 +30,10 @@ const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 /// The official library that serves custom resources, which `cargo xtask bench` measures ours beside.
 const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensions-apiserver")];
 
+/// Flags of `go build` for programs that are asked, never measured: without inlining and without tables for
+/// debuggers Kubernetes' packages are built in two thirds of the time.
+const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
+
 /// Files that tests need, and the Debian package each comes from.
 const PACKAGES: [(&str, &str); 14] = [
     ("/usr/bin/etcd", "etcd-server"),
@@ -49,25 +53,48 @@ const PACKAGES: [(&str, &str); 14] = [
     ("/usr/lib/cni/bridge", "containernetworking-plugins"),
 ];
 
+/// What is said where Go is missing.
+const NO_GO: &str = "start `go`: install Go 1.26 or newer";
+
 /// Builds what the API server is measured beside; tests do without it.
 pub(crate) fn reference(workspace: &Path) -> anyhow::Result<()> {
     let module = workspace.join("tests/peers/apiextensions");
-    build(&module, &workspace.join("target/peers"), &REFERENCE)
+    build(&module, &workspace.join("target/peers"), &REFERENCE, &[])
 }
 
 /// Installs whatever is missing.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    install_packages()?;
+    build_programs(workspace)
+}
+
+/// Builds those of the peers that come as Go modules.
+pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
     let (modules, out) = (
         workspace.join("tests/peers"),
         workspace.join("target/peers"),
     );
-    build(&modules, &out, &BINARIES)?;
-    build(&modules.join("kube"), &out, &KUBERNETES)?;
-    install_packages()
+    build(&modules, &out, &BINARIES, &[])?;
+    build(&modules.join("kube"), &out, &KUBERNETES, &UNMEASURED)
+}
+
+/// `GOFLAGS` for tests that build Go programs: those of this machine, and those of kubectl, whose packages then
+/// serve again.
+pub(crate) fn flags_for_tests() -> anyhow::Result<String> {
+    let told = Command::new("go").args(["env", "GOFLAGS"]).output();
+    let told = told.context(NO_GO)?;
+    ensure!(told.status.success(), "go env failed ({})", told.status);
+    let own = String::from_utf8(told.stdout).context("read GOFLAGS")?;
+    Ok(format!("{} '{}'", own.trim(), UNMEASURED.join("' '")))
 }
 
 /// Builds the Go programs unless `out` holds a build of just this module.
-fn build(module: &Path, out: &Path, binaries: &[(&str, &str)]) -> anyhow::Result<()> {
+fn build(
+    module: &Path,
+    out: &Path,
+    binaries: &[(&str, &str)],
+    flags: &[&str],
+) -> anyhow::Result<()> {
     let bin = out.join("bin");
     let name = module.file_name().unwrap_or_default().to_string_lossy();
     let stamp = out.join(format!("stamp-{name}"));
@@ -86,18 +113,17 @@ fn build(module: &Path, out: &Path, binaries: &[(&str, &str)]) -> anyhow::Result
         let mut go = Command::new("go");
         go.args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
             .arg(bin.join(name))
+            .args(flags)
             .arg(package)
             .current_dir(module);
-        let status = go
-            .status()
-            .context("start `go`: install Go 1.26 or newer")?;
+        let status = go.status().context(NO_GO)?;
         ensure!(status.success(), "go build {package} failed ({status})");
     }
     fs::write(&stamp, wanted).with_context(|| format!("write {}", stamp.display()))
 }
 
 /// Installs the Debian packages whose files are missing.
-fn install_packages() -> anyhow::Result<()> {
+pub(crate) fn install_packages() -> anyhow::Result<()> {
     let missing: Vec<&str> = PACKAGES
         .iter()
         .filter(|(file, _)| !Path::new(file).exists())
