@@ -13,7 +13,8 @@
 //! >>>
 //! ```
 //!
-//! Blanks that follow one another are one, since columns are as wide as what stands in them.
+//! Blanks that follow one another are one, since columns are as wide as what stands in them. One line is not counted as
+//! printed: kubectl's remark that it has cancelled a watch of its own, which no server causes or can prevent.
 
 use std::path::Path;
 use std::process::Command;
@@ -23,6 +24,10 @@ use crate::eventually;
 
 /// How long a command may take to come out as expected.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// What client-go's reflector logs when `kubectl wait` has seen its condition and cancels its own watch, if the reader of
+/// the stream notices that before the reflector does. A watch that the server breaks has another error in this place.
+const OWN_CANCELLATION: &str = r#"I* reflector.go:*] "Warning: watch ended with error" * from the watch stream: context canceled\") *"#;
 
 /// A command and what comes of it.
 #[derive(Debug, Default)]
@@ -180,10 +185,38 @@ fn ask(
         .envs(environment.iter().copied())
         .output()
         .map_err(|error| error.to_string())?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let lines = text.lines().map(squeeze);
-    let found = lines.filter(|line| !line.is_empty()).collect();
+    let found = printed(&String::from_utf8_lossy(&output.stdout));
     Ok((found, output.status.code().unwrap_or(-1)))
+}
+
+/// The lines that are held against what is expected.
+fn printed(text: &str) -> Vec<String> {
+    text.lines()
+        .map(squeeze)
+        .filter(|line| !line.is_empty() && !fits(OWN_CANCELLATION, line))
+        .collect()
+}
+
+#[test]
+fn a_watch_that_breaks_counts_unless_kubectl_cancelled_it() {
+    let logged = |error: &str| {
+        format!(
+            r#"I1226 02:23:16.625313    4314 reflector.go:664] "Warning: watch ended with error" type="*unstructured.Unstructured" err="an error on the server (\"unable to decode an event from the watch stream: {error}\") has prevented the request from succeeding"
+pod/box condition met"#
+        )
+    };
+    assert_eq!(
+        printed(&logged("context canceled")),
+        ["pod/box condition met"]
+    );
+    for error in [
+        "stream error: stream ID 3; CANCEL; received from peer",
+        "invalid character 'x' looking for beginning of value",
+        "context deadline exceeded",
+    ] {
+        assert_eq!(printed(&logged(error)).len(), 2, "{error}");
+    }
+    assert_eq!(printed("error: context canceled").len(), 1);
 }
 
 #[test]
