@@ -1,14 +1,16 @@
 //! What has fallen behind since an earlier run.
 //!
 //! Ratios are compared, ours to the other side's, which ran beside it on the same machine: a slower machine or a busy
-//! day changes both sides about alike. Another kernel need not, so that of the earlier run is told.
+//! day changes both sides about alike. Another kernel need not, so that of the earlier run is told. Where etcd does work
+//! of another kind, our processor time is measured by that of the generator instead, which also ran beside it.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 
-use crate::compare::Compared;
+use crate::compare::{Compared, Samples};
 use crate::metric::Metric;
 use crate::plan::Goal;
 use crate::report::show_ratio;
@@ -17,6 +19,7 @@ use crate::report::show_ratio;
 #[derive(Debug, Deserialize)]
 struct Earlier {
     about: About,
+    rows: Vec<Recorded>,
     goals: Vec<Judged>,
 }
 
@@ -26,6 +29,22 @@ struct About {
     began: String,
     kernel: String,
     nodes: usize,
+}
+
+#[derive(Debug, Deserialize)]
+struct Recorded {
+    name: String,
+    metrics: BTreeMap<Metric, Sides>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Sides {
+    ours: Option<Side>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Side {
+    rounds: BTreeMap<usize, f64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -40,17 +59,22 @@ impl Earlier {
         let same = |judged: &&Judged| judged.row == goal.row && judged.metric == goal.metric;
         self.goals.iter().find(same)?.ratio
     }
+
+    /// Our figures of a row.
+    fn ours(&self, row: &str, metric: Metric) -> Option<Samples> {
+        let row = self.rows.iter().find(|recorded| recorded.name == row)?;
+        let side = row.metrics.get(&metric)?.ours.as_ref()?;
+        Some(Samples(side.rounds.clone()))
+    }
 }
 
 /// Below this ratio of processor times the two sides do not do the same kind of work: one walks through memory where
 /// the other only answers, and a busy machine does not slow both alike.
 const UNLIKE_WORK: f64 = 0.1;
 
-/// By how much a ratio has to be worse than it was `then` before it counts. What was counted repeats well, what a clock
-/// said does not.
-fn tolerance(metric: Metric, then: f64) -> f64 {
+/// By how much a ratio has to be worse before it counts. What was counted repeats well, what a clock said does not.
+fn tolerance(metric: Metric) -> f64 {
     match metric {
-        Metric::CpuUsPerOp if then < UNLIKE_WORK => 2.0,
         Metric::CpuUsPerOp | Metric::WrittenBytesPerOp | Metric::RssMib | Metric::PeakRssMib => {
             1.25
         }
@@ -106,7 +130,11 @@ pub fn fallen_behind(
 fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
     let then = last.ratio(goal)?;
     let row = rows.iter().find(|row| row.name == goal.row)?;
-    let now = row.judged(goal.metric)?;
+    let is_unlike = goal.metric == Metric::CpuUsPerOp && then < UNLIKE_WORK;
+    let (then, now, yardstick) = match beside_the_generator(last, row) {
+        Some((then, now)) if is_unlike => (then, now, " by the generator's"),
+        _ => (then, row.judged(goal.metric)?, ""),
+    };
     let (least, most) = now.extremes();
     // Only what every round says is more than noise.
     let (best, worse) = if goal.metric.more_is_better() {
@@ -114,15 +142,24 @@ fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
     } else {
         (least, least / then)
     };
-    (worse > tolerance(goal.metric, then)).then(|| {
+    (worse > tolerance(goal.metric)).then(|| {
         format!(
-            "{}, {}: {} before, at best {} now",
+            "{}, {}{yardstick}: {} before, at best {} now",
             goal.row,
             goal.metric.title(),
             show_ratio(then),
             show_ratio(best),
         )
     })
+}
+
+/// Our processor time divided by the generator's in the same run: the median of the earlier rounds, and these rounds.
+fn beside_the_generator(last: &Earlier, row: &Compared) -> Option<(f64, Samples)> {
+    let (server, generator) = (Metric::CpuUsPerOp, Metric::GeneratorCpuUsPerOp);
+    let earlier = |metric| last.ours(&row.name, metric);
+    let then = earlier(server)?.by(&earlier(generator)?)?;
+    let now = row.ours.get(&server)?.by(row.ours.get(&generator)?)?;
+    Some((then.median(), now))
 }
 
 fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {

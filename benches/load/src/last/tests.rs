@@ -1,11 +1,8 @@
 //! Only a real drop is told, and only against the newest run of the same kind.
 
-use std::collections::BTreeMap;
-
 use serde_json::json;
 
 use super::*;
-use crate::compare::Samples;
 
 const CPU: Goal = Goal {
     row: "put",
@@ -22,7 +19,11 @@ const RATE: Goal = Goal {
 fn report(began: &str, nodes: usize, cpu: f64, rate: f64) -> String {
     json!({
         "about": { "began": began, "nodes": nodes, "kernel": "6.1", "cores": 2 },
-        "rows": [],
+        "rows": [{ "name": "put", "metrics": {
+            "cpu_us_per_op": { "ours": { "rounds": { "0": cpu } } },
+            "generator_cpu_us_per_op": { "ours": { "rounds": { "0": cpu / 2.0 } } },
+            "p99_us": { "ours": null },
+        } }],
         "goals": [
             { "row": "put", "metric": "cpu_us_per_op", "ratio": cpu, "verdict": "missed" },
             { "row": "put", "metric": "ops_per_second", "ratio": rate },
@@ -71,17 +72,57 @@ fn what_is_clearly_worse_than_the_newest_run_is_told() {
 }
 
 #[test]
-fn work_of_another_kind_than_etcds_has_to_fall_further() {
+fn work_of_another_kind_than_etcds_is_measured_by_the_generator() {
     let folder = tempfile::tempdir().unwrap();
     let last = folder.path().join("last.json");
-    std::fs::write(&last, report("2026-01-01T00:00:00Z", 1, 0.0007, 1.0)).unwrap();
-    let fallen = |cpu| fallen_behind(&last, 1, &now([cpu; 2], 1.0), &[CPU]).unwrap();
+    let fallen = |then: f64, cpu: f64, generator: Option<f64>| {
+        std::fs::write(&last, report("2026-01-01T00:00:00Z", 1, then, 1.0)).unwrap();
+        let mut rows = now([cpu; 2], 1.0);
+        let beside = |cpu| (Metric::GeneratorCpuUsPerOp, Samples([(0, cpu)].into()));
+        rows[0].ours.extend(generator.map(beside));
+        let fallen = fallen_behind(&last, 1, &rows, &[CPU]).unwrap();
+        fallen.into_iter().next()
+    };
 
-    assert_eq!(fallen(0.0010), [""; 0]);
+    // Only etcd got cheaper.
+    assert_eq!(fallen(0.0007, 0.0010, Some(0.0005)), None);
+    // We got dearer, and etcd as well.
     assert_eq!(
-        fallen(0.0015)[0],
-        "put, CPU us/op: 0.0007x before, at best 0.0015x now"
+        fallen(0.0007, 0.0007, Some(0.0007 / 2.6)).unwrap(),
+        "put, CPU us/op by the generator's: 2.00x before, at best 2.60x now"
     );
+    assert_eq!(
+        fallen(0.0007, 0.0010, None).unwrap(),
+        "put, CPU us/op: 0.0007x before, at best 0.0010x now"
+    );
+    assert_eq!(
+        fallen(0.5, 0.7, Some(0.35)).unwrap(),
+        "put, CPU us/op: 0.50x before, at best 0.70x now"
+    );
+}
+
+/// A report that cannot be read is passed over, and then nothing ever falls behind.
+#[test]
+fn the_results_that_are_kept_can_be_read() {
+    let results = Path::new(env!("CARGO_MANIFEST_DIR")).join("../results");
+    let mut tables = files(&results).unwrap();
+    tables.retain(|file| {
+        file.file_name()
+            .unwrap()
+            .to_str()
+            .unwrap()
+            .starts_with("20")
+    });
+    assert!(!tables.is_empty());
+    for table in tables {
+        let earlier: Earlier = serde_json::from_slice(&std::fs::read(&table).unwrap())
+            .unwrap_or_else(|error| panic!("{}: {error}", table.display()));
+        let has_both = |row: &Recorded| {
+            let both = [Metric::CpuUsPerOp, Metric::GeneratorCpuUsPerOp];
+            both.iter().all(|it| earlier.ours(&row.name, *it).is_some())
+        };
+        assert!(earlier.rows.iter().any(has_both), "{}", table.display());
+    }
 }
 
 #[test]
