@@ -11,43 +11,65 @@ use anyhow::{Context, ensure};
 
 use crate::failures::Failures;
 
-/// A step: what it is called, and the arguments of cargo.
-struct Step(&'static str, &'static [&'static str]);
+/// One run of cargo.
+struct Step {
+    name: &'static str,
+    arguments: &'static [&'static str],
+    /// Sets what it needs in its environment.
+    prepare: fn(&mut Command) -> anyhow::Result<()>,
+}
 
-/// The checks of the sources themselves.
-const CHECKS: [Step; 3] = [
-    Step("format", &["fmt", "--all", "--check"]),
-    Step(
-        "lints",
-        &[
-            "clippy",
-            "--workspace",
-            "--all-targets",
-            "--",
-            "-D",
-            "warnings",
-        ],
-    ),
-    Step(
-        "documentation",
-        &["doc", "--workspace", "--no-deps", "--quiet"],
-    ),
-];
+impl Step {
+    const fn new(name: &'static str, arguments: &'static [&'static str]) -> Self {
+        Self {
+            name,
+            arguments,
+            prepare: |_| Ok(()),
+        }
+    }
+}
+
+const FORMAT: Step = Step::new("format", &["fmt", "--all", "--check"]);
+
+const LINTS: Step = Step::new(
+    "lints",
+    &[
+        "clippy",
+        "--workspace",
+        "--all-targets",
+        "--",
+        "-D",
+        "warnings",
+    ],
+);
+
+const DOCUMENTATION: Step = Step {
+    name: "documentation",
+    arguments: &["doc", "--workspace", "--no-deps", "--quiet"],
+    prepare: |cargo| read_as_the_lints_did(cargo.env("RUSTDOCFLAGS", "-D warnings")),
+};
 
 /// The programs that tests start, and the tests themselves. Apart they would be built twice from tokio upward, since
 /// tests ask for more of its features.
-const BUILD: Step = Step(
+const BUILD: Step = Step::new(
     "programs",
     &["build", "--workspace", "--bins", "--tests", "--examples"],
 );
 
 /// The tests. Those of one package's library and those that start servers are told apart only by
 /// where they live.
-const TESTS: Step = Step("tests", &["test", "--workspace", "--no-fail-fast"]);
+const TESTS: Step = Step {
+    name: "tests",
+    arguments: &["test", "--workspace", "--no-fail-fast"],
+    prepare: |cargo| {
+        cargo.env("GOFLAGS", crate::peers::flags_for_tests()?);
+        Ok(())
+    },
+};
 
 /// Runs all checks and tests.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    run_step(workspace, &CHECKS[0])?;
+    run_step(workspace, &FORMAT)?;
     crate::peers::install_packages()?;
     // Go waits for its modules, and cargo for one large package at a time: together they keep the cores busy.
     thread::scope(|scope| {
@@ -60,10 +82,9 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
 
 /// All that needs none of the peers' programs.
 fn check_and_build(workspace: &Path) -> anyhow::Result<()> {
-    for step in &CHECKS[1..] {
+    for step in &[LINTS, DOCUMENTATION, BUILD] {
         run_step(workspace, step)?;
     }
-    run_step(workspace, &BUILD)?;
     crate::codegen::run(workspace, true)
 }
 
@@ -77,25 +98,20 @@ pub(crate) fn fix(workspace: &Path) -> anyhow::Result<()> {
         "--allow-dirty",
         "--allow-staged",
     ];
-    run_step(workspace, &Step("lints", clippy))?;
-    run_step(workspace, &Step("format", &["fmt", "--all"]))
+    run_step(workspace, &Step::new("lints", clippy))?;
+    run_step(workspace, &Step::new("format", &["fmt", "--all"]))
 }
 
-fn run_step(workspace: &Path, Step(name, arguments): &Step) -> anyhow::Result<()> {
+fn run_step(workspace: &Path, step: &Step) -> anyhow::Result<()> {
+    let (name, arguments) = (step.name, step.arguments);
     crate::say(&format!("== {name}: cargo {}", arguments.join(" ")))?;
     let mut cargo = crate::cargo();
-    cargo.args(*arguments).current_dir(workspace);
+    cargo.args(arguments).current_dir(workspace);
     // Wherever cargo builds to, the real etcd's programs are found where they were put.
     if std::env::var_os("PINTLE_PEERS_DIR").is_none() {
         cargo.env("PINTLE_PEERS_DIR", workspace.join("target/peers/bin"));
     }
-    if *name == TESTS.0 {
-        cargo.env("GOFLAGS", crate::peers::flags_for_tests()?);
-    }
-    if *name == "documentation" {
-        cargo.env("RUSTDOCFLAGS", "-D warnings");
-        read_as_the_lints_did(&mut cargo)?;
-    }
+    (step.prepare)(&mut cargo)?;
     let (status, report) = follow(&mut cargo).with_context(|| format!("run cargo for {name}"))?;
     ensure!(status.success(), "{name} failed ({status})\n{report}");
     Ok(())

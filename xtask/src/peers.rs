@@ -166,3 +166,23 @@ fn is_root() -> anyhow::Result<bool> {
 fn say(text: &str) -> anyhow::Result<()> {
     Ok(writeln!(io::stderr(), "{text}")?)
 }
+
+#[test]
+fn go_takes_the_flags_for_tests_as_they_are_meant() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("go.mod"), "module k8s.io/probe\n").unwrap();
+    let program = "package main\n\nfunc main() {}\n";
+    fs::write(folder.path().join("main.go"), program).unwrap();
+    // With `-n` Go tells what it would run.
+    let mut go = Command::new("go");
+    go.args(["build", "-n", "-buildvcs=false"])
+        .env("GOFLAGS", flags_for_tests().unwrap())
+        .current_dir(folder.path());
+    let told = String::from_utf8(go.output().unwrap().stderr).unwrap();
+    let is_run = |tool: &str, flags: &str| {
+        told.lines()
+            .any(|line| line.contains(tool) && line.contains(flags))
+    };
+    assert!(is_run("/compile ", " -l -dwarf=false "), "{told}");
+    assert!(is_run("/link ", " -w "), "{told}");
+}
