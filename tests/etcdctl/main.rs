@@ -29,9 +29,15 @@ mod side;
 mod watch;
 
 use std::fmt::Write;
+use std::time::Duration;
+
+use harness::eventually;
 
 use crate::script::Case;
 use crate::side::{Outcome, Side};
+
+/// How long a server may take to count as applied what it has answered.
+const APPLY_LIMIT: Duration = Duration::from_secs(10);
 
 #[test]
 fn every_command_line_answers_as_etcdctl_does() {
@@ -83,20 +89,37 @@ fn compare_at(mut ours: Side, at_ours: bool, script: &str, lines_min: usize) {
     let mut real = Side::real();
     let cases = script::read(script);
     // How far the log goes is each server's own.
-    let is_own = |case: &&Case| at_ours && case.shown.contains("endpoint status");
+    let is_own = |case: &&Case| at_ours && asks_status(case);
     assert!(cases.len() >= lines_min, "only {} cases", cases.len());
     let mut report = String::new();
     for case in cases.iter().filter(|case| !is_own(case)) {
-        let (left, right) = std::thread::scope(|scope| {
-            let left = scope.spawn(|| ours.run(case));
-            let right = real.run(case);
-            (left.join().unwrap(), right)
-        });
+        let (left, right) = run_at_rest(&mut ours, &mut real, case);
         if left != right {
             describe(&mut report, case, &left, &right);
         }
     }
     assert!(report.is_empty(), "{report}");
+}
+
+fn asks_status(case: &Case) -> bool {
+    case.shown.contains("endpoint status")
+}
+
+/// Runs a command line at both sides. etcd answers a proposal, a login for one, before it counts it as applied, so a
+/// status may catch either server in between: both are then asked again, which keeps their logs equally long.
+fn run_at_rest(ours: &mut Side, real: &mut Side, case: &Case) -> (Outcome, Outcome) {
+    let mut outcomes = None;
+    // What still differs in the end is told by the caller.
+    let _ = eventually(APPLY_LIMIT, || {
+        let (left, right) = outcomes.insert(std::thread::scope(|scope| {
+            let left = scope.spawn(|| ours.run(case));
+            let right = real.run(case);
+            (left.join().unwrap(), right)
+        }));
+        let are_answered = left.code == 0 && right.code == 0;
+        !(asks_status(case) && are_answered && left.stdout != right.stdout)
+    });
+    outcomes.expect("it is tried at least once")
 }
 
 /// What differs in an outcome.
