@@ -20,8 +20,9 @@ fn report(began: &str, nodes: usize, cpu: f64, rate: f64) -> String {
     json!({
         "about": { "began": began, "nodes": nodes, "kernel": "6.1", "cores": 2 },
         "rows": [{ "name": "put", "metrics": {
-            "cpu_us_per_op": { "ours": { "rounds": { "0": cpu } } },
-            "generator_cpu_us_per_op": { "ours": { "rounds": { "0": cpu / 2.0 } } },
+            "cpu_us_per_op": { "ours": { "rounds": { "0": cpu, "1": cpu, "2": cpu } } },
+            // The median is neither the first, the last, nor the mean.
+            "generator_cpu_us_per_op": { "ours": { "rounds": { "0": cpu, "1": cpu / 2.0, "2": cpu / 9.0 } } },
             "p99_us": { "ours": null },
         } }],
         "goals": [
