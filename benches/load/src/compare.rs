@@ -5,10 +5,12 @@ use std::io::Write;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures::future::join_all;
 
 use crate::cluster::Cluster;
 use crate::metric::{Figures, Metric, Row};
 use crate::server::Binary;
+use crate::turns::Turns;
 use crate::workload::{Stage, Workload};
 
 /// A workload with the name of its rows.
@@ -20,6 +22,8 @@ pub struct Case {
     pub workload: Workload,
     /// Members of the cluster, where it is to have others than all have.
     pub members: Option<usize>,
+    /// Cases that follow one another with the same group run beside each other, in [`Turns`].
+    pub group: Option<&'static str>,
 }
 
 /// How the cases are run.
@@ -125,18 +129,13 @@ pub async fn run(
         let mut sides = [&conditions.ours, &conditions.theirs];
         // Who goes first alternates, so that a machine that tires or warms up is fair.
         sides.rotate_left(round % 2);
-        for case in cases {
+        for group in cases.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
             for side in sides {
-                writeln!(progress, "{}: {}, run {}", case.name, side.side, round + 1)?;
+                for case in group {
+                    writeln!(progress, "{}: {}, run {}", case.name, side.side, round + 1)?;
+                }
                 progress.flush()?;
-                let rows = once(case, side, conditions).await.unwrap_or_else(|error| {
-                    vec![Row {
-                        name: case.name.clone(),
-                        figures: Figures::new(),
-                        error: Some(format!("{error:#}")),
-                    }]
-                });
-                for row in rows {
+                for row in in_turns(group, side, conditions).await {
                     if let Some(error) = &row.error {
                         writeln!(progress, "{}: FAILED: {}: {error}", row.name, side.side)?;
                     }
@@ -148,12 +147,34 @@ pub async fn run(
     Ok(())
 }
 
-async fn once(case: &Case, binary: &Binary, conditions: &Conditions) -> anyhow::Result<Vec<Row>> {
+/// One run of each case on one side; that of a case which failed is a row with its error.
+async fn in_turns(cases: &[Case], binary: &Binary, conditions: &Conditions) -> Vec<Row> {
+    let turns = Turns::of(cases.len());
+    let runs = cases.iter().map(async |case| {
+        let rows = turns.join(once(case, binary, conditions, &turns)).await;
+        rows.unwrap_or_else(|error| {
+            vec![Row {
+                name: case.name.clone(),
+                figures: Figures::new(),
+                error: Some(format!("{error:#}")),
+            }]
+        })
+    });
+    join_all(runs).await.into_iter().flatten().collect()
+}
+
+async fn once(
+    case: &Case,
+    binary: &Binary,
+    conditions: &Conditions,
+    turns: &Turns,
+) -> anyhow::Result<Vec<Row>> {
     let mut cluster = Cluster::start(binary, case.members.unwrap_or(conditions.nodes)).await?;
     let mut stage = Stage {
         name: &case.name,
         cluster: &mut cluster,
         settle: conditions.settle,
+        turns,
     };
     let result = case.workload.run(&mut stage).await;
     // A server that died explains every error better than the error itself.

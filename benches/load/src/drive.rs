@@ -79,6 +79,11 @@ impl Outcome {
         }
     }
 
+    /// Requests that were made, whatever came of them.
+    pub fn tried(&self) -> u64 {
+        self.done + self.failed + self.refused
+    }
+
     /// Counts a success.
     pub fn record(&mut self, latency: Duration) {
         self.done += 1;
@@ -119,8 +124,58 @@ impl Tally {
 /// What the clients of one loop share.
 struct Shared<O> {
     operation: Arc<O>,
-    quota: Arc<Quota>,
     tally: Tally,
+}
+
+/// One client of a loop.
+struct Client {
+    connection: Connection,
+    last_revision: i64,
+}
+
+/// The clients of a loop that can stop and go on.
+pub struct Clients<O> {
+    shared: Arc<Shared<O>>,
+    /// Those that have not failed.
+    clients: Vec<Client>,
+}
+
+impl<O: Operation> Clients<O> {
+    /// So many, spread over `pool`.
+    pub fn new(pool: &[Connection], clients: usize, operation: &Arc<O>) -> Self {
+        let client = |at| Client {
+            connection: Connection::clone(&pool[at % pool.len()]),
+            last_revision: 0,
+        };
+        Self {
+            shared: Arc::new(Shared {
+                operation: operation.clone(),
+                tally: Tally::empty(),
+            }),
+            clients: (0..clients).map(client).collect(),
+        }
+    }
+
+    /// Makes the next requests, until the budget is used up.
+    pub async fn go_on(&mut self, budget: Budget) {
+        let made = self.shared.tally.lock().tried();
+        self.run(&Arc::new(Quota::from(made, budget))).await;
+    }
+
+    /// What they have done.
+    pub fn outcome(self) -> Outcome {
+        self.shared.tally.take()
+    }
+
+    async fn run(&mut self, quota: &Arc<Quota>) {
+        let mut tasks = JoinSet::new();
+        for client in self.clients.drain(..) {
+            tasks.spawn(one_client(self.shared.clone(), quota.clone(), client));
+        }
+        while let Some(ended) = tasks.join_next().await {
+            self.clients.extend(ended.ok().flatten());
+        }
+    }
 }
 
 /// Runs `operation` with `clients` clients spread over `pool` until the budget is used up. A
@@ -152,37 +207,32 @@ pub async fn closed_loop_of<O: Operation>(
     operation: &Arc<O>,
     quota: &Arc<Quota>,
 ) -> Outcome {
-    let shared = Arc::new(Shared {
-        operation: operation.clone(),
-        quota: quota.clone(),
-        tally: Tally::empty(),
-    });
-    let mut tasks = JoinSet::new();
-    for client in 0..clients {
-        let connection = pool[client % pool.len()].clone();
-        tasks.spawn(one_client(shared.clone(), connection));
-    }
-    while tasks.join_next().await.is_some() {}
-    shared.tally.take()
+    let mut clients = Clients::new(pool, clients, operation);
+    clients.run(quota).await;
+    clients.outcome()
 }
 
-async fn one_client<O: Operation>(shared: Arc<Shared<O>>, mut connection: Connection) {
-    let mut last_revision = 0;
-    while let Some(number) = shared.quota.take() {
+/// Gives the client back unless it has failed.
+async fn one_client<O: Operation>(
+    shared: Arc<Shared<O>>,
+    quota: Arc<Quota>,
+    mut client: Client,
+) -> Option<Client> {
+    while let Some(number) = quota.take() {
         let (rpc, body) = shared.operation.call(number);
         let began = Instant::now();
-        let reply = connection.unary(rpc, body).await;
+        let reply = client.connection.unary(rpc, body).await;
         let latency = began.elapsed();
         let order = shared.operation.order(number);
         let checked = reply.and_then(|reply| {
-            check_revision(order, last_revision, reply.revision)
+            check_revision(order, client.last_revision, reply.revision)
                 .and_then(|()| shared.operation.check(number, &reply))
                 .map_err(CallError::Wrong)?;
             Ok(reply.revision)
         });
         match checked {
             Ok(revision) => {
-                last_revision = revision;
+                client.last_revision = revision;
                 let mut outcome = shared.tally.lock();
                 outcome.record(latency);
                 outcome.writes += u64::from(order == Order::Greater);
@@ -197,10 +247,11 @@ async fn one_client<O: Operation>(shared: Arc<Shared<O>>, mut connection: Connec
             }
             Err(error) => {
                 shared.tally.lock().fail(&error);
-                return;
+                return None;
             }
         }
     }
+    Some(client)
 }
 
 /// Revisions start at 1 and never go back for one client.

@@ -79,6 +79,7 @@ impl Sweep {
             name: self.row(*count),
             workload: workload.clone(),
             members: (self.thing == MEMBERS).then_some(*count as usize),
+            group: (self.thing == KEYS).then_some(self.work),
         })
     }
 
@@ -137,6 +138,8 @@ fn watch(watchers: u32, filled: u32) -> Workload {
     })
 }
 
+/// The sweeps with goals: their points take turns.
+const KEYS: &str = "keys";
 /// What all other sweeps have as many of as `--nodes` says.
 const MEMBERS: &str = "members";
 
@@ -158,7 +161,7 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
         })
     };
     vec![
-        Sweep::new("put", "keys", all_keys, |keys| {
+        Sweep::new("put", KEYS, all_keys, |keys| {
             Workload::Put(Put {
                 traffic: among(keys),
                 is_filled: true,
@@ -166,9 +169,9 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
         }),
         Sweep {
             metrics: &[Metric::CpuUsPerOp, Metric::RssMib],
-            ..Sweep::new("get", "keys", all_keys, |keys| range(keys, 0, false))
+            ..Sweep::new("get", KEYS, all_keys, |keys| range(keys, 0, false))
         },
-        Sweep::new("get of distinct values", "keys", all_keys, |keys| {
+        Sweep::new("get of distinct values", KEYS, all_keys, |keys| {
             Workload::Range(Range {
                 traffic: Traffic {
                     distinct_values: true,
@@ -177,10 +180,10 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
                 ..Range::default()
             })
         }),
-        Sweep::new("range limit 10", "keys", all_keys, |keys| {
+        Sweep::new("range limit 10", KEYS, all_keys, |keys| {
             range(keys, 10, false)
         }),
-        Sweep::new("count", "keys", all_keys, |keys| range(keys, 0, true)),
+        Sweep::new("count", KEYS, all_keys, |keys| range(keys, 0, true)),
         Sweep::new("put", "clients", &[1, 10, 100, 1_000, 5_000], |clients| {
             Workload::Put(Put {
                 traffic: traffic(clients as usize),
@@ -202,7 +205,7 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
                 })
             },
         ),
-        Sweep::new("an event told", "keys", all_keys, |keys| watch(1_000, keys)),
+        Sweep::new("an event told", KEYS, all_keys, |keys| watch(1_000, keys)),
         Sweep::new(
             "an event told",
             "watchers",

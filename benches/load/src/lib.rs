@@ -7,7 +7,7 @@
 //!
 //! The way of a run: [`cli`] picks a [`plan`] or one workload; [`compare`] starts a [`cluster`] of
 //! [`server`]s for each side and round; a [`workload`] prepares it, opens a [`window`] and lets
-//! [`drive`] keep its clients busy over a [`client`]; [`report`] prints what came out.
+//! [`drive`] keep its clients busy over a [`client`], in [`turns`] where sizes are compared; [`report`] prints what came out.
 
 pub mod cli;
 pub mod client;
@@ -22,6 +22,7 @@ pub mod plan;
 pub mod reply;
 pub mod report;
 pub mod server;
+pub mod turns;
 pub mod window;
 pub mod workload;
 
@@ -111,6 +112,7 @@ fn plan(cli: &Cli) -> anyhow::Result<(Vec<Case>, &'static [Goal])> {
                 name: workload.name(),
                 workload: workload.clone(),
                 members: None,
+                group: None,
             };
             Ok((vec![case], &[]))
         }

@@ -147,6 +147,7 @@ fn case(name: &str, workload: Workload) -> Case {
         name: name.to_owned(),
         workload,
         members: None,
+        group: None,
     }
 }
 
@@ -318,8 +319,14 @@ pub fn quick() -> Vec<Case> {
             ..Range::default()
         })
     };
+    let in_turns = |name| Case {
+        group: Some("turns"),
+        ..case(name, put(seconds(10, 0.3)))
+    };
     vec![
         case("idle", Workload::Idle(Idle { seconds: 0.2 })),
+        in_turns("put in turns: one"),
+        in_turns("put in turns: the other"),
         case("put", put(small(100))),
         case("linearizable get", range(0, false)),
         case(

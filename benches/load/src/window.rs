@@ -63,6 +63,19 @@ impl<'a, S: Servers> Window<'a, S> {
         })
     }
 
+    /// Leaves the time that others take `meanwhile` out of the window, and what the generator and the machine do for them.
+    /// What the servers do meanwhile counts: it may be work that the load has left them.
+    pub async fn leave_out(&mut self, meanwhile: impl Future<Output = ()>) -> anyhow::Result<()> {
+        let (began, before) = (Instant::now(), Accounts::read(self.cluster)?);
+        meanwhile.await;
+        let after = Accounts::read(self.cluster)?;
+        let servers = after.servers.cpu.saturating_sub(before.servers.cpu);
+        self.before.machine += after.machine.saturating_sub(before.machine + servers);
+        self.before.own.cpu += after.own.cpu.saturating_sub(before.own.cpu);
+        self.began += began.elapsed();
+        Ok(())
+    }
+
     /// Closes the window now and makes its row.
     pub async fn close(self, name: &str, outcome: Outcome) -> anyhow::Result<Row> {
         let seconds = self.began.elapsed().as_secs_f64();
@@ -101,7 +114,7 @@ impl<'a, S: Servers> Window<'a, S> {
 
 /// The row of what the clients of one loop saw in so many seconds.
 pub fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
-    let tried = (outcome.done + outcome.failed + outcome.refused).max(1) as f64;
+    let tried = outcome.tried().max(1) as f64;
     let mut figures = Figures::from([
         (Metric::OpsPerSecond, outcome.done as f64 / seconds),
         (Metric::ErrorPercent, outcome.failed as f64 * 100.0 / tried),
@@ -126,3 +139,6 @@ pub fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
         error,
     }
 }
+
+#[cfg(test)]
+mod tests;

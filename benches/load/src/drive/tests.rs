@@ -137,6 +137,38 @@ async fn a_revision_that_does_not_grow_is_a_wrong_answer() {
     );
 }
 
+/// Puts that note their numbers.
+#[derive(Default)]
+struct Noted(Mutex<Vec<u64>>);
+
+impl Operation for Noted {
+    fn call(&self, number: u64) -> (Rpc, Bytes) {
+        self.0.lock().unwrap().push(number);
+        Calls(Rpc::Put).call(number)
+    }
+
+    fn order(&self, _number: u64) -> Order {
+        Order::Greater
+    }
+
+    fn check(&self, _number: u64, _reply: &Outline) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+#[tokio::test]
+async fn clients_go_on_with_the_next_number_and_remember_their_revision() {
+    let (pool, noted) = (connect(5).await, Arc::new(Noted::default()));
+    let mut clients = Clients::new(&pool, 1, &noted);
+    for _ in 0..4 {
+        clients.go_on(Budget::total(2)).await;
+    }
+    // The first put of the third turn finds the revision stuck, and that is the client's last.
+    assert_eq!(*noted.0.lock().unwrap(), [0, 1, 2, 3, 4]);
+    let outcome = clients.outcome();
+    assert_eq!((outcome.done, outcome.failed), (4, 1));
+}
+
 #[tokio::test]
 async fn a_status_ends_each_client_once() {
     let pool = connect(3).await;

@@ -67,6 +67,18 @@ fn only_sweeps_by_members_have_a_cluster_of_their_own_size() {
 }
 
 #[test]
+fn every_row_with_a_goal_takes_turns_with_the_first_of_its_sweep() {
+    let is_judged = |case: &Case| GOALS.iter().any(|goal| goal.row == case.name);
+    for sweep in sweeps(1_000_000) {
+        let group = sweep
+            .cases()
+            .any(|case| is_judged(&case))
+            .then_some(sweep.work);
+        assert!(sweep.cases().all(|case| case.group == group), "{sweep:?}");
+    }
+}
+
+#[test]
 fn a_cost_is_judged_by_that_of_the_first_point_in_the_same_round() {
     let row = |name: &str, costs: [f64; 2]| Compared {
         name: name.to_owned(),

@@ -8,9 +8,10 @@ use anyhow::{Context as _, bail};
 use super::{Traffic, fill};
 use crate::client::Connection;
 use crate::cluster::{Cluster, Connect};
-use crate::drive::{Operation, closed_loop, warm_up};
+use crate::drive::{Clients, Operation, warm_up};
 use crate::keys::Keys;
 use crate::metric::{Figures, Metric, Row};
+use crate::turns::Turns;
 use crate::window::{Servers as _, Window};
 
 /// Connections that fill a store.
@@ -32,6 +33,8 @@ pub struct Stage<'a> {
     pub cluster: &'a mut Cluster,
     /// The rest between a window's end and the reading of memory and written bytes.
     pub settle: Duration,
+    /// With whom it shares the machine; it is its turn.
+    pub turns: &'a Turns,
 }
 
 impl Stage<'_> {
@@ -77,9 +80,18 @@ impl Stage<'_> {
         }
     }
 
-    /// Opens the window.
+    /// Opens the window, when those with whom it takes turns are prepared too.
     pub(super) async fn window(&self) -> anyhow::Result<Window<'_, Cluster>> {
+        self.turns.pass().await;
         Window::open(self.cluster, self.settle).await
+    }
+
+    /// Lets the others have their turn, if there are any.
+    async fn pass(&self, window: &mut Window<'_, Cluster>) -> anyhow::Result<()> {
+        match self.turns.is_shared() {
+            true => window.leave_out(self.turns.pass()).await,
+            false => Ok(()),
+        }
     }
 
     /// Rests, and takes the cluster's memory and how its last start went as the figures of a row.
@@ -118,8 +130,15 @@ impl Stage<'_> {
             bail!("{}: while warming up: {error}", self.name);
         }
         let before = fill::revision(&pool[0]).await?;
-        let window = self.window().await?;
-        let outcome = closed_loop(&pool, clients, &operation, traffic.budget()).await;
+        let mut window = self.window().await?;
+        let mut clients = Clients::new(&pool, clients, &operation);
+        // Nobody's load has another's opening or closing between two of its turns.
+        self.pass(&mut window).await?;
+        for budget in self.turns.divide(traffic.budget()) {
+            clients.go_on(budget).await;
+            self.pass(&mut window).await?;
+        }
+        let outcome = clients.outcome();
         let writes = outcome.writes;
         let mut row = window.close(self.name, outcome).await?;
         let advanced = fill::revision(&pool[0]).await? - before;

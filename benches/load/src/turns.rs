@@ -1,0 +1,68 @@
+//! Runs whose costs are compared with one another have the machine in turns.
+//!
+//! A shared machine is half as fast again in one second as in another, for the same server under the same load. Runs that
+//! follow one another therefore differ by as much as the growth that a sweep is to tell. Runs that alternate several times a
+//! second meet the same machine.
+
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+
+use crate::drive::Budget;
+
+/// How long a turn is at most, of a load that is bounded by time.
+const TURN: Duration = Duration::from_millis(250);
+
+/// The machine, which one run has at a time; they get it in the order in which they have asked.
+#[derive(Debug)]
+pub struct Turns {
+    machine: Semaphore,
+    runs: usize,
+}
+
+impl Turns {
+    /// For so many runs.
+    pub fn of(runs: usize) -> Self {
+        Self {
+            machine: Semaphore::new(1),
+            runs,
+        }
+    }
+
+    /// Waits for the machine, and has it until `run` is over, but for the turns that it passes.
+    pub async fn join<T>(&self, run: impl Future<Output = T>) -> T {
+        self.take().await;
+        let result = run.await;
+        self.machine.add_permits(1);
+        result
+    }
+
+    /// Lets each of the others have one turn.
+    pub async fn pass(&self) {
+        self.machine.add_permits(1);
+        self.take().await;
+    }
+
+    /// Whether there are others.
+    pub fn is_shared(&self) -> bool {
+        self.runs > 1
+    }
+
+    /// A load's budget, turn by turn. One that counts requests is not divided.
+    pub fn divide(&self, mut budget: Budget) -> impl Iterator<Item = Budget> {
+        let mut turns = 1;
+        if let (true, None, Some(time)) = (self.is_shared(), budget.total, &mut budget.time) {
+            turns = (time.div_duration_f64(TURN).ceil() as u32).max(1);
+            *time /= turns;
+        }
+        std::iter::repeat_n(budget, turns as usize)
+    }
+
+    async fn take(&self) {
+        let permit = self.machine.acquire().await;
+        permit.expect("it is never closed").forget();
+    }
+}
+
+#[cfg(test)]
+mod tests;
