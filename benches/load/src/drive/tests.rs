@@ -93,16 +93,28 @@ async fn connect(stuck_at: i64) -> Vec<Connection> {
     pool
 }
 
-struct Calls(Rpc);
+/// Calls of one kind, and the numbers of those that were made.
+struct Calls {
+    rpc: Rpc,
+    numbers: Mutex<Vec<u64>>,
+}
+
+impl Calls {
+    fn of(rpc: Rpc) -> Self {
+        let numbers = Mutex::default();
+        Self { rpc, numbers }
+    }
+}
 
 impl Operation for Calls {
-    fn call(&self, _number: u64) -> (Rpc, Bytes) {
+    fn call(&self, number: u64) -> (Rpc, Bytes) {
+        self.numbers.lock().unwrap().push(number);
         let put = pb::PutRequest {
             key: "key".into(),
             value: vec![0; 100_000].into(),
             ..pb::PutRequest::default()
         };
-        (self.0, framed(&put))
+        (self.rpc, framed(&put))
     }
 
     fn order(&self, _number: u64) -> Order {
@@ -117,7 +129,7 @@ impl Operation for Calls {
 #[tokio::test]
 async fn every_request_of_the_budget_is_made_once() {
     let pool = connect(i64::MAX).await;
-    let outcome = closed_loop(&pool, 7, &Arc::new(Calls(Rpc::Put)), Budget::total(500)).await;
+    let outcome = closed_loop(&pool, 7, &Arc::new(Calls::of(Rpc::Put)), Budget::total(500)).await;
     assert_eq!(
         (outcome.done, outcome.failed, outcome.writes),
         (500, 0, 500)
@@ -129,7 +141,7 @@ async fn every_request_of_the_budget_is_made_once() {
 #[tokio::test]
 async fn a_revision_that_does_not_grow_is_a_wrong_answer() {
     let pool = connect(3).await;
-    let outcome = closed_loop(&pool, 1, &Arc::new(Calls(Rpc::Put)), Budget::total(500)).await;
+    let outcome = closed_loop(&pool, 1, &Arc::new(Calls::of(Rpc::Put)), Budget::total(500)).await;
     assert_eq!((outcome.done, outcome.failed), (2, 1));
     assert_eq!(
         outcome.error.as_deref(),
@@ -137,34 +149,15 @@ async fn a_revision_that_does_not_grow_is_a_wrong_answer() {
     );
 }
 
-/// Puts that note their numbers.
-#[derive(Default)]
-struct Noted(Mutex<Vec<u64>>);
-
-impl Operation for Noted {
-    fn call(&self, number: u64) -> (Rpc, Bytes) {
-        self.0.lock().unwrap().push(number);
-        Calls(Rpc::Put).call(number)
-    }
-
-    fn order(&self, _number: u64) -> Order {
-        Order::Greater
-    }
-
-    fn check(&self, _number: u64, _reply: &Outline) -> Result<(), String> {
-        Ok(())
-    }
-}
-
 #[tokio::test]
 async fn clients_go_on_with_the_next_number_and_remember_their_revision() {
-    let (pool, noted) = (connect(5).await, Arc::new(Noted::default()));
-    let mut clients = Clients::new(&pool, 1, &noted);
+    let (pool, calls) = (connect(5).await, Arc::new(Calls::of(Rpc::Put)));
+    let mut clients = Clients::new(&pool, 1, &calls);
     for _ in 0..4 {
         clients.go_on(Budget::total(2)).await;
     }
     // The first put of the third turn finds the revision stuck, and that is the client's last.
-    assert_eq!(*noted.0.lock().unwrap(), [0, 1, 2, 3, 4]);
+    assert_eq!(*calls.numbers.lock().unwrap(), [0, 1, 2, 3, 4]);
     let outcome = clients.outcome();
     assert_eq!((outcome.done, outcome.failed), (4, 1));
 }
@@ -172,7 +165,13 @@ async fn clients_go_on_with_the_next_number_and_remember_their_revision() {
 #[tokio::test]
 async fn a_status_ends_each_client_once() {
     let pool = connect(3).await;
-    let outcome = closed_loop(&pool, 4, &Arc::new(Calls(Rpc::Range)), Budget::total(500)).await;
+    let outcome = closed_loop(
+        &pool,
+        4,
+        &Arc::new(Calls::of(Rpc::Range)),
+        Budget::total(500),
+    )
+    .await;
     assert_eq!((outcome.done, outcome.failed), (0, 4));
     let error = outcome.error.unwrap();
     assert!(error.starts_with("gRPC status 14: "), "{error}");
