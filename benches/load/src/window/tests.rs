@@ -41,3 +41,20 @@ async fn work_that_a_server_puts_off_until_anothers_turn_is_counted() {
     let row = window.close("put", outcome).await.unwrap();
     assert_eq!(row.figures[&Metric::CpuUsPerOp].round(), 50.0);
 }
+
+#[tokio::test]
+async fn the_time_of_anothers_turn_is_no_part_of_the_window() {
+    let (server, began) = (Worker::default(), Instant::now());
+    let mut window = Window::open(&server, Duration::ZERO).await.unwrap();
+    let turn = Duration::from_millis(50);
+    let meanwhile = async { tokio::time::sleep(turn).await };
+    window.leave_out(meanwhile).await.unwrap();
+    let outcome = Outcome {
+        done: 1,
+        ..Outcome::empty()
+    };
+    let row = window.close("put", outcome).await.unwrap();
+    // However slow the machine is, the window and the turn both fit into the time of this test.
+    let open = Duration::from_secs_f64(row.figures[&Metric::OpsPerSecond].recip());
+    assert!(open + turn <= began.elapsed(), "{open:?}");
+}
