@@ -3,6 +3,9 @@
 //! `cargo xtask bench apiserver ...` is the API server beside the official library, `cargo xtask bench node ...` a whole
 //! cluster on this machine, all else the store beside etcd: `cargo xtask bench growth` is how its cost grows.
 
+mod earlier;
+
+use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,6 +13,9 @@ use anyhow::{Context, ensure};
 
 /// Results of earlier runs, which a whole table is compared with.
 const RESULTS: &str = "benches/results";
+
+/// The store as it is installed, and its load generator.
+const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-p", "load"];
 
 /// Builds what is measured, then runs the table; `arguments` go to the load generator.
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
@@ -31,18 +37,47 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             measure(workspace, "release/nodeload", rest)
         }
         _ => {
-            // As it is installed, and as the earlier results were made.
-            cargo(
-                workspace,
-                &["build", "--profile=dist", "-p", "etcdproxy", "-p", "load"],
-            )?;
-            let table = ["table", "--last", RESULTS].map(str::to_owned);
-            match arguments {
-                [] => measure(workspace, "dist/load", &table),
-                given => measure(workspace, "dist/load", given),
-            }
+            cargo(workspace, &BUILD_STORE)?;
+            let mut arguments = match arguments {
+                [] => ["table", "--last", RESULTS].map(str::to_owned).to_vec(),
+                given => given.to_vec(),
+            };
+            run_last_again(workspace, &mut arguments)?;
+            measure(workspace, "dist/load", &arguments)
         }
     }
+}
+
+/// Turns a table's `--last FOLDER` into `--earlier` with the server that those results were made with, which it builds.
+fn run_last_again(workspace: &Path, arguments: &mut Vec<String>) -> anyhow::Result<()> {
+    let Some((place, results)) = last_of_table(arguments) else {
+        return Ok(());
+    };
+    let Some(commit) = earlier::commit(workspace, results) else {
+        return crate::say(&format!(
+            "no commit is known to have recorded {results}: comparing with its figures, which holds only on their machine"
+        ));
+    };
+    crate::say(&format!("the last results are those of {commit}"))?;
+    let tree = earlier::check_out(workspace, &commit)?;
+    // The same packages are named, so that dependencies have the same features.
+    let only_the_server = ["--bin=etcd", "--target-dir=target"];
+    cargo(&tree, &[&BUILD_STORE[..], &only_the_server].concat())?;
+    arguments.drain(place);
+    let server = tree.join("target/dist/etcd");
+    arguments.push(format!("--earlier={}", server.display()));
+    Ok(())
+}
+
+/// Where `--last` and its value stand among the arguments of a table, and that value.
+fn last_of_table(arguments: &[String]) -> Option<(Range<usize>, &str)> {
+    arguments.iter().find(|argument| *argument == "table")?;
+    arguments.iter().enumerate().find_map(|(at, argument)| {
+        match argument.strip_prefix("--last")? {
+            "" => Some((at..at + 2, arguments.get(at + 1)?.as_str())),
+            joined => Some((at..at + 1, joined.strip_prefix('=')?)),
+        }
+    })
 }
 
 fn cargo(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
@@ -71,4 +106,22 @@ fn measure(workspace: &Path, generator: &str, arguments: &[String]) -> anyhow::R
         arguments.join(" ")
     );
     Ok(())
+}
+
+#[test]
+fn last_is_found_in_both_spellings_and_only_of_a_table() {
+    let found = |line: &str| {
+        let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        last_of_table(&arguments).map(|(place, value)| (place, value.to_owned()))
+    };
+    assert_eq!(found("table --last a --nodes 3"), Some((1..3, "a".into())));
+    assert_eq!(found("--last=a table"), Some((0..1, "a".into())));
+    for line in [
+        "table",
+        "table --last",
+        "table --lasting",
+        "growth --last a",
+    ] {
+        assert_eq!(found(line), None, "{line}");
+    }
 }

@@ -1,6 +1,6 @@
 //! The command line.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -8,6 +8,7 @@ use clap::builder::RangedU64ValueParser;
 use clap::{Args, Parser, Subcommand};
 
 use crate::compare::Conditions;
+use crate::earlier::EARLIER;
 use crate::server::Binary;
 use crate::workload::Workload;
 
@@ -34,6 +35,9 @@ pub enum What {
         /// Only rows whose name contains this; may be given several times
         #[arg(long)]
         only: Vec<String>,
+        /// An earlier build of our server: run it beside ours afterwards, and fail where ours fell behind
+        #[arg(long)]
+        earlier: Option<PathBuf>,
     },
     /// How cost grows with keys, clients, bytes, watchers, leases and members
     Growth {
@@ -93,7 +97,7 @@ pub struct Options {
     /// Threads of the generator
     #[arg(long, global = true, default_value_t = 1)]
     pub threads: usize,
-    /// Compare with the newest results there, a file or a folder of them, and fail where ours fell behind
+    /// Compare with the figures of the newest results there, a file or a folder of them, and fail where ours fell behind
     #[arg(long, global = true)]
     pub last: Option<PathBuf>,
     /// Write every figure of every run here, as JSON
@@ -107,29 +111,44 @@ pub struct Options {
 impl Options {
     /// Finds both servers.
     pub fn conditions(&self) -> anyhow::Result<Conditions> {
-        let binary = |side, path: PathBuf, arguments: &[String]| {
-            if !path.is_file() {
-                bail!("no server at {}", path.display());
-            }
-            Ok(Binary {
-                side,
-                path,
-                arguments: arguments.to_vec(),
-                directory: self.dir.clone(),
-                slower_sync: Duration::from_millis(self.slower_sync_ms),
-            })
-        };
         let theirs = match &self.theirs {
             Some(path) => path.clone(),
             None => find_etcd()?,
         };
         Ok(Conditions {
-            ours: binary(crate::OURS, self.ours.clone(), &self.ours_arg)
+            ours: self
+                .binary(crate::OURS, self.ours.clone(), &self.ours_arg)
                 .context("build it first, or name another with --ours")?,
-            theirs: binary(crate::THEIRS, theirs, &self.theirs_arg)?,
+            theirs: self.binary(crate::THEIRS, theirs, &self.theirs_arg)?,
             nodes: self.nodes,
             repeat: self.repeat.max(1),
             settle: Duration::from_millis(self.settle_ms),
+        })
+    }
+
+    /// The same with an earlier build of our server in etcd's place.
+    pub fn beside_earlier(&self, path: &Path) -> anyhow::Result<Conditions> {
+        Ok(Conditions {
+            theirs: self.binary(EARLIER, path.to_owned(), &self.ours_arg)?,
+            ..self.conditions()?
+        })
+    }
+
+    fn binary(
+        &self,
+        side: &'static str,
+        path: PathBuf,
+        arguments: &[String],
+    ) -> anyhow::Result<Binary> {
+        if !path.is_file() {
+            bail!("no server at {}", path.display());
+        }
+        Ok(Binary {
+            side,
+            path,
+            arguments: arguments.to_vec(),
+            directory: self.dir.clone(),
+            slower_sync: Duration::from_millis(self.slower_sync_ms),
         })
     }
 }

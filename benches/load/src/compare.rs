@@ -26,12 +26,30 @@ pub struct Case {
     pub group: Option<&'static str>,
 }
 
+impl Case {
+    /// One that runs by itself, with as many members as all have.
+    pub fn new(name: &str, workload: Workload) -> Self {
+        Self {
+            name: name.to_owned(),
+            workload,
+            members: None,
+            group: None,
+        }
+    }
+
+    /// Whether a row of this name is its own, or that of one of its phases.
+    pub fn has_row(&self, row: &str) -> bool {
+        let phase = row.strip_prefix(&self.name);
+        phase.is_some_and(|phase| phase.is_empty() || phase.starts_with(": "))
+    }
+}
+
 /// How the cases are run.
 #[derive(Debug, Clone)]
 pub struct Conditions {
     /// Our server.
     pub ours: Binary,
-    /// etcd.
+    /// etcd, or an earlier build of ours.
     pub theirs: Binary,
     /// Members of each cluster.
     pub nodes: usize,
@@ -126,21 +144,33 @@ pub async fn run(
     progress: &mut impl Write,
 ) -> anyhow::Result<()> {
     for round in 0..conditions.repeat.max(1) {
-        let mut sides = [&conditions.ours, &conditions.theirs];
-        // Who goes first alternates, so that a machine that tires or warms up is fair.
-        sides.rotate_left(round % 2);
-        for group in cases.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
-            for side in sides {
-                for case in group {
-                    writeln!(progress, "{}: {}, run {}", case.name, side.side, round + 1)?;
+        run_round(round, cases, conditions, all, progress).await?;
+    }
+    Ok(())
+}
+
+/// One round of [`run`], counted from 0.
+pub(crate) async fn run_round(
+    round: usize,
+    cases: &[Case],
+    conditions: &Conditions,
+    all: &mut Vec<Compared>,
+    progress: &mut impl Write,
+) -> anyhow::Result<()> {
+    let mut sides = [&conditions.ours, &conditions.theirs];
+    // Who goes first alternates, so that a machine that tires or warms up is fair.
+    sides.rotate_left(round % 2);
+    for group in cases.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
+        for side in sides {
+            for case in group {
+                writeln!(progress, "{}: {}, run {}", case.name, side.side, round + 1)?;
+            }
+            progress.flush()?;
+            for row in in_turns(group, side, conditions).await {
+                if let Some(error) = &row.error {
+                    writeln!(progress, "{}: FAILED: {}: {error}", row.name, side.side)?;
                 }
-                progress.flush()?;
-                for row in in_turns(group, side, conditions).await {
-                    if let Some(error) = &row.error {
-                        writeln!(progress, "{}: FAILED: {}: {error}", row.name, side.side)?;
-                    }
-                    add(all, side.side, round, row);
-                }
+                add(all, side.side, round, row);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What has fallen behind since an earlier run.
+//! What has fallen behind since an earlier run, by its recorded figures; [`crate::earlier`] runs its server again.
 //!
 //! Ratios are compared, ours to the other side's, which ran beside it on the same machine: a slower machine or a busy
 //! day changes both sides about alike. Another kernel need not, so that of the earlier run is told. Where etcd does work
@@ -73,7 +73,7 @@ impl Earlier {
 const UNLIKE_WORK: f64 = 0.1;
 
 /// By how much a ratio has to be worse before it counts. What was counted repeats well, what a clock said does not.
-fn tolerance(metric: Metric) -> f64 {
+pub(crate) fn tolerance(metric: Metric) -> f64 {
     match metric {
         Metric::CpuUsPerOp | Metric::WrittenBytesPerOp | Metric::RssMib | Metric::PeakRssMib => {
             1.25

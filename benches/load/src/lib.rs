@@ -8,12 +8,14 @@
 //! The way of a run: [`cli`] picks a [`plan`] or one workload; [`compare`] starts a [`cluster`] of
 //! [`server`]s for each side and round; a [`workload`] prepares it, opens a [`window`] and lets
 //! [`drive`] keep its clients busy over a [`client`], in [`turns`] where sizes are compared; [`report`] prints what came out.
+//! [`earlier`] or [`last`] tells what has fallen behind.
 
 pub mod cli;
 pub mod client;
 pub mod cluster;
 pub mod compare;
 pub mod drive;
+pub mod earlier;
 pub mod growth;
 pub mod keys;
 pub mod last;
@@ -31,7 +33,7 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use cli::{Cli, Options, What};
 use compare::Case;
@@ -49,23 +51,24 @@ pub async fn run(cli: &Cli, out: &mut impl Write, progress: &mut impl Write) -> 
     let (cases, goals) = plan(cli)?;
     let options = &cli.options;
     let conditions = options.conditions()?;
+    let beside_earlier = match &cli.what {
+        What::Table {
+            earlier: Some(path),
+            ..
+        } => Some(options.beside_earlier(path)?),
+        _ => None,
+    };
     std::fs::create_dir_all(&options.dir)
         .with_context(|| format!("cannot create {}", options.dir.display()))?;
     machine::check_disk(&options.dir)?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
+    let mut signals = Signals::listen()?;
 
     let (mut about, mut rows) = (None, Vec::new());
     let measure = async {
         about = Some(machine::About::gather(&conditions).await?);
         compare::run(&cases, &conditions, &mut rows, progress).await
     };
-    // Leaving the select drops the servers, which kills them and removes their directories.
-    let ended = tokio::select! {
-        result = measure => result,
-        _ = interrupt.recv() => Err(anyhow!("interrupted")),
-        _ = terminate.recv() => Err(anyhow!("terminated")),
-    };
+    let ended = signals.end(measure).await;
     if let What::Growth { keys, .. } = &cli.what {
         growth::relate(&growth::sweeps(*keys), &mut rows);
     }
@@ -88,15 +91,46 @@ pub async fn run(cli: &Cli, out: &mut impl Write, progress: &mut impl Write) -> 
     if errors > 0 {
         bail!("{errors} runs failed");
     }
+    if let Some(conditions) = &beside_earlier {
+        let comparison = earlier::compare(&cases, goals, conditions, out, progress);
+        signals.end(comparison).await?;
+    }
     let last = options.last.as_deref();
     last.map_or(Ok(()), |last| {
         last::compare(last, options.nodes, &rows, goals)
     })
 }
 
+/// What ends a measurement before its time.
+struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+}
+
+impl Signals {
+    fn listen() -> std::io::Result<Self> {
+        Ok(Self {
+            interrupt: signal(SignalKind::interrupt())?,
+            terminate: signal(SignalKind::terminate())?,
+        })
+    }
+
+    /// Drops `measure` when one comes, which kills its servers and removes their directories.
+    async fn end(
+        &mut self,
+        measure: impl Future<Output = anyhow::Result<()>>,
+    ) -> anyhow::Result<()> {
+        tokio::select! {
+            result = measure => result,
+            _ = self.interrupt.recv() => Err(anyhow!("interrupted")),
+            _ = self.terminate.recv() => Err(anyhow!("terminated")),
+        }
+    }
+}
+
 fn plan(cli: &Cli) -> anyhow::Result<(Vec<Case>, &'static [Goal])> {
     match &cli.what {
-        What::Table { only } => {
+        What::Table { only, .. } => {
             let (cases, goals) = plan::table(cli.options.nodes);
             Ok((wanted(cases, only)?, goals))
         }
@@ -107,15 +141,7 @@ fn plan(cli: &Cli) -> anyhow::Result<(Vec<Case>, &'static [Goal])> {
         }
         What::Overload { only } => Ok((wanted(plan::overload(), only)?, &[])),
         What::Quick => Ok((plan::quick(), &[])),
-        What::One(workload) => {
-            let case = Case {
-                name: workload.name(),
-                workload: workload.clone(),
-                members: None,
-                group: None,
-            };
-            Ok((vec![case], &[]))
-        }
+        What::One(workload) => Ok((vec![Case::new(&workload.name(), workload.clone())], &[])),
     }
 }
 

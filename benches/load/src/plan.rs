@@ -142,15 +142,6 @@ pub const CLUSTER_GOALS: &[Goal] = &[
     goal(CLUSTER_TXN_PUT, Metric::OpsPerSecond, Some(1.2), 1.2),
 ];
 
-fn case(name: &str, workload: Workload) -> Case {
-    Case {
-        name: name.to_owned(),
-        workload,
-        members: None,
-        group: None,
-    }
-}
-
 fn total(clients: usize, total: u64) -> Traffic {
     Traffic {
         clients,
@@ -208,17 +199,17 @@ pub fn table(nodes: usize) -> (Vec<Case>, &'static [Goal]) {
 fn cluster() -> Vec<Case> {
     use Consistency::Linearizable;
     vec![
-        case(CLUSTER_PUT_1, put(total_within(1, 5_000, 15.0))),
-        case(CLUSTER_PUT_1000, put(total(1_000, 100_000))),
-        case(
+        Case::new(CLUSTER_PUT_1, put(total_within(1, 5_000, 15.0))),
+        Case::new(CLUSTER_PUT_1000, put(total(1_000, 100_000))),
+        Case::new(
             CLUSTER_GET_1,
             get(Linearizable, total_within(1, 10_000, 15.0)),
         ),
-        case(
+        Case::new(
             CLUSTER_GET_1000,
             get(Linearizable, total_within(1_000, 200_000, 20.0)),
         ),
-        case(CLUSTER_TXN_PUT, txn_put(total(1_000, 100_000), 1)),
+        Case::new(CLUSTER_TXN_PUT, txn_put(total(1_000, 100_000), 1)),
     ]
 }
 
@@ -227,24 +218,24 @@ fn cluster() -> Vec<Case> {
 fn single() -> Vec<Case> {
     use Consistency::{Linearizable, Serializable};
     vec![
-        case(IDLE, Workload::Idle(Idle { seconds: 2.0 })),
-        case(PUT_1, put(total_within(1, 10_000, 15.0))),
-        case(PUT_1000, put(total(1_000, 170_000))),
-        case(GET_1, get(Linearizable, total_within(1, 20_000, 15.0))),
-        case(
+        Case::new(IDLE, Workload::Idle(Idle { seconds: 2.0 })),
+        Case::new(PUT_1, put(total_within(1, 10_000, 15.0))),
+        Case::new(PUT_1000, put(total(1_000, 170_000))),
+        Case::new(GET_1, get(Linearizable, total_within(1, 20_000, 15.0))),
+        Case::new(
             GET_1000,
             get(Linearizable, total_within(1_000, 200_000, 20.0)),
         ),
-        case(
+        Case::new(
             SERIALIZABLE_1,
             get(Serializable, total_within(1, 20_000, 15.0)),
         ),
-        case(
+        Case::new(
             SERIALIZABLE_1000,
             get(Serializable, total_within(1_000, 200_000, 20.0)),
         ),
-        case(TXN_PUT, txn_put(total(1_000, 100_000), 1)),
-        case(
+        Case::new(TXN_PUT, txn_put(total(1_000, 100_000), 1)),
+        Case::new(
             LIMIT,
             Workload::Range(Range {
                 traffic: seconds(10, 5.0),
@@ -252,7 +243,7 @@ fn single() -> Vec<Case> {
                 ..Range::default()
             }),
         ),
-        case(
+        Case::new(
             COUNT,
             Workload::Range(Range {
                 traffic: seconds(10, 5.0),
@@ -260,7 +251,7 @@ fn single() -> Vec<Case> {
                 ..Range::default()
             }),
         ),
-        case(
+        Case::new(
             MIXED,
             Workload::TxnMixed(TxnMixed {
                 traffic: seconds(100, 8.0),
@@ -268,7 +259,7 @@ fn single() -> Vec<Case> {
                 limit: 10,
             }),
         ),
-        case(
+        Case::new(
             PUT_16K,
             put(Traffic {
                 value_size: 16 << 10,
@@ -276,16 +267,16 @@ fn single() -> Vec<Case> {
                 ..total(100, 20_000)
             }),
         ),
-        case(WATCHERS, Workload::WatchLatency(watchers(1_000, 500, 0.0))),
-        case(
+        Case::new(WATCHERS, Workload::WatchLatency(watchers(1_000, 500, 0.0))),
+        Case::new(
             WATCH_LATENCY,
             Workload::WatchLatency(watchers(100, 500, 100.0)),
         ),
-        case(WATCH, Workload::Watch(watch(20_000))),
-        case(LEASE, Workload::LeaseKeepalive(leases(10_000, 200_000))),
-        case(MILLION, Workload::Million(million(1_000_000, 1_000))),
-        case(CROWD, Workload::Crowd(crowd(1_000, 10.0))),
-        case(UPKEEP, Workload::Upkeep(upkeep(1_000_000, 5.0))),
+        Case::new(WATCH, Workload::Watch(watch(20_000))),
+        Case::new(LEASE, Workload::LeaseKeepalive(leases(10_000, 200_000))),
+        Case::new(MILLION, Workload::Million(million(1_000_000, 1_000))),
+        Case::new(CROWD, Workload::Crowd(crowd(1_000, 10.0))),
+        Case::new(UPKEEP, Workload::Upkeep(upkeep(1_000_000, 5.0))),
     ]
 }
 
@@ -299,7 +290,7 @@ pub fn overload() -> Vec<Case> {
     for (bytes, crowds) in sizes {
         for &writers in crowds {
             let name = format!("{writers} clients put {bytes} bytes");
-            cases.push(case(&name, excess(writers, bytes, 6.0)));
+            cases.push(Case::new(&name, excess(writers, bytes, 6.0)));
         }
     }
     cases
@@ -321,22 +312,22 @@ pub fn quick() -> Vec<Case> {
     };
     let in_turns = |name| Case {
         group: Some("turns"),
-        ..case(name, put(seconds(10, 0.3)))
+        ..Case::new(name, put(seconds(10, 0.3)))
     };
     vec![
-        case("idle", Workload::Idle(Idle { seconds: 0.2 })),
+        Case::new("idle", Workload::Idle(Idle { seconds: 0.2 })),
         in_turns("put in turns: one"),
         in_turns("put in turns: the other"),
-        case("put", put(small(100))),
-        case("linearizable get", range(0, false)),
-        case(
+        Case::new("put", put(small(100))),
+        Case::new("linearizable get", range(0, false)),
+        Case::new(
             "serializable get",
             get(Consistency::Serializable, small(100)),
         ),
-        case("range limit 10", range(10, false)),
-        case("count", range(0, true)),
-        case("txn-put", txn_put(small(10), 3)),
-        case(
+        Case::new("range limit 10", range(10, false)),
+        Case::new("count", range(0, true)),
+        Case::new("txn-put", txn_put(small(10), 3)),
+        Case::new(
             "txn-mixed",
             Workload::TxnMixed(TxnMixed {
                 traffic: small(10),
@@ -344,24 +335,24 @@ pub fn quick() -> Vec<Case> {
                 limit: 10,
             }),
         ),
-        case(
+        Case::new(
             "watch-latency",
             Workload::WatchLatency(watchers(20, 50, 0.0)),
         ),
-        case(
+        Case::new(
             "watch-latency at a rate",
             Workload::WatchLatency(watchers(20, 50, 100.0)),
         ),
-        case("watch", Workload::Watch(watch(500))),
-        case("watch of prefixes", Workload::Watch(prefixes(100, 500))),
-        case(
+        Case::new("watch", Workload::Watch(watch(500))),
+        Case::new("watch of prefixes", Workload::Watch(prefixes(100, 500))),
+        Case::new(
             "lease-keepalive",
             Workload::LeaseKeepalive(leases(200, 2_000)),
         ),
-        case("5,000 keys", Workload::Million(million(5_000, 50))),
-        case("beside 100 that put", Workload::Crowd(crowd(100, 0.3))),
-        case("too many that put", excess(100, 16 << 10, 0.3)),
-        case("10,000 revisions", Workload::Upkeep(upkeep(10_000, 0.3))),
+        Case::new("5,000 keys", Workload::Million(million(5_000, 50))),
+        Case::new("beside 100 that put", Workload::Crowd(crowd(100, 0.3))),
+        Case::new("too many that put", excess(100, 16 << 10, 0.3)),
+        Case::new("10,000 revisions", Workload::Upkeep(upkeep(10_000, 0.3))),
     ]
 }
 

@@ -191,7 +191,7 @@ pub(crate) fn show_ratio(ratio: f64) -> String {
 }
 
 /// How far the rounds' ratios lie apart; of one round there is nothing to say.
-fn show_extremes(ratios: &Samples) -> String {
+pub(crate) fn show_extremes(ratios: &Samples) -> String {
     if ratios.0.len() < 2 {
         return String::new();
     }

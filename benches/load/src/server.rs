@@ -22,7 +22,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(60);
 /// A binary to measure and where it may put its data.
 #[derive(Debug, Clone)]
 pub struct Binary {
-    /// `ours` or `etcd`, the name of its rows.
+    /// `ours`, `etcd` or `earlier`, the name of its rows.
     pub side: &'static str,
     /// The executable.
     pub path: PathBuf,

@@ -2,6 +2,11 @@
 
 use clap::Parser as _;
 use load::cli::Cli;
+use load::compare::Case;
+use load::metric::Metric;
+use load::plan::Goal;
+use load::workload::Workload;
+use load::workload::idle::Idle;
 
 #[tokio::test]
 async fn every_workload_runs_on_both_sides() {
@@ -54,5 +59,41 @@ async fn the_floor_answers_what_is_measured_on_it() {
         let ended = load::run(&Cli::parse_from(arguments), &mut out, &mut progress).await;
         let told = String::from_utf8(out).unwrap();
         assert!(ended.is_ok(), "{workload}: {ended:?}\n{told}");
+    }
+}
+
+/// A server that stores nothing stands for the better build, etcd for the worse; memory tells them apart without a clock.
+#[tokio::test]
+async fn a_build_that_needs_more_than_the_earlier_one_fails() {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let (_, etcd) = harness::sides(None, None).unwrap();
+    let floor = std::path::PathBuf::from(env!("CARGO_BIN_EXE_floor"));
+    let cases = [Case::new("idle", Workload::Idle(Idle { seconds: 0.0 }))];
+    let goals = [Goal {
+        row: "idle",
+        metric: Metric::RssMib,
+        bar: None,
+        goal: 1.0,
+    }];
+    for (ours, earlier, has_fallen) in [(&floor, &etcd, false), (&etcd, &floor, true)] {
+        let cli = Cli::parse_from([
+            "load".into(),
+            "table".into(),
+            "--settle-ms=0".into(),
+            format!("--ours={}", ours.display()),
+            format!("--theirs={}", etcd.display()),
+            format!("--dir={}", folder.path().display()),
+        ]);
+        let conditions = cli.options.beside_earlier(earlier).unwrap();
+        let (mut out, mut progress) = (Vec::new(), Vec::new());
+        let ended =
+            load::earlier::compare(&cases, &goals, &conditions, &mut out, &mut progress).await;
+        let told = String::from_utf8(out).unwrap();
+        assert_eq!(ended.is_err(), has_fallen, "{ended:?}\n{told}");
+        assert_eq!(
+            told.contains("fell behind"),
+            has_fallen,
+            "{ended:?}\n{told}"
+        );
     }
 }
