@@ -1,6 +1,8 @@
 //! The measured window: the accounts of the cluster and of the generator at both of its ends.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use crate::drive::Outcome;
 use crate::metric::{Figures, Metric, Row};

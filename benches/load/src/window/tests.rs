@@ -42,19 +42,18 @@ async fn work_that_a_server_puts_off_until_anothers_turn_is_counted() {
     assert_eq!(row.figures[&Metric::CpuUsPerOp].round(), 50.0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_time_of_anothers_turn_is_no_part_of_the_window() {
-    let (server, began) = (Worker::default(), Instant::now());
+    let server = Worker::default();
+    let pass = |seconds| tokio::time::advance(Duration::from_secs(seconds));
     let mut window = Window::open(&server, Duration::ZERO).await.unwrap();
-    let turn = Duration::from_millis(50);
-    let meanwhile = async { tokio::time::sleep(turn).await };
-    window.leave_out(meanwhile).await.unwrap();
+    pass(1).await;
+    window.leave_out(pass(5)).await.unwrap();
+    pass(3).await;
     let outcome = Outcome {
-        done: 1,
+        done: 1_000,
         ..Outcome::empty()
     };
     let row = window.close("put", outcome).await.unwrap();
-    // However slow the machine is, the window and the turn both fit into the time of this test.
-    let open = Duration::from_secs_f64(row.figures[&Metric::OpsPerSecond].recip());
-    assert!(open + turn <= began.elapsed(), "{open:?}");
+    assert_eq!(row.figures[&Metric::OpsPerSecond], 250.0);
 }
