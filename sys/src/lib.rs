@@ -1,0 +1,18 @@
+//! Linux interfaces that no safe crate offers. This is the only crate that may contain `unsafe`
+//! code, and each block states why it is sound.
+
+pub mod fs;
+pub mod mount;
+
+#[cfg(test)]
+mod testing;
+
+use std::io;
+use std::path::Path;
+
+/// Prefixes an error with the operation and the path, and keeps its kind.
+fn context(operation: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
+    let error = error.into();
+    let text = format!("failed to {operation} {}: {error}", path.display());
+    io::Error::new(error.kind(), text)
+}
