@@ -26,7 +26,7 @@ pub async fn run(store: Store, interval: Duration, mut stop: watch::Receiver<boo
         }
         match step(&store, &round).await {
             Ok(next) => round = next,
-            Err(error) => tracing::warn!(%error, "the store cannot be compacted"),
+            Err(error) => tracing::warn!(%error, "failed to compact the store"),
         }
     }
 }

@@ -3,7 +3,46 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use clap::builder::RangedU64ValueParser;
 use clap::{ArgAction, Parser};
+
+use crate::kind::service::Reconciler;
+
+/// The Kubernetes API server validates and stores the objects of a cluster, and serves watches of their changes.
+#[derive(Clone, Debug, Parser)]
+#[command(name = "kube-apiserver", disable_version_flag = true)]
+#[non_exhaustive]
+pub struct Options {
+    /// The flags that are not listed here.
+    #[command(flatten)]
+    pub flags: Flags,
+    /// How API servers agree on the endpoints of the kubernetes Service
+    #[arg(long, default_value = "lease", value_parser = ["lease", "master-count", "none"])]
+    pub endpoint_reconciler_type: String,
+    /// The number of API servers, for --endpoint-reconciler-type=master-count
+    #[arg(long, default_value_t = 1, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    pub apiserver_count: usize,
+}
+
+impl From<Flags> for Options {
+    fn from(flags: Flags) -> Self {
+        Self {
+            flags,
+            endpoint_reconciler_type: "lease".to_owned(),
+            apiserver_count: 1,
+        }
+    }
+}
+
+impl Options {
+    pub(crate) fn reconciler(&self) -> Reconciler {
+        match self.endpoint_reconciler_type.as_str() {
+            "master-count" => Reconciler::MasterCount(self.apiserver_count),
+            "none" => Reconciler::None,
+            _ => Reconciler::Lease,
+        }
+    }
+}
 
 /// The Kubernetes API server validates and keeps the objects of a cluster, and tells of their changes.
 #[derive(Clone, Debug, Parser)]

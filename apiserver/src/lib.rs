@@ -27,6 +27,7 @@ pub mod metrics;
 pub mod object;
 pub mod openapi;
 pub mod registry;
+mod retry;
 pub mod run;
 pub mod serve;
 pub mod server;

@@ -19,7 +19,7 @@ use crate::cache::{self, Cache};
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
 use crate::documents::VERSION;
-use crate::flags::Flags;
+use crate::flags::{Flags, Options};
 use crate::gate::Gate;
 use crate::kind::service::{self, Ranges};
 use crate::metrics::Metrics;
@@ -43,8 +43,8 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let flags = match Flags::try_parse_from(arguments) {
-        Ok(flags) => flags,
+    let options = match Options::try_parse_from(arguments) {
+        Ok(options) => options,
         Err(error) => {
             let is_help = !error.use_stderr();
             // Without a terminal there is nobody to tell.
@@ -52,18 +52,18 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             return ExitCode::from(u8::from(!is_help));
         }
     };
-    if let Some(wanted) = &flags.version
+    if let Some(wanted) = &options.flags.version
         && wanted != "false"
     {
         let _ = writeln!(std::io::stdout(), "Kubernetes {VERSION}");
         return ExitCode::SUCCESS;
     }
-    log(flags.v.max(1));
+    log(options.flags.v.max(1));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build();
     let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(until_told(flags)),
+        Ok(runtime) => runtime.block_on(until_told(options)),
         Err(error) => Err(error.into()),
     };
     match outcome {
@@ -92,11 +92,11 @@ pub fn log(v: u8) {
 }
 
 /// Serves until a signal comes.
-async fn until_told(flags: Flags) -> Result<(), Failure> {
+async fn until_told(options: Options) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (stop, stopped) = watch::channel(false);
-    let serving = serve(flags, stopped);
+    let serving = serve(options, stopped);
     tokio::pin!(serving);
     tokio::select! {
         ended = &mut serving => return ended,
@@ -111,10 +111,14 @@ async fn until_told(flags: Flags) -> Result<(), Failure> {
 ///
 /// # Errors
 /// A flag asks for what is not there, a file cannot be read, the address is taken.
-pub async fn serve(flags: Flags, stop: watch::Receiver<bool>) -> Result<(), Failure> {
-    let tls = store_tls(&flags)?;
-    let route = route::to_servers(&flags.etcd_servers, tls)?;
-    serve_on(flags, route, stop, oneshot::channel().0).await
+pub async fn serve(
+    options: impl Into<Options>,
+    stop: watch::Receiver<bool>,
+) -> Result<(), Failure> {
+    let options = options.into();
+    let tls = store_tls(&options.flags)?;
+    let route = route::to_servers(&options.flags.etcd_servers, tls)?;
+    serve_on(options, route, stop, oneshot::channel().0).await
 }
 
 /// The same on a store that is there already. `ready` is told once everything that every cluster has is
@@ -123,11 +127,14 @@ pub async fn serve(flags: Flags, stop: watch::Receiver<bool>) -> Result<(), Fail
 /// # Errors
 /// A flag asks for what is not there, a file cannot be read, the address is taken.
 pub async fn serve_on(
-    flags: Flags,
+    options: impl Into<Options>,
     route: Route,
     stop: watch::Receiver<bool>,
     ready: oneshot::Sender<Ready>,
 ) -> Result<(), Failure> {
+    let options: Options = options.into();
+    let reconciler = options.reconciler();
+    let flags = options.flags;
     let metrics = Metrics::new()?;
     let store = Store::measured(route, metrics.store.clone());
     let events_last = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
@@ -166,15 +173,18 @@ pub async fn serve_on(
     let listener = serve::bind(SocketAddr::new(flags.bind_address, flags.secure_port)).await?;
     let address = listener.local_addr()?;
     tracing::info!("Serving securely on {address}");
-    let feeding = tokio::spawn(cache::run(cache.clone(), stop.clone()));
+    // The cache is fed to the end: withdrawing this server's endpoint and the last requests read from it.
+    let (stop_feeding, feeding_stopped) = watch::channel(false);
+    let feeding = tokio::spawn(cache::run(cache.clone(), feeding_stopped));
     let server = Arc::new(server);
     let following = tokio::spawn(gate.follow(cache.clone(), stop.clone()));
     let defining = tokio::spawn(custom::run(server.clone(), stop.clone()));
     let aggregating = tokio::spawn(aggregate::run(server.clone(), trust, stop.clone()));
-    let publishing = service::run(
+    let publishing = service::run_with(
         server.clone(),
         address,
         flags.advertise_address,
+        reconciler,
         stop.clone(),
     );
     let publishing = tokio::spawn(publishing);
@@ -189,13 +199,14 @@ pub async fn serve_on(
         let _ = ready.send(Ready { address, server });
     });
     serve::serve(listener, Some(certificate), server, stop).await;
+    publishing.await?;
+    stop_feeding.send_replace(true);
     feeding.await?;
     starting.await?;
     compacting.await?;
     following.await?;
     defining.await?;
     aggregating.await?;
-    publishing.await?;
     Ok(())
 }
 

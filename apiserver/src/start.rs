@@ -31,7 +31,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             )
             .await
             {
-                tracing::warn!(name, %error, "a namespace cannot be made, trying again");
+                tracing::warn!(name, %error, "failed to create a system namespace, retrying");
                 tokio::time::sleep(RESTS).await;
             }
         }
@@ -46,7 +46,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             .await
             {
                 let name = object::name(&wanted);
-                tracing::warn!(name, %error, "a priority class cannot be made, trying again");
+                tracing::warn!(name, %error, "failed to create a system PriorityClass, retrying");
                 tokio::time::sleep(RESTS).await;
             }
         }
@@ -54,7 +54,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             for wanted in bootstrap::objects() {
                 while let Err(error) = role(&server, &wanted).await {
                     let name = object::name(&wanted);
-                    tracing::warn!(name, %error, "a role cannot be made, trying again");
+                    tracing::warn!(name, %error, "failed to reconcile a bootstrap role or binding, retrying");
                     tokio::time::sleep(RESTS).await;
                 }
             }

@@ -20,7 +20,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, bail};
-use apiserver::flags::Flags;
+use apiserver::flags::Options;
 use apiserver::run::Ready;
 use apiserver::storage::route;
 use clap::Parser as _;
@@ -247,7 +247,7 @@ impl Up {
         ]
     }
 
-    fn api_flags(&self, pki: &pki::Pki, place: Option<&Place>) -> anyhow::Result<Flags> {
+    fn api_flags(&self, pki: &pki::Pki, place: Option<&Place>) -> anyhow::Result<Options> {
         let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
         let key = &pki.service_account;
         // Without a node of our own, kubelets are others', who may show certificates of their own making.
@@ -262,6 +262,9 @@ impl Up {
             format!("--default-unreachable-toleration-seconds={tolerated}"),
             format!("--bind-address={}", self.listens_at()),
             format!("--secure-port={}", self.api_port),
+            // The only server: the address of an earlier run is replaced at once, without waiting for a lease.
+            "--endpoint-reconciler-type=master-count".to_owned(),
+            "--apiserver-count=1".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),
@@ -281,7 +284,7 @@ impl Up {
             // Without a node there are no rules here by which the addresses of services lead anywhere.
             format!("--enable-aggregator-routing={}", place.is_none()),
         ];
-        Flags::try_parse_from(arguments.into_iter().chain(of_node.into_iter().flatten()))
+        Options::try_parse_from(arguments.into_iter().chain(of_node.into_iter().flatten()))
             .context("start the API server")
     }
 

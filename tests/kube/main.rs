@@ -5,6 +5,7 @@
 
 mod aggregation;
 mod cluster;
+mod endpoints;
 mod envtest;
 mod fuzz;
 mod go;

@@ -155,6 +155,6 @@ async fn write(server: &Server, name: &str, verdict: &Verdict) {
     let change = |found: &mut Value| available::set(found, verdict, &now);
     let written = server.change_own(APISERVICES, "", name, "status", change);
     if let Err(error) = written.await {
-        tracing::warn!(name, %error, "the status of an APIService cannot be written");
+        tracing::warn!(name, %error, "failed to update the status of an APIService");
     }
 }

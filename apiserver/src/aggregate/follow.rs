@@ -103,7 +103,7 @@ fn is_taken(written: Result<()>) -> bool {
         !matches!(error.reason, Reason::AlreadyExists | Reason::NotFound)
     });
     if let Some(error) = &failed {
-        tracing::warn!(%error, "an APIService cannot be written, trying again");
+        tracing::warn!(%error, "failed to write an APIService, retrying");
     }
     failed.is_none()
 }

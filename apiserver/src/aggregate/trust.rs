@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use api::status::Reason;
 use jiff::Timestamp;
@@ -19,14 +18,13 @@ use crate::authn::FrontProxy;
 use crate::cache::Entry;
 use crate::fault::Result;
 use crate::flags::Flags;
+use crate::retry::Retry;
 use crate::server::{Gvr, Server};
 
 const NAMESPACE: &str = "kube-system";
 const NAME: &str = "extension-apiserver-authentication";
 const KEY: &str = "kube-system/extension-apiserver-authentication";
 const CONFIG_MAPS: Gvr<'_> = Gvr::new("", "v1", "configmaps");
-/// How long it waits when the store does not take it.
-const RESTS: Duration = Duration::from_secs(1);
 /// How long a certificate is still told of after its end, in seconds.
 const GRACE: i64 = 5 * 60;
 
@@ -126,15 +124,17 @@ fn blocks(text: &str) -> impl Iterator<Item = &str> {
 pub(super) async fn keep(server: &Server, trust: &Trust) {
     let cache = &server.cache;
     cache.filled().await;
+    let mut retry = Retry::new("publish the extension-apiserver-authentication ConfigMap");
     loop {
         let snapshot = cache.snapshot("configmaps");
         let mut cursor = cache.bucket("configmaps").follow_on(&snapshot);
         let found = snapshot.get(KEY).and_then(|entry| entry.tree().ok());
         if let Err(error) = publish(server, trust, found.as_ref()).await {
-            tracing::debug!(%error, "the authorities of clients cannot be published yet");
-            tokio::time::sleep(RESTS).await;
+            let delay = retry.failed(&error);
+            tokio::time::sleep(delay).await;
             continue;
         }
+        retry.succeeded();
         cursor.more_of(|entry: &Entry| *entry.key == *KEY).await;
     }
 }

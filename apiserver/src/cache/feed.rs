@@ -36,7 +36,7 @@ async fn keep(cache: &Cache) {
             }
             error => error,
         };
-        tracing::warn!(%error, "the watch of the store has ended, trying again");
+        tracing::warn!(%error, "failed to watch the store, retrying");
         tokio::time::sleep(RESTS).await;
     }
 }

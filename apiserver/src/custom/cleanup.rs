@@ -45,7 +45,7 @@ pub(super) async fn run(server: Arc<Server>, definition: Arc<Value>) {
         if error.reason == Reason::NotFound {
             return;
         }
-        tracing::warn!(name, %error, "the objects of a definition cannot be deleted yet");
+        tracing::warn!(name, %error, "failed to delete the objects of a CRD, retrying");
         tokio::time::sleep(RESTS).await;
     }
 }

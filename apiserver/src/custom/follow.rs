@@ -69,7 +69,7 @@ async fn follow(server: &Arc<Server>) {
         for one in judged.iter().filter(|one| one.is_changed) {
             if let Err(error) = write_status(server, &one.definition).await {
                 let name = object::name(&one.definition);
-                tracing::warn!(name, %error, "the status of a definition cannot be written, trying again");
+                tracing::warn!(name, %error, "failed to update the status of a CRD, retrying");
                 is_done = false;
             }
         }

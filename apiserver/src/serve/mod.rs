@@ -76,7 +76,7 @@ pub async fn serve<A: Answer>(
                 connections.spawn(connection(socket, address, tls, answer, stop));
             }
             Err(error) => {
-                tracing::warn!(%error, "no connection can be accepted");
+                tracing::warn!(%error, "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }

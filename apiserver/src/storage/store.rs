@@ -12,8 +12,9 @@ use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response;
 use proto::etcdserverpb::watch_client::WatchClient;
 use proto::etcdserverpb::{
-    CompactionRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest,
-    RangeResponse, RequestOp, StatusRequest, TxnRequest, TxnResponse,
+    CompactionRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
+    LeaseRevokeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, StatusRequest,
+    TxnRequest, TxnResponse,
 };
 use tonic::Code;
 use tower::util::BoxCloneSyncService;
@@ -305,6 +306,31 @@ impl Store {
             .await?
             .into_inner()
             .id)
+    }
+
+    /// Renews a lease without changing the store's revision; returns whether it still exists.
+    pub(crate) async fn keep_alive(&self, id: i64) -> Result<bool, StoreError> {
+        let request = tokio_stream::once(LeaseKeepAliveRequest { id });
+        let responses = self.lease.clone().lease_keep_alive(request).await?;
+        match responses.into_inner().message().await? {
+            Some(response) => Ok(response.ttl > 0),
+            None => Err(StoreError::Unavailable(
+                "the keep-alive stream ended without a response".to_owned(),
+            )),
+        }
+    }
+
+    /// Revokes a lease, which deletes its keys. One that has expired is no error.
+    pub(crate) async fn revoke(&self, id: i64) -> Result<(), StoreError> {
+        match self
+            .lease
+            .clone()
+            .lease_revoke(LeaseRevokeRequest { id })
+            .await
+        {
+            Err(status) if status.code() != Code::NotFound => Err(status.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Forgets what was before `revision`.

@@ -26,7 +26,7 @@ fn own(call: &Call, name: &str) -> Result<Call> {
     ))
 }
 
-fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
+pub(super) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
     let family = if ip.is_ipv4() { "IPv4" } else { "IPv6" };
     json!({
         "apiVersion": "networking.k8s.io/v1",

@@ -21,7 +21,7 @@ mod repair;
 
 pub use claim::{Claims, claim, release};
 pub use prepare::{prepare_create, prepare_update};
-pub use publish::run;
+pub use publish::{Reconciler, run, run_with};
 pub use range::{Cidr, Ranges};
 
 use api::validate::tree::{items, text};

@@ -1,43 +1,113 @@
-//! The service `kubernetes`, by which pods find the API server, and the range that addresses are given from.
+//! Reconciles the `kubernetes` Service, by which pods find the API server, with its Endpoints, its EndpointSlice
+//! and the default ServiceCIDR.
+//!
+//! The loop is driven by the watch cache and writes only what differs, so an idle server does not move the
+//! store's revision.
 
+mod lease;
+mod objects;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use api::status::Reason;
-use serde_json::{Value, json};
+use futures::future::select_all;
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
-use super::{Ranges, repair};
+use super::repair;
 use crate::cache::Entry;
 use crate::fault::Result;
-use crate::object;
-use crate::server::{Gvr, Server};
+use crate::retry::Retry;
+use crate::server::Server;
+use lease::Lease;
+use objects::Objects;
 
-/// How long it waits when the store does not take something.
-const RESTS: Duration = Duration::from_millis(500);
-/// How often leaks are looked for.
-const REPAIR_EVERY: Duration = Duration::from_secs(180);
+/// The pause after a write, so that servers with contradictory flags do not flood the store.
+const WRITE_INTERVAL: Duration = Duration::from_millis(500);
+/// How often startup checks whether the `default` namespace exists.
+const STARTUP_POLL: Duration = Duration::from_millis(10);
+/// How long shutdown waits for the store.
+const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(2);
 
-const NAME: &str = "kubernetes";
-const NAMESPACE: &str = "default";
-const SLICES: Gvr<'_> = Gvr::new("discovery.k8s.io", "v1", "endpointslices");
-const ENDPOINTS: Gvr<'_> = Gvr::new("", "v1", "endpoints");
+/// How the API servers of a cluster agree on the addresses behind the Service (`--endpoint-reconciler-type`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Reconciler {
+    /// The addresses that have a live key under `masterleases/` in the store.
+    #[default]
+    Lease,
+    /// This server's address and those already published, at most this many in all.
+    MasterCount(usize),
+    /// The Endpoints and the EndpointSlice are left alone.
+    None,
+}
 
-/// Makes what is missing, and mends what was changed, until `stop` turns true. `address` is where the server
-/// listens, `advertised` where others reach it.
+/// [`run_with`] the lease reconciler.
 pub async fn run(
     server: Arc<Server>,
     address: SocketAddr,
     advertised: Option<IpAddr>,
+    stop: watch::Receiver<bool>,
+) {
+    run_with(server, address, advertised, Reconciler::Lease, stop).await;
+}
+
+/// Reconciles the Service and repairs leaked ClusterIPs and node ports until `stop` turns true, then withdraws
+/// this server's address if others remain. `address` is where the server listens, `advertised` where others reach
+/// it. The watch cache must be fed until this returns.
+pub async fn run_with(
+    server: Arc<Server>,
+    address: SocketAddr,
+    advertised: Option<IpAddr>,
+    mut reconciler: Reconciler,
     mut stop: watch::Receiver<bool>,
 ) {
     let ip = advertised.unwrap_or_else(|| reachable(address.ip()));
+    if reconciler != Reconciler::None && !is_publishable(ip) {
+        reconciler = Reconciler::None;
+        if advertised.is_none() && address.ip().is_loopback() {
+            tracing::info!("serving on loopback only, so the kubernetes Service gets no endpoint");
+        } else {
+            tracing::warn!(
+                "failed to publish an endpoint of the kubernetes Service: pods cannot reach {ip}; \
+                 set --advertise-address"
+            );
+        }
+    }
     let own = SocketAddr::new(ip, address.port());
+    let publisher = Publisher {
+        server: &server,
+        own,
+        reconciler,
+    };
+    let mut lease = (reconciler == Reconciler::Lease).then(|| Lease::new(&server.cache, own));
+    let running = async {
+        while !server.shared().made.namespaces.load(Ordering::Relaxed) {
+            server.cache.filled().await;
+            sleep(STARTUP_POLL).await;
+        }
+        let renewing = async {
+            if let Some(lease) = &mut lease {
+                lease.keep_alive().await;
+            }
+        };
+        tokio::join!(renewing, publisher.keep(), repair::keep(&server));
+    };
     tokio::select! {
-        () = keep(&server, own) => {}
+        () = running => {}
         _ = stop.wait_for(|stopped| *stopped) => {}
     }
+    let error = match timeout(WITHDRAW_TIMEOUT, publisher.withdraw(lease)).await {
+        Ok(Ok(())) => return,
+        Ok(Err(status)) => status.to_string(),
+        Err(elapsed) => elapsed.to_string(),
+    };
+    tracing::warn!(%ip, error, "failed to remove this server from the kubernetes Service");
 }
 
 /// An address of this machine that others reach, if it listens at one.
@@ -53,167 +123,117 @@ fn reachable(ip: IpAddr) -> IpAddr {
     routed.map_or(ip, |local| local.ip())
 }
 
-async fn keep(server: &Server, own: SocketAddr) {
-    let cache = &server.cache;
-    cache.filled().await;
-    let mut leaks = repair::Leaks::default();
-    let mut next_repair = tokio::time::Instant::now();
-    loop {
-        if let Err(error) = publish(server, own).await {
-            tracing::debug!(%error, "the service kubernetes cannot be published yet");
-            tokio::time::sleep(RESTS).await;
-            continue;
-        }
-        if tokio::time::Instant::now() >= next_repair {
-            next_repair = tokio::time::Instant::now() + REPAIR_EVERY;
-            if let Err(error) = repair::run(server, &mut leaks).await {
-                tracing::warn!(%error, "addresses and ports of services cannot be looked through");
-            }
-        }
-        let folders = ["services/specs", "services/endpoints", "endpointslices"];
-        let changes = folders.map(|folder| {
-            let snapshot = cache.snapshot(folder);
-            cache.bucket(folder).follow_on(&snapshot)
-        });
-        if is_whole(server, own) {
-            let [mut services, mut endpoints, mut slices] = changes;
-            let is_own = |entry: &Entry| *entry.key == *"default/kubernetes";
-            tokio::select! {
-                () = services.more_of(is_own) => {}
-                () = endpoints.more_of(is_own) => {}
-                () = slices.more_of(is_own) => {}
-                () = tokio::time::sleep_until(next_repair) => {}
-            }
-        }
-    }
-}
-
-fn found(server: &Server, folder: &str) -> Option<Value> {
-    let entry = server.cache.bucket(folder).get("default/kubernetes");
-    entry.and_then(|entry| entry.tree().ok())
-}
-
-fn is_whole(server: &Server, own: SocketAddr) -> bool {
-    let ip = own.ip().to_string();
-    found(server, "services/specs").is_some()
-        && found(server, "services/endpoints").is_some_and(|it| addresses(&it).contains(&ip))
-        && found(server, "endpointslices").is_some()
-}
-
-/// The addresses of servers that are published.
-fn addresses(endpoints: &Value) -> Vec<String> {
-    let all = endpoints["subsets"][0]["addresses"].as_array();
-    let all = all.into_iter().flatten();
-    all.filter_map(|it| it["ip"].as_str().map(str::to_owned))
-        .collect()
-}
-
-async fn publish(server: &Server, own: SocketAddr) -> Result<()> {
-    let ranges = &server.shared().ranges;
-    make(
-        server,
-        Gvr::new("networking.k8s.io", "v1", "servicecidrs"),
-        cidrs(ranges),
-    )
-    .await?;
-    make(
-        server,
-        Gvr::new("", "v1", "services"),
-        service(ranges, own.port()),
-    )
-    .await?;
-    let known = found(server, "services/endpoints");
-    let mut ips = known.as_ref().map(addresses).unwrap_or_default();
-    let ip = own.ip().to_string();
-    if !ips.contains(&ip) {
-        ips.push(ip);
-        ips.sort_unstable();
-    }
-    put(server, ENDPOINTS, endpoints(&ips, own.port())).await?;
-    put(server, SLICES, slice(&ips, own)).await
-}
-
-/// Makes an object unless it is there.
-async fn make(server: &Server, resource: Gvr<'_>, object: Value) -> Result<()> {
-    match server.create_own(resource, object).await {
-        Err(status) if status.reason != Reason::AlreadyExists => Err(status),
-        _ => Ok(()),
-    }
-}
-
-/// Makes an object, or makes the one that is there so.
-async fn put(server: &Server, resource: Gvr<'_>, object: Value) -> Result<()> {
-    make(server, resource, object.clone()).await?;
-    let change = |found: &mut Value| {
-        for (field, value) in object.as_object().into_iter().flatten() {
-            if field != "metadata" {
-                found[field] = value.clone();
-            }
-        }
-        for (label, value) in object["metadata"]["labels"]
-            .as_object()
-            .into_iter()
-            .flatten()
-        {
-            object::metadata(found)
-                .entry("labels")
-                .or_insert_with(|| json!({}))[label] = value.clone();
-        }
+/// Whether Endpoints may hold the address. A lease with any other would break every server's reconciler.
+fn is_publishable(ip: IpAddr) -> bool {
+    let is_link_local = match ip {
+        IpAddr::V4(ip) => ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_unicast_link_local(),
     };
-    server
-        .change_own(resource, NAMESPACE, NAME, "", change)
-        .await
+    !(ip.is_unspecified() || ip.is_loopback() || ip.is_multicast() || is_link_local)
 }
 
-fn cidrs(ranges: &Ranges) -> Value {
-    let all: Vec<String> = ranges.cidrs.iter().map(ToString::to_string).collect();
-    json!({"metadata": {"name": NAME}, "spec": {"cidrs": all}})
+struct Publisher<'a> {
+    server: &'a Server,
+    own: SocketAddr,
+    reconciler: Reconciler,
 }
 
-fn service(ranges: &Ranges, port: u16) -> Value {
-    let first = ranges.cidrs.first().map(|cidr| cidr.at(0).to_string());
-    json!({
-        "metadata": {
-            "name": NAME,
-            "namespace": NAMESPACE,
-            "labels": {"component": "apiserver", "provider": "kubernetes"},
-        },
-        "spec": {
-            "type": "ClusterIP",
-            "clusterIP": first,
-            "ports": [{"name": "https", "port": 443, "protocol": "TCP", "targetPort": port}],
-            "sessionAffinity": "None",
-        },
-    })
+impl Publisher<'_> {
+    /// Reconciles now and after every relevant change; never returns.
+    async fn keep(&self) {
+        let cache = &self.server.cache;
+        let mut retry = Retry::new("reconcile the kubernetes Service");
+        let mut is_first = true;
+        loop {
+            // Taken before the objects are read, so that no change is missed.
+            let watched = objects::WATCHED.map(|(folder, key)| (folder, Some(key)));
+            let changes = watched.into_iter().chain([(lease::FOLDER, None)]);
+            let changes: Vec<_> = changes
+                .map(|(folder, key)| {
+                    let mut cursor = cache.bucket(folder).follow_on(&cache.snapshot(folder));
+                    let is_meant = move |entry: &Entry| key.is_none_or(|key| *entry.key == *key);
+                    Box::pin(async move { cursor.more_of(is_meant).await })
+                })
+                .collect();
+            match self.reconcile(is_first, retry.is_persistent()).await {
+                Ok(has_written) => {
+                    retry.succeeded();
+                    is_first = false;
+                    if has_written {
+                        sleep(WRITE_INTERVAL).await;
+                    }
+                    select_all(changes).await;
+                }
+                Err(error) => {
+                    let delay = retry.failed(&error);
+                    sleep(delay).await;
+                }
+            }
+        }
+    }
+
+    /// One pass; returns whether it wrote. An object that cannot be written does not hold up the others.
+    async fn reconcile(&self, is_first: bool, is_stuck: bool) -> Result<bool> {
+        self.server.cache.catch_up().await?;
+        let objects = Objects(self.server);
+        let ip = self.own.ip();
+        let (ips, leased_port) = match self.reconciler {
+            Reconciler::Lease => {
+                let (mut ips, port) = lease::list(&self.server.cache);
+                // The key of this server may not be written yet, or be that of its previous run.
+                ips.insert(ip);
+                (ips, port.filter(|_| !is_first))
+            }
+            Reconciler::MasterCount(count) => (limit(objects.addresses(), ip, count), None),
+            Reconciler::None => (BTreeSet::new(), None),
+        };
+        // There is one port for all servers. If theirs differ, that of the last one to start stays.
+        let is_alone = matches!(self.reconciler, Reconciler::MasterCount(_)) && ips.len() == 1;
+        let published = objects.target_port().filter(|_| !is_first && !is_alone);
+        let port = leased_port.or(published).unwrap_or(self.own.port());
+        let cidr = objects.ensure_service_cidr().await;
+        let service = objects.ensure_service(port, is_stuck).await;
+        let endpoints = objects.ensure_endpoints(&ips, port).await;
+        Ok(cidr? | service? | endpoints?)
+    }
+
+    /// Removes this server's address, unless it is the last one.
+    async fn withdraw(&self, lease: Option<Lease<'_>>) -> Result<()> {
+        let cache = &self.server.cache;
+        if !cache.is_filled()
+            || matches!(
+                self.reconciler,
+                Reconciler::None | Reconciler::MasterCount(1)
+            )
+        {
+            return Ok(());
+        }
+        let objects = Objects(self.server);
+        let (others, port) = if let Some(lease) = lease {
+            lease.revoke().await?;
+            cache.catch_up().await?;
+            lease::list(cache)
+        } else {
+            cache.catch_up().await?;
+            let mut others = objects.addresses();
+            others.remove(&self.own.ip());
+            (others, None)
+        };
+        let port = port.or(objects.target_port()).unwrap_or(self.own.port());
+        objects.ensure_endpoints(&others, port).await.map(|_| ())
+    }
 }
 
-fn endpoints(ips: &[String], port: u16) -> Value {
-    let addresses: Vec<Value> = ips.iter().map(|ip| json!({"ip": ip})).collect();
-    json!({
-        "metadata": {
-            "name": NAME,
-            "namespace": NAMESPACE,
-            "labels": {"endpointslice.kubernetes.io/skip-mirror": "true"},
-        },
-        "subsets": [{
-            "addresses": addresses,
-            "ports": [{"name": "https", "port": port, "protocol": "TCP"}],
-        }],
-    })
-}
-
-fn slice(ips: &[String], own: SocketAddr) -> Value {
-    let each = ips
-        .iter()
-        .map(|ip| json!({"addresses": [ip], "conditions": {"ready": true}}));
-    json!({
-        "metadata": {
-            "name": NAME,
-            "namespace": NAMESPACE,
-            "labels": {"kubernetes.io/service-name": NAME},
-        },
-        "addressType": if own.is_ipv4() { "IPv4" } else { "IPv6" },
-        "endpoints": each.collect::<Vec<Value>>(),
-        "ports": [{"name": "https", "port": own.port(), "protocol": "TCP"}],
-    })
+/// `published` with `own`, cut to `count` addresses. Those that follow `own` in sort order go first, as in
+/// Kubernetes, so that the live servers end up evicting the dead ones.
+fn limit(mut published: BTreeSet<IpAddr>, own: IpAddr, count: usize) -> BTreeSet<IpAddr> {
+    published.remove(&own);
+    let mut others: Vec<IpAddr> = published.into_iter().collect();
+    let own_text = own.to_string();
+    others.sort_by_cached_key(|ip| {
+        let text = ip.to_string();
+        (text < own_text, text)
+    });
+    let kept = others.into_iter().rev().take(count.saturating_sub(1));
+    kept.chain([own]).collect()
 }

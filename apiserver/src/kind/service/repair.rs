@@ -3,31 +3,88 @@
 //! controllers).
 
 use std::collections::HashSet;
+use std::time::Duration;
 
-use super::{held, ports};
+use api::status::Reason;
+
+use super::{addresses, held, ports};
+use crate::cache::Entry;
 use crate::fault::Result;
+use crate::retry::Retry;
 use crate::server::{Gvr, Server};
 
-const ADDRESSES: Gvr<'_> = Gvr::new("networking.k8s.io", "v1", "ipaddresses");
+/// The time between two passes; the same as in Kubernetes.
+const INTERVAL: Duration = Duration::from_secs(180);
+
+pub(super) const ADDRESSES: Gvr<'_> = Gvr::new("networking.k8s.io", "v1", "ipaddresses");
 
 /// What belonged to no service when it was last looked.
 #[derive(Debug, Default)]
-pub(super) struct Leaks {
+struct Leaks {
     addresses: HashSet<String>,
     ports: ports::Bitmap,
+}
+
+/// Repairs at once and then periodically; never returns.
+pub(super) async fn keep(server: &Server) {
+    let mut leaks = Leaks::default();
+    let mut retry = Retry::new("repair the ClusterIPs and node ports of Services");
+    loop {
+        let delay = match run(server, &mut leaks).await {
+            Ok(()) => {
+                retry.succeeded();
+                INTERVAL
+            }
+            Err(error) => {
+                // A leak must be seen in two passes that are a whole interval apart.
+                leaks = Leaks::default();
+                retry.failed(&error)
+            }
+        };
+        tokio::time::sleep(delay).await;
+    }
+}
+
+/// Creates the IPAddress of a Service's ClusterIP if it is missing, so that no other Service is given it.
+async fn allocate(server: &Server, ip: &str, service: &Entry) -> Result<()> {
+    let cache = &server.cache;
+    let is_current = cache
+        .bucket("services/specs")
+        .get(&service.key)
+        .is_some_and(|now| now.revision == service.revision);
+    let is_missing = is_current && cache.bucket("ipaddresses").get(ip).is_none();
+    let (true, Ok(ip)) = (is_missing, ip.parse()) else {
+        return Ok(());
+    };
+    let object = addresses::object(ip, service.namespace(), service.name());
+    match server.create_own(ADDRESSES, object).await {
+        Err(status) if status.reason != Reason::AlreadyExists => Err(status),
+        _ => Ok(()),
+    }
 }
 
 /// Looks through all addresses and ports once.
 ///
 /// # Errors
 /// The store cannot be read or written.
-pub(super) async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
+async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
     let cache = &server.cache;
     cache.catch_up().await?;
     let mut used = HashSet::new();
-    for service in cache.snapshot("services/specs").from("", "") {
-        if let Ok(tree) = service.tree() {
-            used.extend(held(&tree["spec"]).map(str::to_owned));
+    let services: Vec<_> = cache
+        .snapshot("services/specs")
+        .from("", "")
+        .cloned()
+        .collect();
+    for service in services {
+        let tree = service.tree().unwrap_or_default();
+        let ips: Vec<String> = held(&tree["spec"]).map(str::to_owned).collect();
+        for ip in ips {
+            if let Err(error) = allocate(server, &ip, &service).await {
+                let service = &*service.key;
+                tracing::warn!(service, ip, %error, "failed to create the IPAddress of a Service");
+            }
+            used.insert(ip);
         }
     }
     let mut lost = HashSet::new();
