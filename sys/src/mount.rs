@@ -19,6 +19,10 @@ pub struct Mount {
     pub point: PathBuf,
     /// The file system type, such as `tmpfs`.
     pub fs_type: String,
+    /// Whether it shares mount and unmount events with a peer group.
+    pub is_shared: bool,
+    /// Whether it receives those events from a master.
+    pub is_slave: bool,
 }
 
 /// The mounts of the calling thread's mount namespace, in the kernel's order.
@@ -38,10 +42,14 @@ pub fn parse(text: &[u8]) -> Vec<Mount> {
     let mount = |line: &[u8]| {
         let mut fields = line.split(|byte| *byte == b' ');
         let point = fields.nth(4)?;
+        let optional = fields.clone().take_while(|field| *field != b"-");
+        let has = |tag: &[u8]| optional.clone().any(|field| field.starts_with(tag));
         let fs_type = fields.skip_while(|field| *field != b"-").nth(1)?;
         Some(Mount {
             point: OsString::from_vec(unescape(point)).into(),
             fs_type: String::from_utf8_lossy(&unescape(fs_type)).into_owned(),
+            is_shared: has(b"shared:"),
+            is_slave: has(b"master:"),
         })
     };
     text.split(|byte| *byte == b'\n')

@@ -12,9 +12,7 @@ pub(crate) fn in_mount_namespace(test: impl FnOnce(&Path) + Send) {
     let root = directory.path().canonicalize().unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            #[expect(unsafe_code)]
-            // SAFETY: the descriptor table stays shared, since `FILES` is not among the flags.
-            unsafe { rustix::thread::unshare_unsafe(UnshareFlags::NEWNS) }.unwrap();
+            crate::process::unshare(UnshareFlags::NEWNS).unwrap();
             let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
             rustix::mount::mount_change("/", private).unwrap();
             test(&tmpfs(root));

@@ -17,6 +17,9 @@ fn parses_escapes_optional_fields_and_paths_that_are_not_utf8() {
         .collect();
     let expected: [(&[u8], &str); 2] = [(b"/a b\tc\nd\\040\xff", "tmpfs"), (b"/e", "fuse.x y")];
     assert_eq!(found, expected);
+    let propagation = |mount: &Mount| (mount.is_shared, mount.is_slave);
+    assert_eq!(propagation(&mounts[0]), (true, true));
+    assert_eq!(propagation(&mounts[1]), (false, false));
 }
 
 #[test]
