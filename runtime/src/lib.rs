@@ -18,6 +18,7 @@ mod clear;
 pub mod image;
 mod init;
 mod message;
+mod mode;
 pub mod network;
 mod plan;
 pub mod run;

@@ -4,8 +4,17 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::shim::files::End;
 use crate::spec::{Identity, Process, Spec};
 use crate::stream::Size;
+
+/// The version of these messages. Shims outlive upgrades, so the server records it for each pod.
+///
+/// Version 1 added [`Request::Unrecorded`] and the mount namespace beside [`Request::Run`].
+pub(crate) const PROTOCOL: u32 = 1;
+
+/// A shim's error for a container that it does not run. The server matches on it.
+pub(crate) const NOT_RUNNING: &str = "container is not running";
 
 /// The server to a new shim, over its standard input; beside it the socket that the shim shall listen on.
 #[derive(Debug, Serialize, Deserialize)]
@@ -28,7 +37,8 @@ pub(crate) type Done = Result<(), String>;
 /// The server to a shim; one for each connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Starts a container; [`Started`] comes back.
+    /// Starts a container; [`Started`] comes back. Beside it comes the server's mount namespace, in
+    /// which the container's volumes are resolved.
     Run(Box<Container>),
     /// Starts a process in a container. Beside it come its standard streams, unless it gets a
     /// terminal, whose master comes back beside [`Started`]. Later [`Ended`] follows.
@@ -52,6 +62,9 @@ pub(crate) enum Request {
     Reopen { container: String },
     /// Asks for the ids of containers that have ended, from now on.
     Watch,
+    /// Requests the containers whose state could not be written to disk; a list of [`Unrecorded`]
+    /// comes back.
+    Unrecorded,
     /// Connects to a port on the pod's own loopback; beside [`Done`] comes the connection.
     Connect { port: u16 },
     /// Ends all containers and the shim; [`Done`] comes back.
@@ -91,6 +104,15 @@ pub(crate) struct Running {
     /// Nanoseconds since 1970.
     pub(crate) at: i64,
     pub(crate) user: Identity,
+}
+
+/// The state of a container that its shim holds in memory because the disk was full.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Unrecorded {
+    pub(crate) id: String,
+    pub(crate) directory: PathBuf,
+    pub(crate) running: Running,
+    pub(crate) end: Option<End>,
 }
 
 /// The exit code of a process, as shells tell it: 128 and the signal, if it was killed.

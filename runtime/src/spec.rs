@@ -18,6 +18,10 @@ pub(crate) struct Spec {
     pub(crate) read_only: bool,
     /// Device files work that the container makes on its own layer.
     pub(crate) devices_anywhere: bool,
+    /// The pod's `/dev/shm`, the only source that is mounted in the shim's namespace instead of the
+    /// host's. A shim of protocol 0 drops this field; then all sources are resolved in its namespace.
+    #[serde(default)]
+    pub(crate) shm: Option<PathBuf>,
     /// In the order in which they are made.
     pub(crate) mounts: Vec<Mount>,
     pub(crate) devices: Vec<Device>,

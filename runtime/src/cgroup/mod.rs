@@ -3,7 +3,7 @@
 //! Paths are always absolute: what they are relative to otherwise is the group of whoever asks,
 //! and a server may itself run in a container.
 
-mod devices;
+pub(crate) mod devices;
 mod limits;
 pub(crate) mod usage;
 
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use proto::cri::LinuxContainerResources;
 
-use crate::spec::{Device, Group};
+use crate::spec::Group;
 
 /// Where the kernel shows control groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,20 +28,17 @@ pub(crate) enum Tree {
 impl Tree {
     /// Of this machine.
     pub(crate) fn find() -> io::Result<Self> {
-        Self::read(&fs::read_to_string("/proc/self/mountinfo")?)
+        Self::read(sys::mount::table()?)
             .ok_or_else(|| io::Error::other("no control groups are mounted"))
     }
 
     /// Controllers of version 1 win over a unified tree beside them, which then has none that matter.
-    fn read(mounts: &str) -> Option<Self> {
+    fn read(mounts: Vec<sys::mount::Mount>) -> Option<Self> {
         let mut seen = BTreeSet::new();
         let (mut one, mut two) = (Vec::new(), None);
-        for line in mounts.lines() {
-            let Some((left, right)) = line.split_once(" - ") else {
-                continue;
-            };
-            let place = PathBuf::from(left.split(' ').nth(4)?);
-            match right.split(' ').next()? {
+        for mount in mounts {
+            let place = mount.point;
+            match mount.fs_type.as_str() {
                 "cgroup" => {
                     let name = place.file_name()?.to_string_lossy().into_owned();
                     if seen.insert(name.clone()) {
@@ -81,19 +78,14 @@ impl Tree {
         &self,
         path: &str,
         resources: &LinuxContainerResources,
-        devices: Option<&[Device]>,
     ) -> io::Result<Vec<Group>> {
         let groups = self.group(path);
         let make = || -> io::Result<()> {
             for Group { directory, .. } in &groups {
-                fs::create_dir_all(directory)?;
+                crate::mode::create_directories(directory)?;
             }
             self.prepare(path)?;
-            limits::set(&groups, resources)?;
-            match devices {
-                Some(devices) => devices::allow_only(&groups, devices),
-                None => Ok(()),
-            }
+            limits::set(&groups, resources)
         };
         make().inspect_err(|_| {
             for Group { directory, .. } in &groups {

@@ -9,9 +9,13 @@ const HYBRID: &str = "\
 33 30 0:29 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw
 ";
 
+fn read(mountinfo: &str) -> Tree {
+    Tree::read(sys::mount::parse(mountinfo.as_bytes())).unwrap()
+}
+
 #[test]
 fn controllers_of_version_1_win() {
-    let tree = Tree::read(HYBRID).unwrap();
+    let tree = read(HYBRID);
     let groups = tree.group("/kubepods/pod1/a");
     let found: Vec<_> = groups
         .iter()
@@ -26,7 +30,7 @@ fn controllers_of_version_1_win() {
 
 #[test]
 fn one_tree_is_version_2() {
-    let tree = Tree::read("33 30 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n").unwrap();
+    let tree = read("33 30 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n");
     assert_eq!(tree, Tree::Two("/sys/fs/cgroup".into()));
     assert_eq!(
         tree.group("/a")[0].directory,

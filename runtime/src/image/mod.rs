@@ -76,6 +76,8 @@ pub struct Image {
     /// `sha256:…` of its configuration.
     pub id: String,
     /// Directories for overlayfs, lowest first.
+    ///
+    /// A layer that the image repeats is listed once, at its topmost position.
     pub layers: Vec<PathBuf>,
     /// How its author wants it to be run.
     pub config: Config,

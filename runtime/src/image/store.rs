@@ -5,10 +5,11 @@
 //! <root>/images.json    the table, replaced as a whole
 //! <root>/configs/<hex>  configurations, by digest
 //! <root>/layers/<n>/    layers
+//! <root>/reserve        disk space that is given up to remove images from a full disk
 //! <root>/lock           held while any of these change
 //! ```
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
@@ -16,13 +17,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
-use rustix::fs::{FlockOperation, flock, syncfs};
+use rustix::fs::{FallocateFlags, FlockOperation, flock, syncfs};
 
 use super::digest::Digest;
 use super::layer::{self, Layer, Vacant};
 use super::manifest::ImageConfig;
 use super::table::{ImageRecord, Table};
 use super::{Error, Image};
+
+/// The least size of the reserve, which is otherwise twice the size of the table.
+const RESERVE_MIN: u64 = 64 << 10;
 
 /// See the [module](self).
 #[derive(Debug)]
@@ -161,26 +165,58 @@ impl Store {
                     .or_insert(layer.record);
             }
             table.add(&id, image);
+            self.refill_reserve();
             Ok(id.clone())
         })
     }
 
     /// Takes all names of an image away, and says whether there was one.
     pub(crate) fn remove(&self, id: &Digest) -> Result<bool, Error> {
-        self.change(|table, _| Ok(table.remove(id)))
+        self.with_reserve(|| self.change(|table, _| Ok(table.remove(id))))
     }
 
     /// Drops removed images that nobody uses, and takes all off the disk that no image needs.
     pub(crate) fn sweep(&self) -> Result<(), Error> {
-        self.change(|table, images| {
-            table.sweep(|id| {
-                images
-                    .get(id)
-                    .is_some_and(|image| Arc::strong_count(image) > 1)
-            });
-            Ok(())
+        self.with_reserve(|| {
+            self.change(|table, images| {
+                table.sweep(|id| {
+                    images
+                        .get(id)
+                        .is_some_and(|image| Arc::strong_count(image) > 1)
+                });
+                Ok(())
+            })
         })?;
         self.clean()
+    }
+
+    /// Runs a change that leads to free space. It has to write a new table first, so on a full disk
+    /// it is retried with the space of the reserve.
+    fn with_reserve<T>(&self, change: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
+        use io::ErrorKind::{QuotaExceeded, StorageFull};
+        match change() {
+            Err(Error::Io { source, .. })
+                if matches!(source.kind(), StorageFull | QuotaExceeded)
+                    && fs::remove_file(self.root.join("reserve")).is_ok() =>
+            {
+                change()
+            }
+            result => result,
+        }
+    }
+
+    /// Best effort: without a reserve, only removal from a full disk fails.
+    fn refill_reserve(&self) {
+        let table = fs::metadata(self.path()).map_or(0, |table| table.len());
+        let mut options = File::options();
+        if let Ok(reserve) = options
+            .create(true)
+            .append(true)
+            .open(self.root.join("reserve"))
+        {
+            let size = RESERVE_MIN.max(2 * table);
+            let _ = rustix::fs::fallocate(&reserve, FallocateFlags::empty(), 0, size);
+        }
     }
 
     /// Changes the table, on disk first. The images are those that it had before.
@@ -224,6 +260,7 @@ impl Store {
                 fs::remove_file(file.path()).map_err(Error::io("remove", &file.path()))?;
             }
         }
+        self.refill_reserve();
         Ok(())
     }
 
@@ -285,7 +322,7 @@ impl Store {
         }
         Ok(Image {
             id: id.to_string(),
-            layers: held.iter().map(|layer| layer.path()).collect(),
+            layers: lower_directories(&held),
             config: ImageConfig::parse(&config)?.into_config(),
             size: record.size,
             held,
@@ -325,6 +362,16 @@ impl Store {
         flock(&lock, how).map_err(|error| Error::io("lock", &path)(error.into()))?;
         Ok(lock)
     }
+}
+
+/// overlayfs rejects a directory that is given twice. The topmost occurrence of a layer covers every
+/// file, whiteout and opaque directory of its lower occurrences, so those can be left out.
+fn lower_directories(layers: &[Arc<Layer>]) -> Vec<PathBuf> {
+    let mut seen = HashSet::new();
+    let mut paths: Vec<PathBuf> = layers.iter().rev().map(|layer| layer.path()).collect();
+    paths.retain(|path| seen.insert(path.clone()));
+    paths.reverse();
+    paths
 }
 
 fn stamp(path: &Path) -> Option<(u64, i64, i64, u64)> {

@@ -6,6 +6,7 @@
 
 mod devices;
 mod mounts;
+mod null;
 mod process;
 mod root;
 mod user;
@@ -13,8 +14,6 @@ mod user;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use rustix::process::{DumpableBehavior, WaitOptions};
-
-pub(crate) use root::unshare;
 
 use crate::message::{Answer, Task};
 use crate::spec::Group;
@@ -32,14 +31,15 @@ pub(crate) fn run() -> std::io::Result<()> {
         return Ok(());
     };
     let last = descriptors.pop().ok_or(std::io::ErrorKind::InvalidInput)?;
-    let failure = match task {
+    let reset = sys::process::reset().map_err(|error| error.to_string());
+    let failure = reset.and_then(|()| match task {
         Task::Start(spec) => join(&spec.groups)
             .and_then(|()| root::enter(&spec, last.as_fd()))
             .and_then(|()| process::run(&socket, &spec.process, descriptors)),
         Task::Enter { groups, process } => join(&groups)
             .and_then(|()| enter(last.as_fd()))
             .and_then(|()| process::run(&socket, &process, descriptors)),
-    };
+    });
     if let Err(text) = failure {
         wire::send(&socket, &Answer::Failed(text), &[])?;
     }

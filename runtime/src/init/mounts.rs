@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use rustix::fs::{CWD, StatVfsMountFlags};
 use rustix::mount::{
@@ -13,6 +13,8 @@ use rustix::mount::{
 
 use super::{Failure, explain, root};
 use crate::spec::{Group, Mount, Propagation, Source, Spec};
+
+const ST_NOSYMFOLLOW: StatVfsMountFlags = StatVfsMountFlags::from_bits_retain(0x2000);
 
 /// Makes all of them. `trees` are what comes from the host, `groups` the control groups by hierarchy.
 pub(super) fn make(
@@ -40,7 +42,10 @@ pub(super) fn make(
                     restrict(target, flags)?;
                 }
                 if *recursive_read_only {
-                    for below in below(target).map_err(|error| explain("read", "mounts", error))? {
+                    let below = fs::canonicalize(target)
+                        .and_then(|target| sys::mount::points_below(&target))
+                        .map_err(|error| explain("read", "mounts", error))?;
+                    for below in below {
                         restrict(&below, flags)?;
                     }
                 }
@@ -149,7 +154,7 @@ fn place(target: &Path, directory: bool) -> io::Result<()> {
 }
 
 /// Adds flags to those that a mount has.
-fn restrict(target: &Path, more: MountFlags) -> Result<(), Failure> {
+pub(super) fn restrict(target: &Path, more: MountFlags) -> Result<(), Failure> {
     let failed = |error: rustix::io::Errno| explain("protect", target.display(), error.into());
     let now = rustix::fs::statvfs(target).map_err(failed)?.f_flag;
     let mut flags = MountFlags::BIND | more;
@@ -160,6 +165,7 @@ fn restrict(target: &Path, more: MountFlags) -> Result<(), Failure> {
         (StatVfsMountFlags::NOATIME, MountFlags::NOATIME),
         (StatVfsMountFlags::NODIRATIME, MountFlags::NODIRATIME),
         (StatVfsMountFlags::RELATIME, MountFlags::RELATIME),
+        (ST_NOSYMFOLLOW, MountFlags::NOSYMFOLLOW),
         (StatVfsMountFlags::RDONLY, MountFlags::RDONLY),
     ] {
         if now.contains(is) {
@@ -167,16 +173,6 @@ fn restrict(target: &Path, more: MountFlags) -> Result<(), Failure> {
         }
     }
     mount_remount(target, flags, "").map_err(failed)
-}
-
-/// The places of mounts below a path.
-fn below(path: &Path) -> io::Result<Vec<PathBuf>> {
-    let table = fs::read_to_string("/proc/self/mountinfo")?;
-    let places = table.lines().filter_map(|line| line.split(' ').nth(4));
-    let places = places.map(|place| PathBuf::from(place.replace("\\040", " ")));
-    Ok(places
-        .filter(|place| place.starts_with(path) && place != path)
-        .collect())
 }
 
 fn file_system(entry: &Mount) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use rustix::pty::OpenptFlags;
 use rustix::thread::{CapabilitySet, CapabilitySets};
 use seccompiler::sock_filter;
 
-use super::{Failure, borrowed, explain, user};
+use super::{Failure, borrowed, explain, null, user};
 use crate::message::Answer;
 use crate::spec::{Capabilities, Identity, Process};
 use crate::wire;
@@ -33,9 +33,11 @@ pub(super) fn run(
         master.push(ours);
         streams = vec![theirs];
     }
+    null::reopen(&mut streams).map_err(|error| explain("open", "/dev/null", error))?;
     standard(&streams, who.uid)?;
     drop(streams);
-    protect_from_memory_killer(process.oom_score_adj)?;
+    sys::process::set_oom_score_adj(process.oom_score_adj)
+        .map_err(|error| explain("write", "oom_score_adj", error))?;
     // Only some directories can be entered before, and others only after becoming the user.
     let _ = fs::create_dir_all(&process.directory);
     let entered = rustix::process::chdir(process.directory.as_str());
@@ -122,16 +124,6 @@ fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
         Ok(())
     };
     take().map_err(|error| explain("take", "the standard streams", error))
-}
-
-/// Without `CAP_SYS_RESOURCE` a process may only be made more likely to be killed; then it stays as it is.
-fn protect_from_memory_killer(score: i32) -> Result<(), Failure> {
-    match fs::write("/proc/self/oom_score_adj", score.to_string()) {
-        Err(error) if error.kind() != io::ErrorKind::PermissionDenied => {
-            Err(explain("write", "oom_score_adj", error))
-        }
-        _ => Ok(()),
-    }
 }
 
 fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {

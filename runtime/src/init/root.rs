@@ -9,10 +9,10 @@ use std::fs::File;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, StatVfsMountFlags};
 use rustix::mount::{
-    MountFlags, MountPropagationFlags, OpenTreeFlags, UnmountFlags, mount, mount_change,
-    mount_remount, open_tree, unmount,
+    MountFlags, MountPropagationFlags, OpenTreeFlags, UnmountFlags, mount, mount_change, open_tree,
+    unmount,
 };
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space};
 
@@ -21,15 +21,35 @@ use crate::spec::{Propagation, Source, Spec};
 
 /// Makes it and moves in. `host` is the host's namespace of mounts.
 pub(super) fn enter(spec: &Spec, host: BorrowedFd<'_>) -> Result<(), Failure> {
-    let shared = shared(spec, host)?;
+    let is_shm = |path: &Path| Some(path) == spec.shm.as_deref();
+    let mut trees = pick(spec, |path, _| is_shm(path))?;
+    // The shim's namespace is a copy from when the pod started. Where the host's mounts are private,
+    // it lacks every later one, so the container's namespace is copied from the host's.
+    let shim = File::open("/proc/self/ns/mnt")
+        .map_err(|error| explain("open", "the mount namespace", error))?;
+    switch(host)?;
+    // Only a tree that is cloned in the host's namespace propagates back to it.
+    trees.extend(pick(spec, |_, propagation| {
+        propagation == Propagation::Bidirectional
+    })?);
+    if spec.shm.is_none() {
+        switch(shim.as_fd())?;
+    }
     let mut kinds = UnshareFlags::NEWNS;
     if spec.group_namespace {
         kinds |= UnshareFlags::NEWCGROUP;
     }
-    unshare(kinds).map_err(|error| explain("unshare", "mounts", error))?;
+    sys::process::unshare(kinds).map_err(|error| explain("unshare", "mounts", error))?;
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     mount_change("/", downstream).map_err(|error| explain("separate", "mounts", error.into()))?;
-    let trees = trees(spec, shared)?;
+    trees.extend(pick(spec, |path, propagation| {
+        propagation != Propagation::Bidirectional && !is_shm(path)
+    })?);
+    for (index, mount) in spec.mounts.iter().enumerate() {
+        if let Source::Image { layers, part } = &mount.source {
+            trees.push((index, image(spec, layers, part)?));
+        }
+    }
     let groups = mounts::groups(spec)?;
     let root = spec.directory.join("root");
     let flags = match spec.devices_anywhere {
@@ -37,69 +57,42 @@ pub(super) fn enter(spec: &Spec, host: BorrowedFd<'_>) -> Result<(), Failure> {
         false => MountFlags::NODEV,
     };
     overlay(&root, &spec.layers, Some(&spec.directory), flags)?;
+    // overlayfs falls back to read-only if it cannot create its work directory.
+    let mounted = rustix::fs::statvfs(&root)
+        .map_err(|error| explain("stat", root.display(), error.into()))?;
+    if mounted.f_flag.contains(StatVfsMountFlags::RDONLY) {
+        return Err("failed to mount a writable root file system: the disk may be full".to_owned());
+    }
     pivot(&root)?;
     rustix::process::umask(Mode::empty());
     mounts::make(spec, trees, groups)?;
     devices::make(spec)?;
     mounts::hide(spec)?;
     if spec.read_only {
-        let flags = MountFlags::BIND | MountFlags::RDONLY;
-        mount_remount("/", flags, "")
-            .map_err(|error| explain("make read-only", "/", error.into()))?;
+        mounts::restrict(Path::new("/"), MountFlags::RDONLY)?;
     }
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
     Ok(())
 }
 
-#[expect(
-    deprecated,
-    reason = "what is unsafe about it are descriptors, and those stay shared"
-)]
-pub(crate) fn unshare(kinds: UnshareFlags) -> std::io::Result<()> {
-    Ok(rustix::thread::unshare(kinds)?)
+fn switch(namespace: BorrowedFd<'_>) -> Result<(), Failure> {
+    move_into_link_name_space(namespace, Some(LinkNameSpaceType::Mount))
+        .map_err(|error| explain("enter", "a mount namespace", error.into()))
 }
 
-/// Mounts that the host shall see later changes of must come from the host's own namespace.
-fn shared(spec: &Spec, host: BorrowedFd<'_>) -> Result<Vec<(usize, OwnedFd)>, Failure> {
-    let sources = spec.mounts.iter().enumerate();
-    let wanted: Vec<(usize, &Path)> = sources
-        .filter_map(|(index, mount)| match &mount.source {
-            Source::Host {
-                path, propagation, ..
-            } if *propagation == Propagation::Bidirectional => Some((index, path.as_path())),
-            _ => None,
-        })
-        .collect();
-    if wanted.is_empty() {
-        return Ok(Vec::new());
-    }
-    let change = |to: BorrowedFd<'_>| {
-        move_into_link_name_space(to, Some(LinkNameSpaceType::Mount))
-            .map_err(|error| explain("enter", "a namespace of mounts", error.into()))
-    };
-    let here = File::open("/proc/self/ns/mnt")
-        .map_err(|error| explain("open", "the namespace of mounts", error))?;
-    change(host)?;
-    let trees = wanted
-        .into_iter()
-        .map(|(index, path)| Ok((index, tree(path)?)))
-        .collect();
-    change(here.as_fd())?;
-    trees
-}
-
-/// The trees that come from the host, beside the places of their mounts.
-fn trees(spec: &Spec, shared: Vec<(usize, OwnedFd)>) -> Result<Vec<(usize, OwnedFd)>, Failure> {
-    let mut trees = shared;
+/// Clones the selected host paths in the current namespace, each with the index of its mount.
+fn pick(
+    spec: &Spec,
+    is_selected: impl Fn(&Path, Propagation) -> bool,
+) -> Result<Vec<(usize, OwnedFd)>, Failure> {
+    let mut trees = Vec::new();
     for (index, mount) in spec.mounts.iter().enumerate() {
-        match &mount.source {
-            Source::Host {
-                path, propagation, ..
-            } if *propagation != Propagation::Bidirectional => {
-                trees.push((index, tree(path)?));
-            }
-            Source::Image { layers, part } => trees.push((index, image(spec, layers, part)?)),
-            _ => {}
+        if let Source::Host {
+            path, propagation, ..
+        } = &mount.source
+            && is_selected(path, *propagation)
+        {
+            trees.push((index, tree(path)?));
         }
     }
     Ok(trees)

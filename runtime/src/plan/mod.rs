@@ -4,6 +4,7 @@
 //! Defaults are containerd's, so that images behave as they do elsewhere.
 
 pub(crate) mod capabilities;
+pub(crate) mod devices;
 pub(crate) mod mounts;
 
 use std::path::Path;
@@ -51,28 +52,23 @@ pub(crate) fn spec(facts: Facts<'_>) -> Result<Spec, String> {
     let privileged = security.privileged;
     let mut process = process(&facts)?;
     process.filters = facts.filters;
-    let mut devices = facts.devices;
-    let mut mounts = mounts::all(
+    let mounts = mounts::all(
         facts.pod,
         facts.config,
         facts.volumes,
         facts.files,
         facts.shm,
-        !unified || privileged,
     );
-    if unified && !privileged {
-        // Without a controller of devices, only what comes from the host itself works.
-        mounts.extend(devices.drain(..).map(mounts::device));
-    }
     Ok(Spec {
         group_namespace: unified && !privileged,
         groups: facts.groups,
         layers: facts.image.layers.clone(),
         directory: facts.directory.to_owned(),
         read_only: security.readonly_rootfs,
-        devices_anywhere: !unified || privileged,
+        devices_anywhere: true,
+        shm: Some(facts.shm.to_owned()),
         mounts,
-        devices,
+        devices: facts.devices,
         masked_paths: unless(privileged, &security.masked_paths),
         read_only_paths: unless(privileged, &security.readonly_paths),
         process,

@@ -10,20 +10,19 @@ use proto::cri::{
 };
 
 use crate::image::Image;
-use crate::spec::{Device, Mount, Propagation, Source};
+use crate::spec::{Mount, Propagation, Source};
 
-/// In the order in which they are to be made. `devices` says whether device files work in `/dev`.
+/// In the order in which they are to be made.
 pub(super) fn all(
     pod: &PodSandboxConfig,
     config: &ContainerConfig,
     volumes: &[Arc<Image>],
     files: &Path,
     shm: &Path,
-    devices: bool,
 ) -> Vec<Mount> {
     let security = super::security(config);
-    let wanted = asked(config, volumes, security.privileged || devices);
-    let mut mounts = usual(security.privileged, devices);
+    let wanted = asked(config, volumes);
+    let mut mounts = usual(security.privileged);
     let shm = match namespaces(pod).ipc() {
         NamespaceMode::Node => Path::new("/dev/shm"),
         _ => shm,
@@ -51,15 +50,6 @@ pub(crate) fn namespaces(pod: &PodSandboxConfig) -> NamespaceOption {
     options.unwrap_or_default()
 }
 
-/// A device file of the host, in its place.
-pub(super) fn device(device: Device) -> Mount {
-    let mut mount = host(&device.path, Path::new(&device.path), false);
-    if let Source::Host { devices, .. } = &mut mount.source {
-        *devices = true;
-    }
-    mount
-}
-
 fn host(target: &str, source: &Path, read_only: bool) -> Mount {
     Mount {
         target: target.to_owned(),
@@ -73,14 +63,14 @@ fn host(target: &str, source: &Path, read_only: bool) -> Mount {
     }
 }
 
-fn usual(privileged: bool, devices: bool) -> Vec<Mount> {
+fn usual(privileged: bool) -> Vec<Mount> {
     let new = |target: &str, kind: &str, options: &str| Mount {
         target: target.to_owned(),
         source: Source::New {
             kind: kind.to_owned(),
             options: options.to_owned(),
             exec: target == "/dev",
-            devices: devices && target == "/dev" || target == "/dev/pts",
+            devices: target == "/dev" || target == "/dev/pts",
         },
         read_only: target == "/sys" && !privileged,
     };
@@ -100,7 +90,7 @@ fn usual(privileged: bool, devices: bool) -> Vec<Mount> {
 }
 
 /// What the pod asks for: those further down in the tree come later.
-fn asked(config: &ContainerConfig, volumes: &[Arc<Image>], devices: bool) -> Vec<Mount> {
+fn asked(config: &ContainerConfig, volumes: &[Arc<Image>]) -> Vec<Mount> {
     let mut volumes = volumes.iter();
     let mut mount = |mount: &proto::cri::Mount| Mount {
         target: clean(&mount.container_path),
@@ -109,7 +99,7 @@ fn asked(config: &ContainerConfig, volumes: &[Arc<Image>], devices: bool) -> Vec
                 layers: image.layers.clone(),
                 part: mount.image_sub_path.clone(),
             },
-            None => host_source(mount, devices),
+            None => host_source(mount),
         },
         read_only: mount.readonly || mount.image.is_some(),
     };
@@ -118,7 +108,7 @@ fn asked(config: &ContainerConfig, volumes: &[Arc<Image>], devices: bool) -> Vec
     mounts
 }
 
-fn host_source(mount: &proto::cri::Mount, devices: bool) -> Source {
+fn host_source(mount: &proto::cri::Mount) -> Source {
     Source::Host {
         path: mount.host_path.clone().into(),
         propagation: match mount.propagation() {
@@ -127,7 +117,7 @@ fn host_source(mount: &proto::cri::Mount, devices: bool) -> Source {
             MountPropagation::PropagationBidirectional => Propagation::Bidirectional,
         },
         recursive_read_only: mount.recursive_read_only,
-        devices,
+        devices: true,
     }
 }
 

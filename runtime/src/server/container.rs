@@ -1,6 +1,6 @@
 //! Containers: making and starting them.
 
-use std::fs;
+use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,12 +8,13 @@ use proto::cri::security_profile::ProfileType;
 use proto::cri::{ContainerConfig, ContainerEventType, LinuxContainerResources, NamespaceMode};
 use tokio::sync::watch;
 
-use super::{Container, Error, Runtime, State, devices, new_id, now, pod, shim, store};
+use super::{Container, Error, Runtime, State, devices, legacy, new_id, now, pod, shim, store};
 use crate::image::Image;
 use crate::message::{self, PidNamespace, Request, Running};
+use crate::mode;
 use crate::plan::{self, Facts, mounts::namespaces};
-use crate::shim::files::{self, End};
-use crate::spec::Spec;
+use crate::shim::files::End;
+use crate::spec::{Propagation, Source, Spec};
 
 /// The exit code of a container whose program could not be started.
 const START_ERROR: i32 = 128;
@@ -42,9 +43,6 @@ impl Runtime {
         let volumes = self.volumes(&config)?;
         let id = new_id();
         let directory = self.places.container(&id);
-        for part in ["upper", "work", "root"] {
-            fs::create_dir_all(directory.join(part))?;
-        }
         let log = match config.log_path.as_str() {
             "" => String::new(),
             path => {
@@ -63,7 +61,15 @@ impl Runtime {
             failure: String::new(),
             config,
         };
-        store::write(&directory, &record)?;
+        let create = || {
+            std::fs::create_dir_all(&directory)?;
+            // The mode of `upper` becomes the mode of the container's `/`.
+            for part in ["upper", "work", "root"] {
+                mode::create_directories(&directory.join(part))?;
+            }
+            store::write(&directory, &record)
+        };
+        create().inspect_err(|_| drop(sys::fs::remove_tree(&directory)))?;
         let container = Container {
             record: record.into(),
             state: watch::Sender::new(State::Created),
@@ -99,7 +105,6 @@ impl Runtime {
         }
         let record = container.record.lock().clone();
         let pod = self.pod(&record.pod)?.record.lock().clone();
-        let directory = self.places.container(&record.id);
         match self.launch(&container, &record, &pod).await {
             Ok(running) => {
                 // A program that ended at once has already been noted.
@@ -121,11 +126,10 @@ impl Runtime {
                     out_of_memory: false,
                 };
                 container.record.lock().failure = error.to_string();
-                store::write(&directory, &*container.record.lock())?;
-                files::ended(&directory, &end)?;
-                container.state.send_replace(State::Ended(None, end));
-                let stopped = ContainerEventType::ContainerStoppedEvent;
-                self.tell(&record.id, &pod.id, stopped);
+                let groups = self.tree.group(&group(&pod, &record.id));
+                crate::cgroup::kill(&groups).await;
+                crate::cgroup::remove(&groups).await;
+                self.record_exit(&container, None, end);
                 Err(error)
             }
         }
@@ -138,7 +142,18 @@ impl Runtime {
         pod: &store::Pod,
     ) -> Result<Running, Error> {
         let spec = self.spec(container, record, pod)?;
-        let groups = spec.groups.clone();
+        warn_of_missing_propagation(&record.id, &spec);
+        if pod.protocol == 0 {
+            let volumes = record
+                .config
+                .mounts
+                .iter()
+                .filter(|mount| mount.image.is_none());
+            let sources = volumes.map(|mount| Path::new(&mount.host_path));
+            if let Err(error) = legacy::copy_mounts(pod.shim, sources) {
+                tracing::warn!(pod = pod.id, %error, "failed to copy volume mounts to the pod's shim");
+            }
+        }
         let config = &record.config;
         let options = plan::security(config).namespace_options.unwrap_or_default();
         let pid = match options.pid() {
@@ -161,10 +176,8 @@ impl Runtime {
             pid,
             spec,
         }));
-        let started = shim::call(&self.places.state(&pod.id), &request).await;
-        if started.is_err() {
-            crate::cgroup::remove(&groups).await;
-        }
+        let mounts = [File::open("/proc/thread-self/ns/mnt")?.into()];
+        let started = shim::call_with(&self.places.state(&pod.id), &request, &mounts).await;
         let explain = |error| format!("failed to start container {:?}: {error}", record.id);
         started.map_err(|error| Error::failed(explain(error)))
     }
@@ -190,11 +203,10 @@ impl Runtime {
         for mount in &record.config.mounts {
             // What is missing on the host becomes a directory, as it always has.
             if !mount.host_path.is_empty() && !Path::new(&mount.host_path).exists() {
-                fs::create_dir_all(&mount.host_path)?;
+                mode::create_directories(Path::new(&mount.host_path))?;
             }
         }
         let path = group(pod, &record.id);
-        let limited = Some(devices.as_slice()).filter(|_| !security.privileged);
         let resources = record.resources.clone().unwrap_or_default();
         let mut spec = plan::spec(Facts {
             pod: &pod.config,
@@ -206,11 +218,14 @@ impl Runtime {
             files: &self.places.pod(&pod.id),
             shm: &self.places.state(&pod.id).join("shm"),
             groups: self.tree.group(&path),
-            devices: devices.clone(),
+            devices,
             filters: crate::seccomp::filters(&security).map_err(Error::failed)?,
         })
         .map_err(Error::invalid)?;
-        spec.groups = self.tree.create(&path, &resources, limited)?;
+        spec.groups = self.tree.create(&path, &resources)?;
+        if !security.privileged {
+            devices::confine(&mut spec)?;
+        }
         Ok(spec)
     }
 
@@ -229,6 +244,27 @@ impl Runtime {
         record.resources = Some(merge(record.resources.take().unwrap_or_default(), wanted));
         store::write(&self.places.container(&record.id), &*record)?;
         Ok(())
+    }
+}
+
+/// Mount propagation needs a source that is a shared mount, or a slave for the direction from the host.
+fn warn_of_missing_propagation(container: &str, spec: &Spec) {
+    for mount in &spec.mounts {
+        if let Source::Host {
+            path, propagation, ..
+        } = &mount.source
+            && *propagation != Propagation::Private
+            && let (Ok(path), Ok(table)) = (path.canonicalize(), sys::mount::table())
+            && let Some(source) = table
+                .iter()
+                .filter(|source| path.starts_with(&source.point))
+                .max_by_key(|source| source.point.as_os_str().len())
+            && !source.is_shared
+            && !(source.is_slave && *propagation == Propagation::HostToContainer)
+        {
+            let (path, mount_point) = (path.display(), source.point.display());
+            tracing::warn!(container, %path, %mount_point, "mount propagation has no effect on a mount that is not shared: run `mount --make-rshared` on it");
+        }
     }
 }
 

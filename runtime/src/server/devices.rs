@@ -7,16 +7,17 @@ use std::path::Path;
 
 use proto::cri::ContainerConfig;
 
-use crate::spec::Device;
+use crate::spec::{Device, Spec};
+use crate::{cgroup, plan};
 
-/// What every container has.
-const USUAL: [&str; 6] = [
-    "/dev/null",
-    "/dev/zero",
-    "/dev/full",
-    "/dev/random",
-    "/dev/urandom",
-    "/dev/tty",
+/// The character devices that every container has, with their major and minor numbers.
+const USUAL: [(&str, u32, u32); 6] = [
+    ("/dev/null", 1, 3),
+    ("/dev/zero", 1, 5),
+    ("/dev/full", 1, 7),
+    ("/dev/random", 1, 8),
+    ("/dev/urandom", 1, 9),
+    ("/dev/tty", 5, 0),
 ];
 
 /// What a privileged container does not take from the host, since it has its own.
@@ -36,11 +37,17 @@ pub(super) fn all(config: &ContainerConfig, privileged: bool) -> io::Result<Vec<
     let mut devices = Vec::new();
     if privileged {
         walk(Path::new("/dev"), &mut devices)?;
-    } else {
-        for path in USUAL {
-            devices.extend(read(Path::new(path), path, "rwm")?);
-        }
+        devices.retain(|device| USUAL.iter().all(|(path, ..)| device.path != *path));
     }
+    devices.extend(USUAL.map(|(path, major, minor)| Device {
+        path: path.to_owned(),
+        mode: libc::S_IFCHR | 0o666,
+        major,
+        minor,
+        uid: 0,
+        gid: 0,
+        access: "rwm".to_owned(),
+    }));
     for wanted in &config.devices {
         let host = Path::new(&wanted.host_path);
         let explain = |error: io::Error| {
@@ -61,6 +68,23 @@ pub(super) fn all(config: &ContainerConfig, privileged: bool) -> io::Result<Vec<
         }
     }
     Ok(devices)
+}
+
+/// Restricts a container, whose cgroups exist, to the devices in its spec.
+pub(super) fn confine(spec: &mut Spec) -> io::Result<()> {
+    match cgroup::devices::allow_only(&spec.groups, &spec.devices) {
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => {
+            tracing::warn!(%error, "failed to filter devices: the container gets nodev mounts and no CAP_MKNOD instead");
+            plan::devices::confine_without_filter(spec, in_user_namespace());
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+fn in_user_namespace() -> bool {
+    fs::read_to_string("/proc/self/uid_map")
+        .is_ok_and(|map| !map.split_whitespace().eq(["0", "0", "4294967295"]))
 }
 
 /// A device file; none if it is something else.

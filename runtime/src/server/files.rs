@@ -6,16 +6,18 @@ use std::path::Path;
 
 use proto::cri::DnsConfig;
 
+use crate::mode;
+
 /// Writes them. Hosts are the machine's; a kubelet mounts its own over them where the pod has its own network.
 pub(super) fn write(directory: &Path, hostname: &str, dns: Option<&DnsConfig>) -> io::Result<()> {
-    fs::write(directory.join("hostname"), format!("{hostname}\n"))?;
+    mode::write(&directory.join("hostname"), format!("{hostname}\n"))?;
     let hosts = fs::read("/etc/hosts").unwrap_or_default();
-    fs::write(directory.join("hosts"), hosts)?;
+    mode::write(&directory.join("hosts"), hosts)?;
     let names = match dns {
         Some(dns) if *dns != DnsConfig::default() => resolv_conf(dns).into_bytes(),
         _ => fs::read("/etc/resolv.conf").unwrap_or_default(),
     };
-    fs::write(directory.join("resolv.conf"), names)
+    mode::write(&directory.join("resolv.conf"), names)
 }
 
 fn resolv_conf(dns: &DnsConfig) -> String {

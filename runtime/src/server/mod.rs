@@ -6,8 +6,10 @@ mod error;
 mod events;
 mod exec;
 mod files;
+mod legacy;
 mod pod;
 mod recover;
+mod retry;
 mod service;
 mod session;
 mod shim;
@@ -100,6 +102,11 @@ impl Runtime {
             containers: Mutex::default(),
             streams: streams::Streams::default(),
         });
+        if rustix::thread::no_new_privs().unwrap_or(false) {
+            tracing::warn!(
+                "no_new_privs is inherited and cannot be cleared: set-user-ID programs will not work in containers"
+            );
+        }
         runtime.recover().await?;
         Ok(runtime)
     }

@@ -37,6 +37,7 @@ impl Runtime {
             created_at: now(),
             config,
             handler,
+            protocol: message::PROTOCOL,
             ..store::Pod::default()
         };
         if let Err(error) = self.make_pod(&mut record).await {
@@ -102,7 +103,9 @@ impl Runtime {
         }
         let _ = shim::call::<()>(&state, &message::Request::End).await;
         for directory in [state, self.places.pod(&record.id)] {
-            let _ = fs::remove_dir_all(directory);
+            if let Err(error) = sys::fs::remove_tree(&directory) {
+                tracing::warn!(pod = record.id, %error, "failed to remove the files of a failed pod");
+            }
         }
     }
 }

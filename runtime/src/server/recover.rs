@@ -6,12 +6,20 @@ use std::sync::Arc;
 use proto::cri::ContainerEventType;
 use tokio::sync::watch;
 
-use super::{Container, Error, Pod, Runtime, State, container, now, shim, store};
-use crate::message::{Done, Request};
+use super::{Container, Error, Pod, Runtime, State, container, legacy, now, retry, shim, store};
+use crate::message::{Done, Request, Unrecorded};
 use crate::shim::files::{self, End};
 
 /// The exit code of a container of which nobody knows how it ended.
 const UNKNOWN: i32 = 255;
+
+fn unknown_end() -> End {
+    End {
+        code: UNKNOWN,
+        at: now(),
+        out_of_memory: false,
+    }
+}
 
 impl Runtime {
     /// Reads all pods and containers, and listens to the shims that are still there.
@@ -33,7 +41,12 @@ impl Runtime {
             self.containers.lock().insert(record.id, container.into());
         }
         let alive: Vec<String> = pods.iter().map(|pod| pod.id.clone()).collect();
-        self.network.collect(&alive).await?;
+        match self.network.collect(&alive).await {
+            Err(error) if retry::is_disk_full(&error) => {
+                tracing::warn!(%error, "failed to release the addresses of removed pods");
+            }
+            result => result?,
+        }
         // What cannot be removed now can be the next time.
         if let Err(error) = self.images.collect().await {
             tracing::warn!(%error, "layers stay that nobody needs");
@@ -67,10 +80,12 @@ impl Runtime {
         }
         // From here on nothing is missed; before, something may have been.
         self.settle(pod);
+        self.settle_unrecorded(pod, "").await;
         let (runtime, pod) = (self.clone(), pod.to_owned());
         tokio::spawn(async move {
-            while let Ok(Some((_, _))) = channel.receive::<String>().await {
+            while let Ok(Some((id, _))) = channel.receive::<String>().await {
                 runtime.settle(&pod);
+                runtime.settle_unrecorded(&pod, &id).await;
             }
             runtime.lost(&pod).await;
         });
@@ -91,6 +106,48 @@ impl Runtime {
         }
     }
 
+    /// Fetches the state that the shim could not write to disk. `exited` is the container whose exit the
+    /// shim has just reported, or empty if reports may have been missed.
+    async fn settle_unrecorded(&self, pod: &str, exited: &str) {
+        let is_open =
+            |container: &Container| !matches!(*container.state.borrow(), State::Ended(..));
+        let mut open = self.containers_of(pod);
+        open.retain(|one| is_open(one) && (exited.is_empty() || one.record.lock().id == exited));
+        let (Ok(found), false) = (self.pod(pod), open.is_empty()) else {
+            return;
+        };
+        let state = self.places.state(pod);
+        if found.record.lock().protocol == 0 {
+            for container in open {
+                let id = container.record.lock().id.clone();
+                let is_running = matches!(*container.state.borrow(), State::Running(_));
+                if id == exited || is_running && legacy::has_exited(&state, &id).await {
+                    // It may have exited, and been recorded, since the files were read.
+                    self.settle(pod);
+                    if is_open(&container) {
+                        let running = files::read(&self.places.container(&id)).0;
+                        self.record_exit(&container, running, unknown_end());
+                    }
+                }
+            }
+            return;
+        }
+        // If the shim is gone, the watch ends and `lost` takes over.
+        let unrecorded = shim::call::<Vec<Unrecorded>>(&state, &Request::Unrecorded).await;
+        for Unrecorded {
+            id, running, end, ..
+        } in unrecorded.unwrap_or_default()
+        {
+            let Some(container) = self.container(&id).ok().filter(|one| is_open(one)) else {
+                continue;
+            };
+            match end {
+                Some(end) => self.record_exit(&container, Some(running), end),
+                None => drop(container.state.send_replace(State::Running(running))),
+            }
+        }
+    }
+
     /// The shim of a pod is gone: the pod has been stopped, or the shim was killed. Nothing of its
     /// containers may go on, since nobody reads their output any more.
     async fn lost(&self, pod: &str) {
@@ -105,19 +162,7 @@ impl Runtime {
             let groups = self.tree.group(&container::group(&record, &id));
             crate::cgroup::kill(&groups).await;
             crate::cgroup::remove(&groups).await;
-            let end = End {
-                code: UNKNOWN,
-                at: now(),
-                out_of_memory: false,
-            };
-            let noted = files::ended(&self.places.container(&id), &end);
-            if let Err(error) = noted {
-                tracing::warn!(container = id, %error, "failed to note the end");
-            }
-            container
-                .state
-                .send_replace(State::Ended(Some(running), end));
-            self.tell(&id, pod, ContainerEventType::ContainerStoppedEvent);
+            self.record_exit(&container, Some(running), unknown_end());
         }
         // Whoever stops the pod notes that it has been.
         let _busy = found.busy.lock().await;

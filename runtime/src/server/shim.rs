@@ -39,8 +39,13 @@ pub(crate) async fn start(program: Option<&Path>, pod: &Pod) -> Result<i32, Erro
     let listener = std::os::unix::net::UnixListener::bind(socket(&directory))?;
     let log = File::create(pod.state.join("log"))?;
     let (channel, theirs) = Channel::pair()?;
+    sys::process::close_descriptors_on_exec()?;
+    // The binary may need this to find its libraries.
+    let libraries = std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH");
     let mut child = tokio::process::Command::new(program.unwrap_or(Path::new("/proc/self/exe")))
         .args([ROLE, "pod"])
+        .env_clear()
+        .envs(libraries)
         .envs(SMALL)
         .current_dir("/")
         .stdin(Stdio::from(theirs))
@@ -79,7 +84,16 @@ pub(crate) async fn call<T: serde::de::DeserializeOwned>(
     state: &Path,
     request: &Request,
 ) -> Result<T, Error> {
-    let channel = ask(state, request, &[]).await?;
+    call_with(state, request, &[]).await
+}
+
+/// Like [`call`], with descriptors beside the request.
+pub(crate) async fn call_with<T: serde::de::DeserializeOwned>(
+    state: &Path,
+    request: &Request,
+    beside: &[OwnedFd],
+) -> Result<T, Error> {
+    let channel = ask(state, request, beside).await?;
     match channel.receive::<Result<T, String>>().await? {
         Some((Ok(answer), _)) => Ok(answer),
         Some((Err(text), _)) => Err(Error::Refused(text)),

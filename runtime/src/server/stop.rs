@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use proto::cri::{ContainerEventType, NamespaceMode};
@@ -75,7 +76,7 @@ impl Runtime {
     }
 
     /// Ends all containers of a pod and gives back its network.
-    pub(super) async fn stop_pod(&self, id: &str) -> Result<(), Error> {
+    pub(super) async fn stop_pod(self: &Arc<Self>, id: &str) -> Result<(), Error> {
         let pod = match self.pod(id) {
             Err(error) if error.is_not_found() => return Ok(()),
             pod => pod?,
@@ -86,7 +87,7 @@ impl Runtime {
             self.stop_one(&container, 0).await?;
         }
         if namespaces(&record.config).network() != NamespaceMode::Node {
-            self.network.detach(&pod::network_of(&record)).await?;
+            self.detach(pod::network_of(&record)).await?;
         }
         let state = self.places.state(&record.id);
         if let Err(error) = shim::call::<()>(&state, &Request::End).await {
@@ -94,7 +95,11 @@ impl Runtime {
         }
         pod.record.lock().shim = 0;
         if std::mem::take(&mut pod.record.lock().ready) {
-            store::write(&self.places.pod(&record.id), &*pod.record.lock())?;
+            // Without this write, the next server learns the same from the missing shim.
+            let written = store::write(&self.places.pod(&record.id), &*pod.record.lock());
+            if let Err(error) = written {
+                tracing::warn!(pod = record.id, %error, "failed to record that a pod is stopped");
+            }
             let stopped = ContainerEventType::ContainerStoppedEvent;
             self.tell(&record.id, &record.id, stopped);
         }
@@ -102,7 +107,7 @@ impl Runtime {
     }
 
     /// Removes a pod with its containers, and ends them before if need be.
-    pub(super) async fn remove_pod(&self, id: &str) -> Result<(), Error> {
+    pub(super) async fn remove_pod(self: &Arc<Self>, id: &str) -> Result<(), Error> {
         self.stop_pod(id).await?;
         let pod = match self.pod(id) {
             Err(error) if error.is_not_found() => return Ok(()),
@@ -132,15 +137,9 @@ impl Runtime {
 
 /// Removes directories on a thread that may take its time.
 async fn remove(directories: Vec<PathBuf>) -> Result<(), Error> {
-    let remove = move || {
+    let remove = move || -> Result<(), Error> {
         for directory in directories {
-            match fs::remove_dir_all(&directory) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    let text = format!("failed to remove {}: {error}", directory.display());
-                    return Err(Error::failed(text));
-                }
-                _ => {}
-            }
+            sys::fs::remove_tree(&directory)?;
         }
         Ok(())
     };

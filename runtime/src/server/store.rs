@@ -38,6 +38,9 @@ pub(crate) struct Pod {
     /// Whether the group that holds its containers' was made here, and not by the kubelet.
     #[prost(bool, tag = "8")]
     pub(crate) owns_group: bool,
+    /// The [`crate::message::PROTOCOL`] of its shim.
+    #[prost(uint32, tag = "9")]
+    pub(crate) protocol: u32,
 }
 
 /// A container, as it is written.
@@ -110,12 +113,24 @@ fn read_all<T: Message + Default>(directory: &Path) -> io::Result<Vec<T>> {
     let mut records = Vec::new();
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
-        let record = fs::read(path.join("record")).map_err(io::Error::other);
-        match record.and_then(|bytes| T::decode(&*bytes).map_err(io::Error::other)) {
-            Ok(record) => records.push(record),
+        let bytes = match fs::read(path.join("record")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            // The record may be intact, so the directory must not be removed.
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "removed what has no record");
-                fs::remove_dir_all(&path)?;
+                let text = format!("failed to read the record in {}: {error}", path.display());
+                return Err(io::Error::new(error.kind(), text));
+            }
+            Ok(bytes) => bytes,
+        };
+        // An empty file, as a power cut can leave, would decode to a record with an empty ID, whose
+        // directory is the parent of all others.
+        match T::decode(&*bytes).ok().filter(|_| !bytes.is_empty()) {
+            Some(record) => records.push(record),
+            None => {
+                tracing::warn!(path = %path.display(), "removing a directory without a valid record");
+                if let Err(error) = sys::fs::remove_tree(&path) {
+                    tracing::warn!(%error, "failed to remove a directory without a valid record");
+                }
             }
         }
     }

@@ -57,7 +57,7 @@ impl Children {
         };
         match into {
             Place::Host => {}
-            Place::New => crate::init::unshare(UnshareFlags::NEWPID)?,
+            Place::New => sys::process::unshare(UnshareFlags::NEWPID)?,
             Place::Existing(namespace) => enter(namespace)?,
         }
         let child = Command::new(&self.program)

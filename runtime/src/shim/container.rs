@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use super::children::{Child, Place};
 use super::files::{self, End};
 use super::log::{Lines, Log};
 use super::pod::Shim;
-use crate::message::{Answer, Container, PidNamespace, Running, Started, Task};
+use crate::message::{Answer, Container, PidNamespace, Running, Started, Task, Unrecorded};
 use crate::spec::{Group, Identity, Process};
 use crate::stream::Stream;
 use crate::wire::Channel;
@@ -47,8 +46,8 @@ struct Ours {
     outputs: Vec<(OwnedFd, &'static str)>,
 }
 
-/// Starts it. If that fails, nothing of it is left.
-pub(super) async fn run(shim: &Rc<Shim>, container: Container) -> Started {
+/// Starts it, with volumes from the mount namespace `host`. If that fails, nothing of it is left.
+pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&OwnedFd>) -> Started {
     let failed = |error: io::Error| format!("failed to start the container: {error}");
     let (ours, theirs) = streams(&container).map_err(failed)?;
     let log = container.log.clone().map(Log::open).transpose();
@@ -63,7 +62,7 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container) -> Started {
     let process = container.spec.process.clone();
     let task = Task::Start(Box::new(container.spec));
     let mut beside: Vec<BorrowedFd<'_>> = theirs.iter().map(AsFd::as_fd).collect();
-    beside.push(shim.host.as_fd());
+    beside.push(host.map_or(shim.host.as_fd(), AsFd::as_fd));
     let (child, launched) = launch(shim, &task, &beside, into).await.map_err(failed)?;
     drop(theirs);
     let (user, terminal) = match launched {
@@ -92,7 +91,13 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container) -> Started {
         log: RefCell::new(log),
         audience: Audience::new(container.stdin_once),
     });
-    files::started(&container.directory, &running).map_err(failed)?;
+    let mut state = Unrecorded {
+        id: container.id.clone(),
+        directory: container.directory,
+        running: running.clone(),
+        end: None,
+    };
+    record(shim, &state);
     let mut pumps = tokio::task::JoinSet::new();
     if let Some(terminal) = &live.terminal {
         pumps.spawn_local(live.clone().pump(terminal.clone(), "stdout"));
@@ -107,7 +112,8 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container) -> Started {
     tokio::task::spawn_local(async move {
         let code = child.ended.await.unwrap_or(255);
         let alone = container.pid == PidNamespace::Own;
-        finish(&live, code, alone, pumps, container.directory).await;
+        state.end = Some(finish(&live, code, alone, pumps).await);
+        record(&shim, &state);
         shim.containers.borrow_mut().remove(&container.id);
         // Nobody may be watching.
         let _ = shim.ends.send(container.id);
@@ -115,14 +121,31 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container) -> Started {
     Ok(running)
 }
 
-/// Waits until nothing of it is left, and notes how it ended.
-async fn finish(
-    live: &Live,
-    code: i32,
-    alone: bool,
-    mut pumps: tokio::task::JoinSet<()>,
-    directory: PathBuf,
-) {
+/// Writes a container's state to disk, or keeps it in memory for the server if that fails.
+fn record(shim: &Shim, state: &Unrecorded) {
+    let mut unrecorded = shim.unrecorded.borrow_mut();
+    let is_start_missing = unrecorded.remove(&state.id).is_some() || state.end.is_none();
+    // Forgets containers that the server has recorded or removed since.
+    unrecorded
+        .retain(|_, other| other.directory.exists() && files::read(&other.directory).1.is_none());
+    let write = || {
+        if is_start_missing {
+            files::started(&state.directory, &state.running)?;
+        }
+        let end = state.end.as_ref();
+        end.map_or(Ok(()), |end| files::ended(&state.directory, end))
+    };
+    if let Err(error) = write() {
+        super::complain(&format!(
+            "failed to record the state of container {}: {error}",
+            state.id
+        ));
+        unrecorded.insert(state.id.clone(), state.clone());
+    }
+}
+
+/// Waits until nothing of it is left, and returns how it ended.
+async fn finish(live: &Live, code: i32, alone: bool, mut pumps: tokio::task::JoinSet<()>) -> End {
     if !alone {
         // The first process of a namespace takes all others with it; here it was another's.
         crate::cgroup::kill(&live.groups).await;
@@ -136,9 +159,7 @@ async fn finish(
     };
     crate::cgroup::remove(&live.groups).await;
     live.audience.end();
-    if let Err(error) = files::ended(&directory, &end) {
-        super::complain(&format!("{}: {error}", directory.display()));
-    }
+    end
 }
 
 /// Starts a process and waits until its program runs, or does not.

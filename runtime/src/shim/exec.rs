@@ -9,7 +9,7 @@ use super::audience::Listener;
 use super::children::Place;
 use super::container::{Live, launch};
 use super::pod::Shim;
-use crate::message::{Done, Ended, Kill, Running, Started, Task};
+use crate::message::{Done, Ended, Kill, NOT_RUNNING, Running, Started, Task};
 use crate::stream::Stream;
 use crate::wire::Channel;
 
@@ -74,7 +74,7 @@ pub(super) async fn attach(
     streams: Vec<OwnedFd>,
 ) -> std::io::Result<()> {
     let Some(live) = live else {
-        let text = "container is not running".to_owned();
+        let text = NOT_RUNNING.to_owned();
         return connection.send(&Done::Err(text), &[]).await;
     };
     let streams = streams.into_iter().map(Stream::new);

@@ -39,8 +39,29 @@ impl Log {
         Ok(())
     }
 
+    /// Appends whole lines. If the disk fills up in the middle of one, its beginning is taken back, since
+    /// it would corrupt the next line that fits.
     pub(super) fn write(&mut self, lines: &[u8]) -> io::Result<()> {
-        self.file.write_all(lines)
+        let mut written = 0;
+        while written < lines.len() {
+            let error = match self.file.write(&lines[written..]) {
+                Ok(0) => io::ErrorKind::WriteZero.into(),
+                Ok(more) => {
+                    written += more;
+                    continue;
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                Err(error) => error,
+            };
+            let tail = lines[..written].iter().rev();
+            let torn = tail.take_while(|byte| **byte != b'\n').count() as u64;
+            if torn > 0 {
+                let length = self.file.metadata()?.len();
+                self.file.set_len(length.saturating_sub(torn))?;
+            }
+            return Err(error);
+        }
+        Ok(())
     }
 }
 

@@ -18,7 +18,7 @@ use tokio::sync::{Notify, broadcast};
 use super::children::{Child, Children, Place};
 use super::container::Live;
 use super::requests;
-use crate::message::{Done, Pod};
+use crate::message::{Done, Pod, Unrecorded};
 use crate::wire::{self, Channel};
 
 /// Containers that can end before a server that watches has read of the first of them. One that
@@ -34,6 +34,8 @@ pub(super) struct Shim {
     /// The first process of the namespace that all containers share, if they do.
     pub(super) pause: Option<Child>,
     pub(super) containers: RefCell<HashMap<String, Rc<Live>>>,
+    /// By container ID: state that could not be written to disk.
+    pub(super) unrecorded: RefCell<HashMap<String, Unrecorded>>,
     /// The ids of containers that have ended.
     pub(super) ends: broadcast::Sender<String>,
     pub(super) stop: Notify,
@@ -97,16 +99,17 @@ fn prepare(pod: &Pod) -> Result<File, String> {
     let explain = |what: &str, error: io::Error| format!("failed to {what}: {error}");
     // Whoever started the server may end with its terminal; pods do not.
     let _ = rustix::process::setsid();
+    sys::process::reset().map_err(|error| error.to_string())?;
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
         .map_err(|error| explain("become a reaper", error.into()))?;
-    // Fails without CAP_SYS_RESOURCE, and is only there to make things better.
-    let _ = fs::write("/proc/self/oom_score_adj", "-998");
+    // Best effort: the pod works without this protection.
+    let _ = sys::process::set_oom_score_adj(-998);
     let host = File::open("/proc/self/ns/mnt").map_err(|error| explain("open mounts", error))?;
     let mut kinds = UnshareFlags::NEWNS;
     kinds.set(UnshareFlags::NEWNET, pod.network);
     kinds.set(UnshareFlags::NEWUTS, pod.hostname.is_some());
     kinds.set(UnshareFlags::NEWIPC, pod.ipc);
-    crate::init::unshare(kinds).map_err(|error| explain("make namespaces", error))?;
+    sys::process::unshare(kinds).map_err(|error| explain("make namespaces", error))?;
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     rustix::mount::mount_change("/", downstream)
         .map_err(|error| explain("separate mounts", error.into()))?;
@@ -154,6 +157,7 @@ async fn open(host: File, pod: &Pod) -> io::Result<Shim> {
         host,
         pause,
         containers: RefCell::default(),
+        unrecorded: RefCell::default(),
         ends: broadcast::channel(ENDS_MAX).0,
         stop: Notify::new(),
         stopping: Cell::new(false),
@@ -193,8 +197,9 @@ fn sealed(state: &Path) -> io::Result<PathBuf> {
     let attributes = MountAttrFlags::MOUNT_ATTR_RDONLY | MountAttrFlags::MOUNT_ATTR_NOSUID;
     let mount = rustix::mount::fsmount(&overlay, FsMountFlags::FSMOUNT_CLOEXEC, attributes)?;
     let path = PathBuf::from(format!("/proc/self/fd/{}", mount.as_raw_fd())).join(name);
-    fs::metadata(&path)?;
+    // The open file keeps the name bound to this version when the binary is replaced on the host.
+    let pinned = rustix::fs::open(&path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
     // Held as long as there is a shim.
-    std::mem::forget(mount);
+    std::mem::forget((mount, pinned));
     Ok(path)
 }

@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use super::pod::Shim;
 use super::{container, exec};
-use crate::message::{Done, Request};
+use crate::message::{Done, NOT_RUNNING, Request};
 use crate::wire::Channel;
 
 /// Carries out what comes over a connection.
@@ -32,11 +32,11 @@ async fn carry_out(
     beside: Vec<OwnedFd>,
 ) -> io::Result<()> {
     let live = |id: &str| shim.containers.borrow().get(id).cloned();
-    let gone = || Done::Err("container is not running".to_owned());
+    let gone = || Done::Err(NOT_RUNNING.to_owned());
     let done = match request {
         Request::Run(wanted) => {
             let started = match shim.stopping.get() {
-                false => container::run(shim, *wanted).await,
+                false => container::run(shim, *wanted, beside.first()).await,
                 true => Err("the pod is being stopped".to_owned()),
             };
             return connection.send(&started, &[]).await;
@@ -52,6 +52,10 @@ async fn carry_out(
             return exec::attach(live(&container), connection, stdin, beside).await;
         }
         Request::Watch => return watch(shim, connection).await,
+        Request::Unrecorded => {
+            let all: Vec<_> = shim.unrecorded.borrow().values().cloned().collect();
+            return connection.send(&Ok::<_, String>(all), &[]).await;
+        }
         Request::Connect { port } => return connect(connection, port).await,
         Request::Signal {
             container,

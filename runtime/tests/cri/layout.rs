@@ -5,11 +5,19 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
 const PASSWD: &str = "root:x:0:0:root:/root:/bin/sh\nweb:x:101:102:web:/srv:/bin/sh\n";
 const GROUP: &str = "root:x:0:\nweb:x:102:\nlogs:x:7:web\n";
 
 /// Writes the image of that name, and returns where it is.
 pub(crate) fn write(directory: &Path, name: &str) -> PathBuf {
+    write_with(directory, name, &[])
+}
+
+/// Like [`write`], with more layers on top, each a list of paths and their contents.
+pub(crate) fn write_with(directory: &Path, name: &str, layers: &[&[(&str, &str)]]) -> PathBuf {
     let files = directory.join("files");
     for part in ["bin", "etc", "tmp", "root", "srv", "var"] {
         fs::create_dir_all(files.join(part)).unwrap();
@@ -32,17 +40,33 @@ pub(crate) fn write(directory: &Path, name: &str) -> PathBuf {
         "tar",
         &["-C", &files, "--owner=0", "--group=0", "-cf", &layer, "."],
     );
-    let digest = output("sha256sum", &[&layer]);
-    let digest = digest.split(' ').next().unwrap();
-    let config = format!(
-        r#"{{"architecture": "amd64", "os": "linux", "config": {{"Cmd": ["sh"]}},
-            "rootfs": {{"type": "layers", "diff_ids": ["sha256:{digest}"]}}}}"#
-    );
-    fs::write(image.join("config.json"), config).unwrap();
-    let manifest = format!(
-        r#"[{{"Config": "config.json", "RepoTags": ["{name}"], "Layers": ["layer.tar"]}}]"#
-    );
-    fs::write(image.join("manifest.json"), manifest).unwrap();
+    let mut archives = vec!["layer.tar".to_owned()];
+    for (index, files) in layers.iter().enumerate() {
+        let mut builder = tar::Builder::new(Vec::new());
+        for (path, contents) in *files {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(contents.len() as u64);
+            header.set_mode(0o644);
+            builder
+                .append_data(&mut header, path, contents.as_bytes())
+                .unwrap();
+        }
+        let archive = format!("{index}.tar");
+        fs::write(image.join(&archive), builder.into_inner().unwrap()).unwrap();
+        archives.push(archive);
+    }
+    let digest = |archive: &String| {
+        let digest = Sha256::digest(fs::read(image.join(archive)).unwrap());
+        format!("sha256:{digest:x}")
+    };
+    let digests: Vec<String> = archives.iter().map(digest).collect();
+    let config = json!({
+        "architecture": "amd64", "os": "linux", "config": {"Cmd": ["sh"]},
+        "rootfs": {"type": "layers", "diff_ids": digests},
+    });
+    fs::write(image.join("config.json"), config.to_string()).unwrap();
+    let manifest = json!([{"Config": "config.json", "RepoTags": [name], "Layers": archives}]);
+    fs::write(image.join("manifest.json"), manifest.to_string()).unwrap();
     image
 }
 

@@ -6,6 +6,9 @@
 mod layout;
 mod node;
 
+mod devices;
+mod full_disk;
+mod inheritance;
 mod life;
 mod limits;
 mod mounts;

@@ -126,3 +126,70 @@ async fn images_can_be_mounted() {
     }
     node.end().await;
 }
+
+#[tokio::test]
+async fn mounts_made_after_the_pod_started_reach_its_containers() {
+    for propagation in ["private", "shared"] {
+        let prelude = format!("mount --make-r{propagation} /");
+        let mut node = Node::start_with(&prelude, |_| {}).await;
+        let config = node.pod_config("late");
+        let pod = node.pod(config).await;
+        // The second server has another mount namespace than the one that started the shim.
+        for round in ["1", "2"] {
+            node.on_host(&format!(
+                "mkdir -p {round} && cd {round} && mkdir volume part memory && touch file && echo a >volume/a && \
+                 mount --bind volume part && mount --bind volume/a file && \
+                 mount -t tmpfs tmpfs memory && echo b >memory/b"
+            ));
+            let mut config = shell("cat /file /dev/shm/b; echo c >/part/c");
+            let path = node.path(round);
+            config.mounts = vec![
+                mount(&path.join("file"), "/file"),
+                mount(&path.join("part"), "/part"),
+                mount(&path.join("memory"), "/dev/shm"),
+                mount(&path.join("memory"), "/part/nested"),
+            ];
+            assert_eq!(node.output(&pod, config).await, (0, "a\nb\n".to_owned()));
+            node.on_host(&format!(
+                "test -s {round}/volume/c && test ! -e {round}/part/nested/b"
+            ));
+            node.restart().await;
+        }
+        node.end().await;
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_layer_takes_effect_at_each_of_its_positions() {
+    let mut node = Node::start().await;
+    let repeated: &[_] = &[
+        ("d/same", "repeated"),
+        ("d/back", "back"),
+        ("d/.wh.gone", ""),
+    ];
+    let between: &[_] = &[
+        ("d/same", "between"),
+        ("d/.wh.back", ""),
+        ("d/gone", ""),
+        ("d/kept", "kept"),
+    ];
+    let name = "localhost/repeated:latest";
+    let layers = [&[], repeated, &[], between, repeated, &[]];
+    let image = crate::layout::write_with(&node.path("repeated"), name, &layers);
+    let images = runtime::image::Images::open(&node.path("root/images"), Default::default()).await;
+    images.unwrap().import(&image).await.unwrap();
+    let config = node.pod_config("repeated");
+    let pod = node.pod(config).await;
+    let mut config =
+        shell("cd /d; grep '' *; cd /image/d; grep '' *; test ! -e gone -a ! -e /d/gone");
+    config.image.as_mut().unwrap().image = name.to_owned();
+    config.mounts = vec![Mount {
+        container_path: "/image".to_owned(),
+        image: config.image.clone(),
+        readonly: true,
+        ..Mount::default()
+    }];
+    let expected = "back:back\nkept:kept\nsame:repeated\n".repeat(2);
+    assert_eq!(node.output(&pod, config).await, (0, expected));
+    node.end().await;
+}

@@ -19,6 +19,8 @@ pub(crate) struct Node {
     directory: tempfile::TempDir,
     /// The control group that all pods of this node are in.
     group: String,
+    /// See [`Node::start_with`].
+    prelude: String,
     pub(crate) cri: RuntimeServiceClient<Channel>,
     pub(crate) images: ImageServiceClient<Channel>,
 }
@@ -28,16 +30,26 @@ pub(crate) const IMAGE: &str = "localhost/busybox:latest";
 
 impl Node {
     pub(crate) async fn start() -> Self {
+        Self::start_with("", |_| {}).await
+    }
+
+    /// `prepare` gets the node's empty directory. `prelude` is a shell script that runs in the server's
+    /// namespaces before each start, with the server's command line in `$@`, the directory in `$DIR` and
+    /// the name of the node's cgroup in `$GROUP`.
+    pub(crate) async fn start_with(prelude: &str, prepare: impl FnOnce(&Path)) -> Self {
         let directory = tempfile::tempdir().unwrap();
+        prepare(directory.path());
+        let group = format!("pintle-test-{}-{}", std::process::id(), number());
         let image = crate::layout::write(directory.path(), IMAGE);
         let images = directory.path().join("root/images");
         let images = runtime::image::Images::open(&images, Default::default()).await;
         images.unwrap().import(&image).await.unwrap();
-        let server = serve(directory.path());
+        let server = serve(directory.path(), &group, prelude);
         let (cri, images) = connect(directory.path()).await;
         Self {
             server: Some(server),
-            group: format!("pintle-test-{}-{}", std::process::id(), number()),
+            group,
+            prelude: prelude.to_owned(),
             directory,
             cri,
             images,
@@ -53,8 +65,31 @@ impl Node {
         let mut server = self.server.take().unwrap();
         server.kill().unwrap();
         server.wait().unwrap();
-        self.server = Some(serve(self.directory.path()));
+        self.server = Some(serve(self.directory.path(), &self.group, &self.prelude));
         (self.cri, self.images) = connect(self.directory.path()).await;
+    }
+
+    /// Runs a shell script in the server's mount namespace, in the node's directory.
+    pub(crate) fn on_host(&self, script: &str) {
+        let server = self.server.as_ref().unwrap().id().to_string();
+        let output = Command::new("nsenter")
+            .args(["--mount", "--target", &server, "sh", "-c"])
+            .arg(format!("cd \"$0\" && {script}"))
+            .arg(self.directory.path())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+    }
+
+    /// The processes that write to the log of one of this node's shims.
+    pub(crate) fn shims(&self) -> Vec<i32> {
+        let state = self.path("state");
+        let processes = std::fs::read_dir("/proc").unwrap().flatten();
+        let is_ours = |entry: &std::fs::DirEntry| {
+            std::fs::read_link(entry.path().join("fd/2")).is_ok_and(|log| log.starts_with(&state))
+        };
+        let pid = |entry: std::fs::DirEntry| entry.file_name().to_str()?.parse().ok();
+        processes.filter(is_ours).filter_map(pid).collect()
     }
 
     /// A connection to a port on the server's own loopback.
@@ -190,6 +225,7 @@ impl Node {
     fn groups(&self) -> Vec<PathBuf> {
         let hierarchies = std::fs::read_dir("/sys/fs/cgroup").unwrap();
         let groups = hierarchies.map(|one| one.unwrap().path().join(&self.group));
+        let groups = groups.chain([Path::new("/sys/fs/cgroup").join(&self.group)]);
         groups.filter(|group| group.exists()).collect()
     }
 }
@@ -201,20 +237,14 @@ impl Drop for Node {
             let _ = server.kill();
             let _ = server.wait();
         }
-        let state = self.path("state").display().to_string();
-        for entry in std::fs::read_dir("/proc").unwrap().flatten() {
-            let Ok(pid) = entry.file_name().to_string_lossy().parse::<i32>() else {
-                continue;
-            };
-            let log = std::fs::read_link(entry.path().join("fd/2")).unwrap_or_default();
-            if log.starts_with(&state) {
-                let pid = rustix::process::Pid::from_raw(pid).unwrap();
-                let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
-            }
+        for pid in self.shims() {
+            let pid = rustix::process::Pid::from_raw(pid).unwrap();
+            let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
         }
         for group in self.groups() {
             empty(&group);
         }
+        let _ = sys::mount::unmount_below(self.directory.path());
     }
 }
 
@@ -236,7 +266,7 @@ fn empty(group: &Path) {
     });
 }
 
-fn serve(directory: &Path) -> Child {
+fn serve(directory: &Path, group: &str, prelude: &str) -> Child {
     let log = std::fs::File::options();
     let log = { log }
         .create(true)
@@ -244,7 +274,14 @@ fn serve(directory: &Path) -> Child {
         .open(directory.join("server.log"));
     Command::new("unshare")
         .args(["--net", "--mount", "--"])
-        .args(["sh", "-c", "ip link set lo up; exec \"$@\"", "sh"])
+        .args([
+            "sh",
+            "-ec",
+            &format!("ip link set lo up\n{prelude}\nexec \"$@\""),
+            "sh",
+        ])
+        .env("DIR", directory)
+        .env("GROUP", group)
         .arg(env!("CARGO_BIN_EXE_pintle-runtime"))
         .arg("--listen")
         .arg(directory.join("cri.sock"))

@@ -38,3 +38,17 @@ async fn containers_outlive_the_server_and_are_found_again() {
     assert_eq!(node.status(&ends).await.exit_code, 5);
     node.end().await;
 }
+
+#[tokio::test]
+async fn an_empty_record_costs_no_other_pod_its_files() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("survivor");
+    let pod = node.pod(config).await;
+    let damaged = node.path("root/pods/damaged");
+    std::fs::create_dir(&damaged).unwrap();
+    std::fs::write(damaged.join("record"), "").unwrap();
+    node.restart().await;
+    assert!(!damaged.exists());
+    assert_eq!(node.script(&pod, "cat /etc/hostname").await.1, "survivor\n");
+    node.end().await;
+}

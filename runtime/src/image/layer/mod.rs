@@ -87,7 +87,7 @@ impl Vacant {
         };
         let lock = File::open(&directory)?;
         flock(&lock, FlockOperation::LockShared)?;
-        fs::create_dir(directory.join("fs"))?;
+        crate::mode::create_directories(&directory.join("fs"))?;
         Ok(Self {
             number,
             directory,
@@ -170,7 +170,7 @@ pub(crate) fn clean(root: &Path, keep: impl Fn(u64) -> bool) -> io::Result<()> {
         }
         let lock = File::open(&directory)?;
         if flock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok() {
-            fs::remove_dir_all(&directory)?;
+            sys::fs::remove_tree(&directory)?;
         }
     }
     Ok(())
