@@ -39,8 +39,8 @@ pub(crate) async fn clean(settings: &Settings, cri: &Cri, is_known: impl Fn(&str
         let is_pod = name.matches('_').count() == 2;
         if is_pod && !is_known(uid) {
             let folder = settings.pod_logs_dir.join(&name);
-            if let Err(error) = fs::remove_dir_all(&folder) {
-                tracing::debug!(folder = %folder.display(), %error, "old logs stay");
+            if let Err(error) = sys::fs::remove_tree(&folder) {
+                tracing::warn!(uid, %error, "failed to remove the logs of a deleted pod");
             }
         }
     }

@@ -1,7 +1,7 @@
 //! What of the node a container sees, and where.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 
 use k8s_openapi::api::core::v1::{Pod, VolumeMount};
@@ -49,8 +49,7 @@ pub fn mounts(
     if !has(HOSTS) {
         let file = folder.join("etc-hosts");
         fs::create_dir_all(folder).map_err(disk)?;
-        // Containers of the pod that run have this very file: it is written over, not replaced.
-        fs::write(&file, hosts).map_err(disk)?;
+        overwrite(&file, hosts).map_err(disk)?;
         mounts.push(plain(&file, HOSTS));
     }
     let message = container.termination_message_path.as_deref();
@@ -64,6 +63,20 @@ pub fn mounts(
     }
     debug_assert!(!pod.uid().is_empty(), "the server gives every pod an id");
     Ok(mounts)
+}
+
+/// Running containers have this very file mounted, so it is written in place. It is not truncated
+/// first, which on a full disk would leave it empty.
+pub(super) fn overwrite(path: &Path, text: &str) -> std::io::Result<()> {
+    let mut options = fs::File::options();
+    let file = options
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)?;
+    file.set_permissions(fs::Permissions::from_mode(0o644))?;
+    file.write_all_at(text.as_bytes(), 0)?;
+    file.set_len(text.len() as u64)
 }
 
 fn plain(host: &Path, container: &str) -> cri::Mount {

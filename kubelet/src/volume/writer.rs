@@ -41,6 +41,8 @@ pub fn write(
         check(path)?;
     }
     let current = fs::read_link(folder.join(DATA)).ok();
+    // The link is in the volume, so it is trusted only to name a sibling.
+    let current = current.filter(|name| name.file_name() == Some(name.as_os_str()));
     let current = current.map(|name| folder.join(name));
     if current
         .as_ref()
@@ -57,11 +59,32 @@ pub fn write(
     );
     let fresh = folder.join(&name);
     fs::create_dir(&fresh)?;
-    fs::set_permissions(&fresh, fs::Permissions::from_mode(0o755))?;
+    let next = folder.join(NEXT);
+    let publish = || {
+        fill(&fresh, payload, group)?;
+        let _ = fs::remove_file(&next);
+        symlink(&name, &next)?;
+        fs::rename(&next, folder.join(DATA))
+    };
+    // Each retry has a new name, so failed attempts would pile up on a disk that is nearly full.
+    publish().inspect_err(|_| drop(sys::fs::remove_tree(&fresh)))?;
+    link(folder, payload)?;
+    if let Some(old) = current.filter(|old| *old != fresh) {
+        sys::fs::remove_tree(&old)?;
+    }
+    Ok(true)
+}
+
+/// Writes the files into an empty directory. No mode depends on the umask.
+fn fill(directory: &Path, payload: &Payload, group: Option<u32>) -> io::Result<()> {
+    let open_to_all = |path: &Path| fs::set_permissions(path, fs::Permissions::from_mode(0o755));
+    open_to_all(directory)?;
     for (path, file) in payload {
-        let target = fresh.join(path);
+        let target = directory.join(path);
         if let Some(parent) = target.parent() {
             fs::create_dir_all(parent)?;
+            let mut created = parent.ancestors().take_while(|path| *path != directory);
+            created.try_for_each(open_to_all)?;
         }
         fs::write(&target, &file.data)?;
         let mut mode = file.mode;
@@ -74,15 +97,7 @@ pub fn write(
         }
         fs::set_permissions(&target, fs::Permissions::from_mode(mode))?;
     }
-    let next = folder.join(NEXT);
-    let _ = fs::remove_file(&next);
-    symlink(&name, &next)?;
-    fs::rename(&next, folder.join(DATA))?;
-    link(folder, payload)?;
-    if let Some(old) = current.filter(|old| *old != fresh) {
-        fs::remove_dir_all(old)?;
-    }
-    Ok(true)
+    Ok(())
 }
 
 /// Paths come from users.

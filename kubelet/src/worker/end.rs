@@ -137,8 +137,8 @@ impl Worker {
 
     fn remove_files(&self, pod: &Pod) {
         let logs = sandbox::log_directory(&self.shared.settings.pod_logs_dir, pod);
-        if let Err(error) = std::fs::remove_dir_all(&logs) {
-            tracing::debug!(logs = %logs.display(), %error, "there are no logs to remove");
+        if let Err(error) = sys::fs::remove_tree(&logs) {
+            tracing::warn!(pod = pod.full_name(), %error, "failed to remove a pod's logs");
         }
         // Removing the sandbox may have left some behind.
         cgroup::remove(&self.shared.settings, pod.uid());
