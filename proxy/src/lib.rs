@@ -11,6 +11,7 @@
 //! over from the other. [`routes`] makes pods of other nodes reachable, which upstream leaves to others.
 
 mod endpoint;
+pub mod firewall;
 mod flows;
 mod health;
 mod host;

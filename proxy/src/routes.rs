@@ -8,8 +8,8 @@ mod kernel;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -42,6 +42,11 @@ pub struct PodRoutes {
 pub async fn clear() -> std::io::Result<()> {
     let none = Routes::new();
     kernel::set(&none).await.map_err(std::io::Error::other)
+}
+
+/// The IPv4 addresses of the other nodes, as the gateways of our routes.
+pub(crate) async fn ipv4_gateways() -> std::io::Result<BTreeSet<Ipv4Addr>> {
+    kernel::ipv4_gateways().await.map_err(std::io::Error::other)
 }
 
 /// What counts of a node.

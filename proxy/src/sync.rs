@@ -22,7 +22,7 @@ const SWEEP: Duration = Duration::from_secs(5);
 /// When a refused change is tried again.
 const RETRY: Duration = Duration::from_secs(5);
 /// How often it is looked whether the tables are still there: `nft flush ruleset` takes them, too.
-const LOOK: Duration = Duration::from_secs(30);
+const LOOK: Duration = Duration::from_secs(5);
 
 /// Keeps the tables for as long as it is polled.
 pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) {

@@ -1,6 +1,7 @@
 //! The kernel's table of routes.
 
-use std::net::IpAddr;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
 
 use futures::TryStreamExt;
 use nftables::Prefix;
@@ -36,6 +37,19 @@ pub(crate) async fn set(wanted: &Routes) -> Result<(), Error> {
     let done = change(&handle, wanted).await;
     connection.abort();
     done
+}
+
+/// The gateways of our IPv4 routes.
+pub(crate) async fn ipv4_gateways() -> Result<BTreeSet<Ipv4Addr>, Error> {
+    let (connection, handle, _) = new_connection()?;
+    let connection = tokio::spawn(connection);
+    let routes = list(&handle, false).await;
+    connection.abort();
+    let gateway = |route: &RouteMessage| match ends(route)? {
+        (_, IpAddr::V4(gateway)) => Some(gateway),
+        (_, IpAddr::V6(_)) => None,
+    };
+    Ok(routes?.iter().filter_map(gateway).collect())
 }
 
 async fn change(handle: &Handle, wanted: &Routes) -> Result<(), Error> {

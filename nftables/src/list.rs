@@ -1,0 +1,89 @@
+//! Read-only queries of the whole nftables ruleset, including other programs' tables.
+
+use crate::attribute::find;
+use crate::batch::header;
+use crate::socket::{Error, Socket};
+use crate::{Family, Hook, Table};
+
+const GET_CHAIN: u16 = 10 << 8 | 4;
+const GET_GENERATION: u16 = 10 << 8 | 16;
+const DUMP: u16 = 0x300;
+
+/// A base chain of type `filter`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FilterChain {
+    /// The table that contains it.
+    pub table: Table,
+    /// Its name.
+    pub name: String,
+    /// The hook it is attached to.
+    pub hook: Hook,
+    /// Whether its policy is `drop`.
+    pub drops: bool,
+}
+
+/// The ruleset's generation ID, which changes with every transaction in this network namespace.
+///
+/// # Errors
+///
+/// If the kernel has no nftables, or the process may not read them.
+pub fn generation() -> Result<u32, Error> {
+    let parse = |content: &[u8]| number(find(content, 1)?);
+    let found = query(GET_GENERATION, 0, 0, parse)?;
+    found.first().copied().ok_or(Error::Silent)
+}
+
+/// The base chains of type `filter` in all tables of a family.
+///
+/// # Errors
+///
+/// As [`generation`].
+pub fn filter_chains(family: Family) -> Result<Vec<FilterChain>, Error> {
+    query(GET_CHAIN, DUMP, family as u8, |content| {
+        let hook = match number(find(find(content, 4)?, 1)?)? {
+            0 => Hook::Prerouting,
+            1 => Hook::Input,
+            2 => Hook::Forward,
+            3 => Hook::Output,
+            4 => Hook::Postrouting,
+            _ => return None,
+        };
+        (text(find(content, 7)?)? == "filter").then_some(())?;
+        Some(FilterChain {
+            table: Table::new(family, text(find(content, 1)?)?),
+            name: text(find(content, 3)?)?.to_owned(),
+            hook,
+            drops: find(content, 5).and_then(number) == Some(0),
+        })
+    })
+}
+
+fn query<T>(
+    kind: u16,
+    flags: u16,
+    family: u8,
+    parse: impl Fn(&[u8]) -> Option<T>,
+) -> Result<Vec<T>, Error> {
+    let mut socket = Socket::open()?;
+    let mut request = Vec::new();
+    header(&mut request, kind, flags, 0, family, 0, 0);
+    socket.send(&request)?;
+    let mut found = Vec::new();
+    while let Some(responses) = socket.receive()? {
+        for response in responses {
+            if let Some(errno) = response.errno {
+                return Err(Error::Socket(errno));
+            }
+            found.extend(parse(response.content));
+        }
+    }
+    Ok(found)
+}
+
+fn number(bytes: &[u8]) -> Option<u32> {
+    bytes.try_into().ok().map(u32::from_be_bytes)
+}
+
+fn text(bytes: &[u8]) -> Option<&str> {
+    std::str::from_utf8(bytes.strip_suffix(&[0])?).ok()
+}
