@@ -145,6 +145,11 @@ async fn forward(ranges: &[Prefix]) -> Result<(), Error> {
             );
         }
     }
+    enable_forwarding(ranges)
+}
+
+/// Sets the sysctls that pod traffic needs.
+pub(super) fn enable_forwarding(ranges: &[Prefix]) -> Result<(), Error> {
     let mut settings = BRIDGE_RULES.map(PathBuf::from).to_vec();
     if ranges.iter().any(|range| !range.is_ipv6()) {
         settings.push("/proc/sys/net/ipv4/ip_forward".into());
@@ -159,7 +164,7 @@ async fn forward(ranges: &[Prefix]) -> Result<(), Error> {
 }
 
 /// The name of the node's end of a pod's pair. Sandboxes have random ids, so a part is enough.
-fn interface(id: &str) -> String {
+pub(super) fn interface(id: &str) -> String {
     use sha2::Digest as _;
     let hash = sha2::Sha256::digest(id.as_bytes());
     let number = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);

@@ -16,7 +16,8 @@ mod tests;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use nftables::Prefix;
 use parking_lot::Mutex;
@@ -28,6 +29,11 @@ use cni::Cni;
 pub use error::Error;
 use netlink::Netlink;
 use ports::Rules;
+
+/// How often the kernel is checked for what a firewall reload or `sysctl --system` has undone.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
+/// Failed repairs between warnings.
+const WARN_EVERY: u32 = 60;
 
 /// What can be chosen about the network of pods.
 #[derive(Clone, Debug)]
@@ -142,6 +148,7 @@ impl Network {
         if let Some(cidr) = &network.inner.settings.pod_cidr {
             network.set_pod_cidr(cidr);
         }
+        tokio::spawn(repair(Arc::downgrade(&network.inner)));
         Ok(network)
     }
 
@@ -223,12 +230,29 @@ impl Network {
         self.inner.cni.collect(alive).await
     }
 
-    /// Takes the bridge and the rules out of the kernel, for when no pod is left and none will come.
+    /// How many interfaces on the bridge belong to pods that this state does not record: those of another runtime.
+    ///
+    /// # Errors
+    ///
+    /// If the interfaces cannot be listed.
+    pub async fn foreign_pods(&self) -> Result<usize, Error> {
+        let mut ports = Netlink::here()?.ports(&self.inner.settings.bridge).await?;
+        for id in self.inner.addresses.lock().pods().keys() {
+            ports.remove(&bridge::interface(id));
+        }
+        Ok(ports.len())
+    }
+
+    /// Takes the bridge and the rules out of the kernel, for when no pod is left and none will come. Both stay if
+    /// pods of another runtime use them.
     ///
     /// # Errors
     ///
     /// If the kernel refuses.
     pub async fn clear(&self) -> Result<(), Error> {
+        if self.foreign_pods().await? > 0 {
+            return Ok(());
+        }
         let rules = Rules {
             bridge: self.inner.settings.bridge.clone(),
             ..Rules::default()
@@ -259,7 +283,36 @@ impl Network {
     }
 }
 
+/// Restores rules and sysctls for as long as the network exists.
+async fn repair(network: Weak<Inner>) {
+    let mut failures = 0_u32;
+    loop {
+        tokio::time::sleep(REPAIR_INTERVAL).await;
+        let Some(inner) = network.upgrade() else {
+            return;
+        };
+        match inner.repair() {
+            Ok(()) => failures = 0,
+            Err(error) => {
+                if failures.is_multiple_of(WARN_EVERY) {
+                    tracing::warn!(%error, "failed to restore the pod network's rules");
+                }
+                failures += 1;
+            }
+        }
+    }
+}
+
 impl Inner {
+    fn repair(&self) -> Result<(), Error> {
+        let ranges = self.ranges.lock().clone().unwrap_or_default();
+        if ranges.is_empty() || self.addresses.lock().pods().is_empty() {
+            return Ok(());
+        }
+        bridge::enable_forwarding(&ranges)?;
+        Ok(self.rule(&[])?)
+    }
+
     /// Has the kernel follow what pods have by now, of which these ports have come or gone.
     fn rule(&self, changed: &[Port]) -> Result<(), nftables::Error> {
         let mut rules = Rules {
@@ -273,6 +326,10 @@ impl Inner {
                 .unwrap_or_default(),
             ..Rules::default()
         };
+        // Without the pod CIDR the tables would be removed from under running pods. The repair catches up.
+        if rules.pods.is_empty() {
+            return Ok(());
+        }
         // Whoever comes next waits, and sees more.
         let mut followed = self.rules.lock();
         for given in self.addresses.lock().pods().values() {

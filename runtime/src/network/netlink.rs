@@ -1,5 +1,6 @@
 //! Interfaces, addresses and routes of this machine's network namespaces, by netlink.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -82,6 +83,22 @@ impl Netlink {
             Err(error) if errno(&error) == Some(Errno::NODEV) => Ok(None),
             Err(error) => Err(failed("find", name, error)),
         }
+    }
+
+    /// The names of the interfaces that are attached to a bridge; none if it does not exist.
+    pub(super) async fn ports(&self, bridge: &str) -> Result<BTreeSet<String>, Error> {
+        let Some(index) = self.index(bridge).await? else {
+            return Ok(BTreeSet::new());
+        };
+        let links = self.handle.link().get().execute().try_collect().await;
+        let links: Vec<_> = links.map_err(|error| failed("list the ports of", bridge, error))?;
+        let ports = links.into_iter().map(|link| link.attributes);
+        let ports = ports.filter(|link| link.contains(&LinkAttribute::Controller(index)));
+        let name = |attribute| match attribute {
+            LinkAttribute::IfName(name) => Some(name),
+            _ => None,
+        };
+        Ok(ports.flatten().filter_map(name).collect())
     }
 
     pub(super) async fn make_bridge(&self, name: &str, hardware: [u8; 6]) -> Result<u32, Error> {
