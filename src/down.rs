@@ -1,105 +1,100 @@
-//! `pintle down`: ends what `pintle up` has started, with all pods, which would otherwise go on.
+//! `pintle down`: stops what `pintle up` or `pintle join` has started, with all pods, which would otherwise keep running.
 
-use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::{Context, bail};
-use kubelet::cri::Cri;
 
 use crate::up::holder::Holder;
+use crate::up::identity::NodeId;
 use crate::up::lock::Lock;
-use crate::up::node;
+use crate::up::{claim, data_dir, teardown};
 
-/// What to end.
+/// The flags of `pintle down`.
 #[derive(clap::Args)]
 pub(crate) struct Down {
     /// Where `pintle up` keeps everything
     #[arg(long, default_value = "pintle-data")]
     data_dir: PathBuf,
-    /// Remove the data, too: the cluster is gone for good
+    /// Delete the cluster's data as well; other files in the data directory are kept
     #[arg(long)]
     purge: bool,
 }
 
 impl Down {
-    /// Does it, and tells on `out`.
+    /// Runs the command and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let shown = self.data_dir.display();
-        let data_dir = fs::canonicalize(&self.data_dir).with_context(|| format!("find {shown}"))?;
-        if !data_dir.join("pki/ca.crt").is_file() {
+        let path = resolve(&self.data_dir).with_context(|| format!("find {shown}"))?;
+        if !data_dir::exists(&path) {
+            // The pods of a directory that has been deleted still have to be ended.
+            if end_pods(&path, None)? {
+                return Ok(writeln!(out, "ended all pods")?);
+            }
+            fs::metadata(&path).with_context(|| format!("find {shown}"))?;
             bail!("{shown} is no data directory of `pintle up`");
         }
-        let lock = Lock::take_over(&data_dir)?;
-        if let Some(holder) = Holder::find(&data_dir)? {
-            if !rustix::process::geteuid().is_root() {
-                bail!("pods have to be ended as root");
-            }
-            let runtime = tokio::runtime::Builder::new_multi_thread()
-                .enable_all()
-                .build()
-                .context("start the runtime")?;
-            runtime.block_on(clear(&data_dir, &holder))?;
-            Holder::forget(&data_dir)?;
+        let _lock = Lock::take_over(&path)?;
+        let holder = Holder::find(&path)?;
+        if end_pods(&path, NodeId::find(&path)?.zip(holder.as_ref()))? {
             writeln!(out, "ended all pods")?;
         }
-        if self.purge {
-            fs::remove_dir_all(&data_dir).with_context(|| format!("remove {shown}"))?;
-            writeln!(out, "removed {shown}")?;
+        if holder.is_some() {
+            Holder::forget(&path)?;
         }
-        drop(lock);
+        if self.purge {
+            match data_dir::purge(&path)?.as_slice() {
+                [] => writeln!(out, "removed {shown}")?,
+                kept => writeln!(
+                    out,
+                    "removed the cluster from {shown}; kept {}",
+                    kept.join(", ")
+                )?,
+            }
+        }
         Ok(())
     }
 }
 
-/// Takes back what a node has left in the kernel: pods, links, rules, routes, mounts, control groups.
-async fn clear(data_dir: &Path, holder: &Holder) -> anyhow::Result<()> {
-    match holder {
-        Holder::Embedded => runtime::clear(&node::runtime(data_dir)).await?,
-        Holder::Other(endpoint) => {
-            let ended = kubelet::clear(&Cri::new(endpoint)?).await;
-            ended.with_context(|| format!("end the pods at {endpoint}"))?;
+/// Takes down the node of a data directory, and those of earlier directories at its path. Returns whether there was any.
+fn end_pods(path: &Path, node: Option<(NodeId, &Holder)>) -> anyhow::Result<bool> {
+    let former = claim::former_nodes(path, node.map(|(id, _)| id));
+    if node.is_none() && former.is_empty() {
+        return Ok(false);
+    }
+    if !rustix::process::geteuid().is_root() {
+        bail!("pods have to be ended as root");
+    }
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .context("start the runtime")?;
+    runtime.block_on(async {
+        for id in former {
+            if claim::NetworkLock::try_take()?.is_none() {
+                bail!(
+                    "the node of the former {} is still running: stop its process first",
+                    path.display()
+                );
+            }
+            teardown::host(id, true).await?;
         }
-    }
-    proxy::cleanup().context("remove the rules of Services")?;
-    proxy::routes::clear()
-        .await
-        .context("remove routes to pods")?;
-    let mounts = fs::read_to_string("/proc/self/mounts").context("read what is mounted")?;
-    let places = mounts.lines().filter_map(|line| line.split(' ').nth(1));
-    let ours = places
-        .map(Path::new)
-        .filter(|place| place.starts_with(data_dir));
-    // What was mounted last is on top.
-    for place in ours.collect::<Vec<_>>().into_iter().rev() {
-        rustix::mount::unmount(place, rustix::mount::UnmountFlags::DETACH)
-            .with_context(|| format!("unmount {}", place.display()))?;
-    }
-    let groups = node::control_group(data_dir);
-    let below = groups.trim_start_matches('/');
-    let top = Path::new("/sys/fs/cgroup");
-    let trees = fs::read_dir(top).context("read the control groups")?;
-    let trees = trees.filter_map(Result::ok).map(|tree| tree.path());
-    for tree in trees.chain([top.to_owned()]) {
-        remove_group(&tree.join(below))?;
-    }
-    match fs::remove_dir_all(node::state(data_dir)) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(error).context("remove the state of pods")
+        match node {
+            Some((id, holder)) => teardown::node(path, id, holder).await,
+            None => Ok(()),
         }
-        _ => Ok(()),
-    }
+    })?;
+    Ok(true)
 }
 
-/// Removes a control group and those in it; all are empty, since no pod is left.
-fn remove_group(path: &Path) -> anyhow::Result<()> {
-    let Ok(entries) = fs::read_dir(path) else {
-        return Ok(());
-    };
-    for entry in entries.filter_map(Result::ok) {
-        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            remove_group(&entry.path())?;
+/// The canonical form of a path whose end may not exist.
+fn resolve(path: &Path) -> io::Result<PathBuf> {
+    let path = std::path::absolute(path)?;
+    match (fs::canonicalize(&path), path.parent(), path.file_name()) {
+        (Err(error), Some(parent), Some(name)) if error.kind() == io::ErrorKind::NotFound => {
+            Ok(resolve(parent)?.join(name))
         }
+        (resolved, ..) => resolved,
     }
-    fs::remove_dir(path).with_context(|| format!("remove {}", path.display()))
 }

@@ -12,7 +12,7 @@ use proto::cri::{ImageSpec, ListImagesRequest, PullImageRequest, RemoveImageRequ
 use tonic::transport::Endpoint;
 
 use crate::up::holder::Holder;
-use crate::up::node;
+use crate::up::identity::NodeId;
 
 /// Which node, and what to do.
 #[derive(clap::Args)]
@@ -63,15 +63,17 @@ impl Image {
     async fn ask(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = std::fs::canonicalize(&self.data_dir)
             .with_context(|| format!("find {}", self.data_dir.display()))?;
-        let endpoint = match Holder::find(&data_dir)? {
-            Some(Holder::Other(endpoint)) => endpoint,
-            _ => format!("unix://{}", node::socket(&data_dir).display()),
-        };
-        let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
-        let channel = channel.with_context(|| {
+        let no_node = || {
             let dir = self.data_dir.display();
             format!("no node runs here: start one by `pintle up --data-dir {dir}`")
-        })?;
+        };
+        let id = NodeId::find(&data_dir)?.with_context(no_node)?;
+        let endpoint = match Holder::find(&data_dir)? {
+            Some(Holder::Other(endpoint)) => endpoint,
+            _ => format!("unix://{}", id.socket().display()),
+        };
+        let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
+        let channel = channel.with_context(no_node)?;
         let mut images = Cri::new(&endpoint)?.images();
         match &self.action {
             Action::Import { name, files } => {

@@ -21,10 +21,11 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-use crate::up::holder::Holder;
+use crate::up::address::{self, Exit};
 use crate::up::lock::Lock;
 use crate::up::node::{self, Papers};
 use crate::up::place::{Place, PlaceFlags};
+use crate::up::{claim, data_dir};
 
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 /// How long the cluster may take to sign.
@@ -50,21 +51,21 @@ impl Join {
     /// Runs until a signal comes; pods go on afterwards.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         allocator::give_back();
-        crate::up::folder(&self.data_dir)?;
+        data_dir::create(&self.data_dir)?;
+        let _lock = Lock::take(&self.data_dir)?;
         let place = self.node.place(&self.data_dir)?;
-        let _lock = Lock::take(&place.data_dir)?;
-        Holder::new(place.runtime.as_deref()).note(&place.data_dir)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()
             .context("start the runtime")?;
         apiserver::run::log(0);
-        runtime.block_on(self.until_told(&place, out))
+        runtime.block_on(self.until_told(&place, out))?.finish()
     }
 
-    async fn until_told(&self, place: &Place, out: &mut dyn Write) -> anyhow::Result<()> {
+    async fn until_told(&self, place: &Place, out: &mut dyn Write) -> anyhow::Result<Exit> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
+        let _claim = claim::take(place).await?;
         let folder = place.data_dir.join("pki");
         if let Some(path) = &self.kubeconfig {
             self.introduce(place, path, &folder).await?;
@@ -83,8 +84,9 @@ impl Join {
         writeln!(out, "The node {} has joined.", place.name)?;
         let ended = tokio::select! {
             Some(failed) = parts.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
-            _ = terminate.recv() => Ok(()),
-            _ = interrupt.recv() => Ok(()),
+            () = address::changed(Some(place)) => Ok(Exit::Restart),
+            _ = terminate.recv() => Ok(Exit::Stop),
+            _ = interrupt.recv() => Ok(Exit::Stop),
         };
         stop.cancel();
         while parts.join_next().await.is_some() {}
@@ -131,14 +133,15 @@ impl Join {
         .await?;
         signed(shown, "kubelet-server", "kubelet-serving", "server auth").await?;
         let proxy = signed(proxy, "kube-proxy", "kube-apiserver-client", "client auth").await?;
-        std::fs::write(folder.join("ca.crt"), &authority).context("keep the authority")?;
+        data_dir::write_private(&folder.join("ca.crt"), &authority)
+            .context("keep the authority")?;
         for (pair, user, name) in [
             (own, &*user, "kubelet"),
             (proxy, "system:kube-proxy", "kube-proxy"),
         ] {
             let text = pki::kubeconfig(&server, &authority, &pair.cert_pem, &pair.key_pem, user);
             let path = folder.join(format!("{name}.kubeconfig"));
-            crate::up::private(&path, &text)
+            data_dir::write_private(&path, &text)
                 .with_context(|| format!("write {}", path.display()))?;
         }
         Ok(())

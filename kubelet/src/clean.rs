@@ -74,10 +74,29 @@ async fn containers(cri: &Cri, is_known: &impl Fn(&str) -> bool) -> Result<(), S
 ///
 /// The runtime's; it can be tried again.
 pub async fn clear(cri: &Cri) -> Result<(), Status> {
+    remove_sandboxes(cri, |_| true).await
+}
+
+/// As [`clear`], but only the pods of the kubelet with these directories: the runtime may be shared with another.
+///
+/// # Errors
+///
+/// The runtime's; it can be retried.
+pub async fn clear_own(cri: &Cri, root_dir: &Path, pod_logs_dir: &Path) -> Result<(), Status> {
+    let directories = [names(&root_dir.join("pods")), names(pod_logs_dir)].concat();
+    // `uid` and `namespace_name_uid`
+    let uids = directories
+        .iter()
+        .filter_map(|name| name.rsplit('_').next());
+    let uids: Vec<&str> = uids.collect();
+    remove_sandboxes(cri, |uid| uids.contains(&uid)).await
+}
+
+async fn remove_sandboxes(cri: &Cri, selects: impl Fn(&str) -> bool) -> Result<(), Status> {
     let mut runtime = cri.runtime();
     let all = runtime.list_pod_sandbox(cri::ListPodSandboxRequest::default());
     for one in all.await?.into_inner().items {
-        if one.labels.contains_key(UID) {
+        if one.labels.get(UID).is_some_and(|uid| selects(uid)) {
             cri.stop_sandbox(&one.id).await?;
             cri.remove_sandbox(&one.id).await?;
         }

@@ -59,6 +59,6 @@ pub mod volume;
 mod worker;
 mod workers;
 
-pub use clean::clear;
+pub use clean::{clear, clear_own};
 pub use serve::{Error, serve};
 pub use settings::Settings;

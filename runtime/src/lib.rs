@@ -31,6 +31,7 @@ mod text;
 mod wire;
 
 pub use clear::clear;
+pub use server::ownership::{end_shims, forget_foreign_pods};
 
 use std::fs;
 use std::io;

@@ -8,7 +8,9 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 
-const NAME: &str = "pintle.runtime";
+use super::data_dir;
+
+pub(super) const NAME: &str = "pintle.runtime";
 /// What stands there for the embedded one.
 const EMBEDDED: &str = "embedded";
 
@@ -34,7 +36,8 @@ impl Holder {
     pub(crate) fn find(data_dir: &Path) -> anyhow::Result<Option<Self>> {
         let path = data_dir.join(NAME);
         match fs::read_to_string(&path) {
-            Ok(text) if text == EMBEDDED => Ok(Some(Self::Embedded)),
+            // Release 565fbf1 did not fsync the file, so a power cut could leave it empty.
+            Ok(text) if text == EMBEDDED || text.is_empty() => Ok(Some(Self::Embedded)),
             Ok(text) => Ok(Some(Self::Other(text))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error).with_context(|| format!("read {}", path.display())),
@@ -53,7 +56,8 @@ impl Holder {
                  or end them by `pintle down`",
                 holder.name()
             ),
-            None => fs::write(data_dir.join(NAME), self.name()).context("note the runtime"),
+            None => data_dir::write_private(&data_dir.join(NAME), self.name())
+                .context("note the runtime"),
         }
     }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use rustix::process::Pid;
 
-const NAME: &str = "pintle.lock";
+pub(super) const NAME: &str = "pintle.lock";
 
 /// Held as long as it lives.
 #[derive(Debug)]

@@ -5,12 +5,17 @@
 //!                                                                          admin.kubeconfig, this machine as a node
 //! ```
 
+pub(crate) mod address;
+pub(crate) mod claim;
+pub(crate) mod data_dir;
 pub(crate) mod holder;
+pub(crate) mod identity;
 pub(crate) mod lock;
 pub(crate) mod machine;
 pub(crate) mod node;
 pub(crate) mod place;
 pub(crate) mod rights;
+pub(crate) mod teardown;
 mod usage;
 
 use std::io::Write;
@@ -33,7 +38,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::loops;
-use holder::Holder;
+use address::Exit;
 use lock::Lock;
 use node::Papers;
 use place::{Place, PlaceFlags};
@@ -42,6 +47,8 @@ use place::{Place, PlaceFlags};
 const RENEWS_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long parts may take to end that still have something to tell the API server.
 const LAST_WORDS: Duration = Duration::from_secs(5);
+/// How often the start checks whether the embedded runtime listens.
+const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is started.
 #[derive(clap::Args)]
@@ -94,21 +101,18 @@ impl Up {
 
     fn start(&self) -> anyhow::Result<()> {
         allocator::give_back();
-        folder(&self.data_dir)?;
+        data_dir::create(&self.data_dir)?;
+        let _lock = Lock::take(&self.data_dir)?;
         let place = match self.no_node {
             true => None,
             false => Some(self.node.place(&self.data_dir)?),
         };
-        let _lock = Lock::take(&self.data_dir)?;
-        if let Some(place) = &place {
-            Holder::new(place.runtime.as_deref()).note(&place.data_dir)?;
-        }
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()
             .context("start the runtime")?;
         apiserver::run::log(0);
-        runtime.block_on(self.until_told(place))
+        runtime.block_on(self.until_told(place))?.finish()
     }
 
     /// Where the API server listens.
@@ -120,10 +124,16 @@ impl Up {
         self.bind_address.unwrap_or(own.into())
     }
 
-    async fn until_told(&self, place: Option<Place>) -> anyhow::Result<()> {
+    async fn until_told(&self, place: Option<Place>) -> anyhow::Result<Exit> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let place = place.as_ref();
+        let _claim = match place {
+            Some(place) => Some(claim::take(place).await?),
+            None => None,
+        };
+        let moved = address::changed(place);
+        tokio::pin!(moved);
         let pki = self.certificates(place)?;
         let (stop, stopped) = watch::channel(false);
         let (ready, told) = oneshot::channel();
@@ -136,7 +146,8 @@ impl Up {
         let mut renewing = tokio::time::interval(RENEWS_EVERY);
         let ended = loop {
             tokio::select! {
-                ended = &mut serving => return ended,
+                ended = &mut serving => return ended.map(|()| Exit::Stop),
+                () = &mut moved => break Ok(Exit::Restart),
                 greeted = &mut greeting, if running.is_none() => {
                     let greeted = greeted?;
                     (running, parts) = (Some(greeted.stop), greeted.parts);
@@ -144,8 +155,8 @@ impl Up {
                 Some(failed) = parts.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
                 _ = renewing.tick() => drop(self.certificates(place)?),
-                _ = terminate.recv() => break Ok(()),
-                _ = interrupt.recv() => break Ok(()),
+                _ = terminate.recv() => break Ok(Exit::Stop),
+                _ = interrupt.recv() => break Ok(Exit::Stop),
             }
         };
         // Others go first, so that they can still tell the API server what they have to.
@@ -153,12 +164,19 @@ impl Up {
             running.cancel();
             let all_ended = async { while parts.join_next().await.is_some() {} };
             tokio::select! {
-                ended = &mut serving => return ended,
+                served = &mut serving => return served.and(ended),
                 _ = tokio::time::timeout(LAST_WORDS, all_ended) => {}
             }
         }
         let _ = stop.send(true);
-        serving.await.and(ended)
+        serving.await?;
+        // A signal that arrives during the shutdown cancels a restart.
+        tokio::select! {
+            biased;
+            _ = terminate.recv() => ended.and(Ok(Exit::Stop)),
+            _ = interrupt.recv() => ended.and(Ok(Exit::Stop)),
+            () = std::future::ready(()) => ended,
+        }
     }
 
     fn certificates(&self, place: Option<&Place>) -> anyhow::Result<pki::Pki> {
@@ -316,7 +334,8 @@ impl Up {
             "kubernetes-admin",
         );
         let path = self.data_dir.join("admin.kubeconfig");
-        private(&path, &text).with_context(|| format!("write {}", path.display()))?;
+        data_dir::write_private(&path, &text)
+            .with_context(|| format!("write {}", path.display()))?;
         let greeting = format!(
             "Kubernetes is ready at {url}\n\n    export KUBECONFIG={}\n",
             path.display()
@@ -342,7 +361,14 @@ impl Up {
         node::names(&server, place, &stop);
         let client = rights::client(&server, "system:apiserver", &["system:masters"]);
         let name = place.name.clone();
+        let socket = place.runtime.is_none().then(|| place.id.socket());
         tokio::spawn(async move {
+            // After a restart the Node is still Ready from before, while the runtime may not listen yet.
+            while let Some(socket) = &socket
+                && tokio::net::UnixStream::connect(socket).await.is_err()
+            {
+                tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
+            }
             let nodes: Api<Node> = Api::all(client);
             if await_condition(nodes, &name, is_ready).await.is_ok() {
                 let took = began.elapsed().as_secs_f64();
@@ -371,24 +397,4 @@ fn is_ready(node: Option<&Node>) -> bool {
 /// Tells whoever started this. Whoever has closed stdout does not want to know.
 fn say(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
-}
-
-/// Makes the data directory, if there is none; only its owner may look into it.
-pub(crate) fn folder(path: &Path) -> anyhow::Result<()> {
-    use std::os::unix::fs::DirBuilderExt as _;
-    let made = std::fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path);
-    made.with_context(|| format!("make {}", path.display()))
-}
-
-/// Writes a file that only its owner may read; who finds it finds it whole.
-pub(crate) fn private(path: &Path, text: &str) -> std::io::Result<()> {
-    use std::os::unix::fs::OpenOptionsExt as _;
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let unfinished = path.with_extension("new");
-    options.open(&unfinished)?.write_all(text.as_bytes())?;
-    std::fs::rename(unfinished, path)
 }

@@ -6,7 +6,6 @@
 //! Containers go on when this ends; the next start takes them over.
 
 use std::future::Future;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,11 +16,13 @@ use dns::Dns;
 use kube::Client;
 use kubelet::thresholds::{Least, Thresholds};
 use proxy::Proxy;
+use proxy::firewall::Firewall;
 use proxy::routes::PodRoutes;
 use reconcile::{Loop, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::identity::NodeId;
 use super::place::Place;
 use super::rights;
 
@@ -30,6 +31,8 @@ pub(crate) const CLUSTER_CIDR: &str = "10.244.0.0/16";
 /// The address of the Service by which pods find the DNS server.
 const DNS_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 96, 0, 10));
 const ZONE: &str = "cluster.local";
+/// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
+const CNI_BRIDGE: &str = "cni0";
 
 /// What has to stay free. Upstream wants a tenth of the disk, which many laptops that work well do not have.
 const ENOUGH: Thresholds = Thresholds {
@@ -42,7 +45,7 @@ const ENOUGH: Thresholds = Thresholds {
 impl Place {
     /// The socket of the container runtime, as kubelets are told it.
     pub(crate) fn endpoint(&self) -> String {
-        let own = || format!("unix://{}", socket(&self.data_dir).display());
+        let own = || format!("unix://{}", self.id.socket().display());
         self.runtime.clone().unwrap_or_else(own)
     }
 
@@ -53,7 +56,7 @@ impl Place {
             pod_logs_dir: self.data_dir.join("logs"),
             cluster_dns: vec![DNS_ADDRESS.to_string()],
             cluster_domain: ZONE.to_owned(),
-            cgroup_root: control_group(&self.data_dir),
+            cgroup_root: self.id.cgroup_root(),
             eviction_hard: ENOUGH,
             seccomp_default: true,
             certificate: Some(papers.shown.clone()),
@@ -72,32 +75,24 @@ pub(crate) struct Papers {
     pub(crate) authority: PathBuf,
 }
 
-/// What is gone when the machine starts anew, of the node that keeps all else in `data_dir`, an absolute path. This
-/// one is short, since paths of sockets have to be.
-pub(crate) fn state(data_dir: &Path) -> PathBuf {
-    let mut hasher = DefaultHasher::new();
-    data_dir.hash(&mut hasher);
-    Path::new("/run/pintle").join(format!("{:016x}", hasher.finish()))
-}
-
-/// The control group that all pods of that node are in.
-pub(crate) fn control_group(data_dir: &Path) -> String {
-    let state = state(data_dir);
-    let name = state.file_name().unwrap_or_default().to_string_lossy();
-    format!("/pintle-{name}")
-}
-
-/// That node's embedded runtime.
-pub(crate) fn runtime(data_dir: &Path) -> runtime::Settings {
-    let (listen, root) = (socket(data_dir), data_dir.join("runtime"));
-    let mut settings = runtime::Settings::new(listen, root, state(data_dir));
+/// The settings of a node's embedded runtime.
+pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
+    let mut settings =
+        runtime::Settings::new(id.socket(), data_dir.join("runtime"), id.state_dir());
     settings.network.cluster_cidr = Some(CLUSTER_CIDR.to_owned());
     settings
 }
 
-/// Where that node's embedded runtime listens.
-pub(crate) fn socket(data_dir: &Path) -> PathBuf {
-    state(data_dir).join("runtime.sock")
+/// The exceptions that a node needs in the host's firewall.
+pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
+    Firewall {
+        interface: match embedded {
+            true => runtime::network::Settings::new("").bridge,
+            false => CNI_BRIDGE.to_owned(),
+        },
+        cluster_cidr: CLUSTER_CIDR.parse().expect("it is a CIDR"),
+        state_dir: id.firewall_dir(),
+    }
 }
 
 /// Starts all parts, with the clients of kubelet and proxy. Whichever ends before `stop` is told by what is returned,
@@ -111,13 +106,16 @@ pub(crate) fn start(
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
     let mut parts = JoinSet::new();
     if place.runtime.is_none() {
-        let mut settings = runtime(&place.data_dir);
+        let mut settings = runtime(&place.data_dir, place.id);
         settings.images.registries = Some(place.registries.clone());
         let serving = runtime::serve(settings, stop.clone());
         keep(&mut parts, "the container runtime", serving);
     }
     let serving = kubelet::serve(place.kubelet(papers), client, stop.clone());
     keep(&mut parts, "the kubelet", serving);
+    if place.firewall_rules {
+        tokio::spawn(firewall(place.id, place.runtime.is_none()).run(stop.clone()));
+    }
     let pods = CLUSTER_CIDR
         .parse()
         .map_err(|error| anyhow!("{CLUSTER_CIDR}: {error}"))?;

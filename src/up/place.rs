@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
+use super::holder::Holder;
+use super::identity::NodeId;
 use super::machine;
 
 /// What a node is started with.
@@ -14,6 +16,12 @@ pub(crate) struct Place {
     pub(crate) name: String,
     /// Its address.
     pub(crate) address: IpAddr,
+    /// Whether the address was detected, and so follows the machine's.
+    pub(crate) address_detected: bool,
+    /// What its pods' state and cgroups are named by.
+    pub(crate) id: NodeId,
+    /// Whether cluster traffic is allowed in the host's firewall.
+    pub(crate) firewall_rules: bool,
     /// Where everything is kept; absolute.
     pub(crate) data_dir: PathBuf,
     /// Another container runtime than the embedded one.
@@ -38,10 +46,13 @@ pub(crate) struct PlaceFlags {
     /// `<registry>/hosts.toml`
     #[arg(long, default_value = "/etc/containerd/certs.d")]
     registry_config_dir: PathBuf,
+    /// Do not add rules for cluster traffic to the host's firewall (Docker's iptables policy, ufw, firewalld, nftables)
+    #[arg(long)]
+    no_firewall_rules: bool,
 }
 
 impl PlaceFlags {
-    /// The node whose files are in `data_dir`.
+    /// The node whose files are in `data_dir`, which the caller has locked. Its ID and runtime are recorded there.
     ///
     /// # Errors
     /// This machine lacks something that a node needs; it is told what.
@@ -50,11 +61,19 @@ impl PlaceFlags {
         let absolute = |path: &Path| {
             std::path::absolute(path).with_context(|| format!("find {}", path.display()))
         };
+        let address = self.node_ip.map_or_else(machine::address, Ok)?;
+        let data_dir = std::fs::canonicalize(data_dir)
+            .with_context(|| format!("find {}", data_dir.display()))?;
+        // In this order: a runtime record without an ID marks a directory of release 565fbf1.
+        let id = NodeId::ensure(&data_dir)?;
+        Holder::new(self.container_runtime_endpoint.as_deref()).note(&data_dir)?;
         Ok(Place {
             name: self.node_name.clone().unwrap_or_else(machine::host_name),
-            address: self.node_ip.map_or_else(machine::address, Ok)?,
-            data_dir: std::fs::canonicalize(data_dir)
-                .with_context(|| format!("find {}", data_dir.display()))?,
+            address,
+            address_detected: self.node_ip.is_none(),
+            id,
+            firewall_rules: !self.no_firewall_rules,
+            data_dir,
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
         })

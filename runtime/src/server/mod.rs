@@ -7,6 +7,7 @@ mod events;
 mod exec;
 mod files;
 mod legacy;
+pub(crate) mod ownership;
 mod pod;
 mod recover;
 mod retry;

@@ -1,0 +1,178 @@
+//! A node's claim on its host. The pod bridge, the Service rules and the routes exist once in a network namespace, so
+//! only one node may use them at a time, and only that node may remove them.
+//!
+//! Three things make up the claim: an abstract socket, held while the process runs; the pods on the bridge, which
+//! outlive the process; and a record in the node's state directory of who made the claim.
+
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use anyhow::{Context, bail};
+use serde::{Deserialize, Serialize};
+
+use super::identity::NodeId;
+use super::place::Place;
+use super::{data_dir, node, teardown};
+
+const RECORD: &str = "claim.json";
+/// Abstract sockets belong to the network namespace.
+const SOCKET: &str = "pintle-node";
+
+/// Excludes other nodes from this network namespace for as long as it lives.
+#[derive(Debug)]
+pub(crate) struct NetworkLock(
+    #[expect(dead_code, reason = "the name goes with the socket")] UnixDatagram,
+);
+
+/// Which data directory a node ID is in use by.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) data_dir: PathBuf,
+    /// Device and inode, which tell the directory from a copy of it.
+    directory: (u64, u64),
+    /// The inode of the network namespace; none once another node has taken that over.
+    netns: Option<u64>,
+}
+
+/// Claims the host for a node that is about to start.
+///
+/// # Errors
+/// If another node runs here or still has pods here, or the data directory was moved away from under running pods.
+pub(crate) async fn take(place: &Place) -> anyhow::Result<NetworkLock> {
+    let (id, data_dir) = (place.id, place.data_dir.as_path());
+    let Some(lock) = NetworkLock::try_take()? else {
+        bail!(
+            "another Pintle node is running on this machine{}",
+            advice(id)
+        );
+    };
+    if let Some(old) = Record::read(id).filter(|record| record.is_moved())
+        && teardown::has_processes(id)
+    {
+        bail!(
+            "the data directory was moved from {} while its pods were running: move it back, \
+             or end them with `pintle down --data-dir {}`",
+            old.data_dir.display(),
+            data_dir.display()
+        );
+    }
+    for orphan in former_nodes(data_dir, Some(id)) {
+        inherit_firewall(orphan, id)?;
+        if teardown::orphan(orphan).await? > 0 {
+            let path = data_dir.display();
+            tracing::warn!(%path, "ended the pods of a deleted or replaced data directory");
+        }
+    }
+    if place.runtime.is_none() {
+        let settings = node::runtime(data_dir, id);
+        runtime::forget_foreign_pods(&settings, &id.cgroup_root())?;
+    }
+    if teardown::foreign_pods(data_dir, id).await? > 0 {
+        bail!(
+            "pods of another cluster are still running on this machine{}",
+            advice(id)
+        );
+    }
+    for (other, mut record) in neighbours(id) {
+        inherit_firewall(other, id)?;
+        record.netns = None;
+        record.write(other)?;
+    }
+    let record = Record {
+        data_dir: data_dir.to_string_lossy().as_ref().into(),
+        directory: directory(data_dir)?,
+        netns: Some(netns()?),
+    };
+    record.write(id)?;
+    Ok(lock)
+}
+
+/// The nodes, other than `current`, that were started from a directory at this path which has since gone.
+pub(crate) fn former_nodes(data_dir: &Path, current: Option<NodeId>) -> Vec<NodeId> {
+    let was_here = |id: &NodeId| match Record::read(*id) {
+        Some(record) => record.data_dir == data_dir && record.holds_network(),
+        None => *id == NodeId::legacy(data_dir),
+    };
+    let others = NodeId::all().into_iter().filter(|id| Some(*id) != current);
+    others.filter(was_here).collect()
+}
+
+impl NetworkLock {
+    /// None if a node is running in this network namespace.
+    pub(crate) fn try_take() -> anyhow::Result<Option<Self>> {
+        match UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(SOCKET)?) {
+            Ok(socket) => Ok(Some(Self(socket))),
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(None),
+            Err(error) => Err(error).context("failed to lock the network namespace"),
+        }
+    }
+}
+
+impl Record {
+    /// None if the node has not started since boot, or was started by release 565fbf1.
+    pub(crate) fn read(id: NodeId) -> Option<Self> {
+        serde_json::from_slice(&fs::read(id.state_dir().join(RECORD)).ok()?).ok()
+    }
+
+    /// Whether `data_dir` is the directory that made the claim, under any name.
+    pub(crate) fn is_of(&self, data_dir: &Path) -> bool {
+        directory(data_dir).is_ok_and(|found| found == self.directory)
+    }
+
+    /// Whether the directory has left the path that the node's shims write to.
+    pub(crate) fn is_moved(&self) -> bool {
+        !self.is_of(&self.data_dir)
+    }
+
+    /// Whether this node was the last to set up the current network namespace.
+    pub(crate) fn holds_network(&self) -> bool {
+        self.netns.is_some() && self.netns == netns().ok()
+    }
+
+    fn write(&self, id: NodeId) -> anyhow::Result<()> {
+        let path = id.state_dir().join(RECORD);
+        let write = || {
+            fs::create_dir_all(id.state_dir())?;
+            data_dir::write_private(&path, &serde_json::to_string(self)?)
+        };
+        write().with_context(|| format!("failed to write {}", path.display()))
+    }
+}
+
+/// The other nodes that hold this network namespace by their records.
+fn neighbours(id: NodeId) -> Vec<(NodeId, Record)> {
+    let others = NodeId::all().into_iter().filter(|other| *other != id);
+    let records = others.filter_map(|other| Some((other, Record::read(other)?)));
+    records
+        .filter(|(_, record)| record.holds_network())
+        .collect()
+}
+
+/// How to end the cluster that is in the way.
+fn advice(id: NodeId) -> String {
+    let directory = match neighbours(id).first() {
+        Some((_, record)) => record.data_dir.display().to_string(),
+        None => "<its data directory>".to_owned(),
+    };
+    format!(": end it with `pintle down --data-dir {directory}`, or use --no-node")
+}
+
+/// Whichever node has the network also removes the firewall exceptions that an earlier one made.
+fn inherit_firewall(from: NodeId, to: NodeId) -> io::Result<()> {
+    if !from.firewall_dir().exists() || to.firewall_dir().exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(to.state_dir())?;
+    fs::rename(from.firewall_dir(), to.firewall_dir())
+}
+
+fn directory(path: &Path) -> io::Result<(u64, u64)> {
+    fs::metadata(path).map(|metadata| (metadata.dev(), metadata.ino()))
+}
+
+fn netns() -> io::Result<u64> {
+    fs::metadata("/proc/self/ns/net").map(|metadata| metadata.ino())
+}

@@ -1,0 +1,106 @@
+//! The data directory of `pintle up` and `pintle join`: its creation, its durable files, and its removal.
+//!
+//! The directory may be one that the user also keeps files in. A purge removes only the entries that Pintle creates,
+//! and of those only the ones that were not there before the first start.
+
+#[cfg(test)]
+mod tests;
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use anyhow::Context;
+
+use super::{holder, identity, lock};
+
+/// Lists the entries that were there first, one on each line.
+const PREEXISTING: &str = "pintle.preexisting";
+
+/// What Pintle creates, in the order of removal: what may hold a mount point first, so that a purge that fails on one
+/// has removed no cluster state, and the markers last, so that it can be repeated.
+const ENTRIES: [&str; 10] = [
+    "kubelet",
+    "runtime",
+    "logs",
+    "store",
+    "admin.kubeconfig",
+    "pki",
+    holder::NAME,
+    identity::NAME,
+    PREEXISTING,
+    lock::NAME,
+];
+
+/// Whether Pintle has been started on a directory.
+pub(crate) fn exists(path: &Path) -> bool {
+    // A backup may leave the lock file out. A CA alone proves nothing: other programs have a `pki/ca.crt`, too.
+    let has = |name: &str| path.join(name).exists();
+    has(lock::NAME) || has(holder::NAME) || (has("store/member") && has("pki/ca.crt"))
+}
+
+/// Creates the directory for its owner only, or notes what an existing one already holds.
+pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
+    let create = || {
+        let path = &std::path::absolute(path)?;
+        let missing = path.ancestors().take_while(|path| !path.exists()).count();
+        let mut builder = fs::DirBuilder::new();
+        builder.recursive(true).mode(0o700).create(path)?;
+        path.ancestors().take(missing).try_for_each(sync_parent)?;
+        let found = ENTRIES.map(|name| path.join(name).symlink_metadata().is_ok().then_some(name));
+        let mut found: Vec<&str> = found.into_iter().flatten().collect();
+        // A restored store is the cluster's.
+        found.retain(|name| *name != "store" || !path.join("store/member").exists());
+        if exists(path) || found.is_empty() || found.contains(&PREEXISTING) {
+            return Ok(());
+        }
+        write_private(&path.join(PREEXISTING), &found.join("\n"))
+    };
+    create().with_context(|| format!("failed to create {}", path.display()))
+}
+
+/// Removes the cluster's files, and the directory if it is then empty and no mount point. Returns the entries that stay.
+///
+/// # Errors
+/// If something is mounted in what is to be removed; nothing behind a mount point is touched.
+pub(crate) fn purge(path: &Path) -> io::Result<Vec<String>> {
+    let preexisting = match fs::read_to_string(path.join(PREEXISTING)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        read => read?,
+    };
+    for name in ENTRIES {
+        if !preexisting.lines().any(|line| line == name) {
+            sys::fs::remove_tree(&path.join(name))?;
+        }
+    }
+    let names =
+        fs::read_dir(path)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+    let mut kept = names.collect::<io::Result<Vec<String>>>()?;
+    kept.sort();
+    if kept.is_empty() && !sys::fs::is_mount_point(path)? {
+        fs::remove_dir(path)?;
+    }
+    Ok(kept)
+}
+
+/// Replaces a file atomically and durably; only its owner may read it.
+pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
+    let temporary = path.with_extension("new");
+    let mut options = File::options();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(&temporary)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(temporary, path)?;
+    sync_parent(path)
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    let absolute = std::path::absolute(path)?;
+    match File::open(absolute.parent().unwrap_or(&absolute)) {
+        // A directory that may be written but not read cannot be opened for an fsync.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        parent => parent?.sync_all(),
+    }
+}
