@@ -7,6 +7,7 @@
 
 mod daily;
 mod heal;
+mod host;
 mod leaks;
 mod lesson;
 mod security;

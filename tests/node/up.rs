@@ -272,7 +272,7 @@ fn spawn(data_dir: &Path, flags: &[String], folder: &tempfile::TempDir) -> Child
         .unwrap()
 }
 
-fn tail(log: &str) -> String {
+pub(crate) fn tail(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     lines[lines.len().saturating_sub(30)..].join("\n")
 }

@@ -80,7 +80,7 @@ fn last_of_table(arguments: &[String]) -> Option<(Range<usize>, &str)> {
     })
 }
 
-fn cargo(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
+pub(crate) fn cargo(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
     let status = crate::cargo()
         .args(arguments)
         .current_dir(workspace)

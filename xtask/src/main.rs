@@ -1,11 +1,13 @@
 //! The project's own tasks, started as `cargo xtask <task>`: one file per task.
 
 mod bench;
+mod checkout;
 mod ci;
 mod codegen;
 mod failures;
 mod kinds;
 mod peers;
+mod upgrade;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -36,6 +38,8 @@ enum Task {
     },
     /// Install the real etcd's programs, which the tests compare ours with
     Peers,
+    /// Build the last release, and upgrade a cluster with running pods from it to this build (as root)
+    Upgrade,
 }
 
 fn main() -> anyhow::Result<()> {
@@ -47,6 +51,7 @@ fn main() -> anyhow::Result<()> {
         Task::Kinds => kinds::run(&workspace),
         Task::Bench { arguments } => bench::run(&workspace, &arguments),
         Task::Peers => peers::run(&workspace),
+        Task::Upgrade => upgrade::run(&workspace),
     }
 }
 

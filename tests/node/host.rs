@@ -1,0 +1,85 @@
+//! Pintle and its host: other clusters, the user's files, firewalls, a changing address, and an upgrade.
+//!
+//! The scripts start and stop Pintle themselves, with the helper `host/host.sh`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use harness::{netns, script};
+
+use crate::up::{IMAGE, tail};
+
+/// The binary of the last release; `cargo xtask upgrade` builds it.
+const RELEASED: &str = "PINTLE_RELEASED_BINARY";
+
+/// Runs a script on a machine of its own, and takes down every data directory that it has used.
+fn run(test: &str, text: &str) {
+    if !netns::alone(&format!("host::{test}")).unwrap() {
+        return;
+    }
+    netns::machine().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    harness::image::write(folder, IMAGE).unwrap();
+    let helper = folder.join("host");
+    fs::write(&helper, include_str!("host/host.sh")).unwrap();
+    fs::set_permissions(&helper, fs::Permissions::from_mode(0o755)).unwrap();
+    let kubectl = harness::peers::kubectl().unwrap();
+    let (home, tools) = (folder.display(), kubectl.parent().unwrap().display());
+    let path = format!("{home}:{tools}:{}", std::env::var("PATH").unwrap());
+    let pintle = harness::binary("pintle").unwrap();
+    let released = std::env::var(RELEASED).unwrap_or_default();
+    let environment = [
+        ("PATH", path.as_str()),
+        ("HOME", folder.to_str().unwrap()),
+        ("KUBECONFIG", "kubeconfig"),
+        ("PINTLE", pintle.to_str().unwrap()),
+        ("RELEASED", &released),
+        (
+            "FIXTURES",
+            concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures"),
+        ),
+    ];
+    // A paragraph builds on the ones before it, so the first that fails is the last. Padding keeps line numbers right.
+    let mut padding = String::new();
+    let result = text.split_inclusive("\n\n").try_fold(0, |_, paragraph| {
+        let padded = padding.clone() + paragraph;
+        padding += &"\n".repeat(paragraph.lines().count());
+        script::run(&padded, folder, &environment, "")
+    });
+    let log = fs::read_to_string(folder.join("log")).unwrap_or_default();
+    let cleaned = script::run("$ host clean", folder, &environment, "");
+    if let Err(differences) = result.and(cleaned) {
+        panic!("{differences}\nthe end of the log:\n{}", tail(&log));
+    }
+}
+
+#[test]
+fn down_removes_only_what_the_cluster_owns() {
+    let text = include_str!("host/ownership.txt");
+    run("down_removes_only_what_the_cluster_owns", text);
+}
+
+#[test]
+fn pods_work_behind_a_default_deny_firewall() {
+    let text = include_str!("host/firewall.txt");
+    run("pods_work_behind_a_default_deny_firewall", text);
+}
+
+#[test]
+fn the_cluster_follows_the_address_of_its_machine() {
+    let text = include_str!("host/address.txt");
+    run("the_cluster_follows_the_address_of_its_machine", text);
+}
+
+#[test]
+fn an_upgrade_adopts_running_pods() {
+    let text = include_str!("host/upgrade.txt");
+    run("an_upgrade_adopts_running_pods", text);
+}
+
+#[test]
+fn a_released_data_directory_opens_whole() {
+    let text = include_str!("host/released.txt");
+    run("a_released_data_directory_opens_whole", text);
+}
