@@ -1,5 +1,6 @@
 //! One request, after its path, its query and its sender are known.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use api::resources::Subresource;
@@ -9,12 +10,14 @@ use jiff::Timestamp;
 use parking_lot::Mutex;
 
 use crate::authn::User;
+use crate::cache::Cache;
 use crate::chain::info::Info;
 use crate::chain::media::Accepted;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::registry::Endpoint;
 use crate::shared::Shared;
+use crate::storage::Store;
 
 /// What a verb gets.
 #[derive(Debug)]
@@ -95,21 +98,26 @@ impl Call {
         self.endpoint.rest(&self.info.namespace, &self.info.name)
     }
 
-    /// Nothing is stored (`dryRun=All`).
+    /// Whether the request is a dry run, by its query or by the options in its body.
     ///
     /// # Errors
-    /// It says something else.
+    /// The query has a `dryRun` value other than `All`.
     pub fn is_dry(&self) -> Result<bool> {
-        let mut is_dry = false;
-        for value in self.query.all("dryRun") {
-            if value != "All" {
-                return Err(Status::bad_request(format!(
-                    "dryRun: Unsupported value: {value:?}: supported values: \"All\""
-                )));
-            }
-            is_dry = true;
+        if let Some(value) = self.query.all("dryRun").find(|value| *value != "All") {
+            return Err(Status::bad_request(format!(
+                "dryRun: Unsupported value: {value:?}: supported values: \"All\""
+            )));
         }
-        Ok(is_dry)
+        Ok(self.query.is_dry_run())
+    }
+
+    /// The store for every write that this request causes. In a dry run it discards them.
+    pub(crate) fn store<'a>(&self, cache: &'a Cache) -> Cow<'a, Store> {
+        if self.query.is_dry_run() {
+            Cow::Owned(cache.store().dry_run())
+        } else {
+            Cow::Borrowed(cache.store())
+        }
     }
 
     /// What becomes of fields that are none.

@@ -39,7 +39,7 @@ use crate::verb::frames::Frames;
 use crate::verb::list::Selector;
 use crate::verb::options::ListOptions;
 use crate::verb::{
-    bind, create, delete, get, list, patch, review, scale, update, watch as watching,
+    bind, create, delete, get, list, patch, review, scale, update, watch as watching, write_options,
 };
 use crate::{aggregate, chain, connect, documents, health, metrics};
 pub use own::Gvr;
@@ -361,6 +361,7 @@ impl Server {
         let is_custom = call.endpoint.custom.is_some();
         let has =
             |verb| verbs.has(verb) || (is_custom && matches!(verb, Verb::Update | Verb::Patch));
+        write_options::validate(call)?;
         let cache = &*self.cache;
         let is_create = call.info.verb == "create" && has(Verb::Create);
         // To the end of the request.

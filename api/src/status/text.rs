@@ -37,7 +37,8 @@ pub fn quoted_list<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 /// Whether a character is shown as it is: letters, marks, numbers, punctuation and symbols; both languages take the same categories.
-pub(crate) fn printable(c: char) -> bool {
+#[must_use]
+pub fn printable(c: char) -> bool {
     // A mark is escaped by Rust only at the start of a text, so that it is asked about behind a letter.
     let mut text = [0; 5];
     text[0] = b'x';

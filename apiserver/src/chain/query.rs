@@ -1,11 +1,14 @@
 //! The query of a request.
 
 use std::borrow::Cow;
+use std::sync::OnceLock;
 
 /// The parameters of a query, in their order.
 #[derive(Clone, Debug, Default)]
 pub struct Query {
     pairs: Vec<(String, String)>,
+    /// Set if the request is a dry run, by its query or by the options in its body. Never unset.
+    dry_run: OnceLock<()>,
 }
 
 impl Query {
@@ -14,11 +17,27 @@ impl Query {
     pub fn read(text: &str) -> Self {
         let pairs = form_urlencoded::parse(text.as_bytes());
         let owned = |text: Cow<'_, str>| text.into_owned();
-        Self {
+        let query = Self {
             pairs: pairs
                 .map(|(key, value)| (owned(key), owned(value)))
                 .collect(),
+            dry_run: OnceLock::new(),
+        };
+        // Any value counts, so that an invalid one cannot cause a write.
+        if query.get("dryRun").is_some() {
+            query.set_dry_run();
         }
+        query
+    }
+
+    /// Whether the request is a dry run.
+    pub(crate) fn is_dry_run(&self) -> bool {
+        self.dry_run.get().is_some()
+    }
+
+    /// Makes the rest of the request a dry run, including the calls that the server makes on its behalf.
+    pub(crate) fn set_dry_run(&self) {
+        self.dry_run.get_or_init(|| ());
     }
 
     /// The first value of a parameter.

@@ -42,6 +42,8 @@ pub struct Store {
     pub(super) watch: WatchClient<Route>,
     /// Where it is written down how long calls take.
     timings: Option<Arc<Timings>>,
+    /// Writes check their condition and change nothing.
+    is_dry_run: bool,
 }
 
 impl std::fmt::Debug for Store {
@@ -129,6 +131,7 @@ impl Store {
             maintenance: MaintenanceClient::new(route.clone()),
             watch: WatchClient::new(route).max_decoding_message_size(ANSWER_BYTES_MAX),
             timings: None,
+            is_dry_run: false,
         }
     }
 
@@ -138,6 +141,17 @@ impl Store {
         Self {
             timings: Some(timings),
             ..Self::new(route)
+        }
+    }
+
+    /// A handle to the same store on which `create`, `update` and `delete` check their condition and change
+    /// nothing. They succeed with the key's current revision, which is 0 if the key does not exist.
+    #[must_use]
+    pub fn dry_run(&self) -> Self {
+        Self {
+            timings: None,
+            is_dry_run: true,
+            ..self.clone()
         }
     }
 
@@ -254,6 +268,15 @@ impl Store {
         revision: i64,
         put: Option<(Bytes, i64)>,
     ) -> Result<Outcome, StoreError> {
+        if self.is_dry_run {
+            let (stored, _) = self.get(key).await?;
+            let current = stored.as_ref().map_or(0, |stored| stored.revision);
+            return Ok(if current == revision {
+                Ok(current)
+            } else {
+                Err(Current { stored })
+            });
+        }
         let key = Bytes::copy_from_slice(key);
         let request = match put {
             Some((value, lease)) => Request::RequestPut(PutRequest {

@@ -1,7 +1,6 @@
 //! Server-side apply: PATCH with the fields that somebody wants an object to have.
 
 use api::status::Reason;
-use api::status::field::{Error, Path};
 use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
@@ -29,10 +28,6 @@ const TRIES: usize = 8;
 /// # Errors
 /// Others own what would change; the object is refused.
 pub async fn apply(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    if call.query.text("fieldManager").is_empty() {
-        let error = Error::required(&Path::new("fieldManager"), "is required for apply patch");
-        return Err(Status::invalid("meta.k8s.io", "PatchOptions", "", &[error]));
-    }
     let force = call.query.flag("force");
     let read = api::wire::yaml::read_any(body);
     let read =

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::store::{self, Change};
-use super::{delete, deletion};
+use super::{delete, deletion, write_options};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
@@ -131,6 +131,8 @@ fn set_condition(pod: &mut Value, call: &Call) {
 pub async fn evict(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
     let expected = expected(Gvk::new("policy", "v1", "Eviction"))?;
     let mut eviction = decode::object(call, body, &expected)?;
+    // Before anything else, because these options can make the request a dry run.
+    let options = write_options::read_delete(&eviction["deleteOptions"], call)?;
     let named = object::name(&eviction);
     if !named.is_empty() && named != call.info.name {
         return Err(Status::bad_request(
@@ -154,7 +156,6 @@ pub async fn evict(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
         let why = "Cannot evict pod as it would violate the pod's disruption budget.";
         return Err(Status::too_many_requests(why, 10));
     }
-    let options = delete::read_options(&eviction["deleteOptions"], call)?;
     // The eviction was judged; its deletion is not judged once more.
     delete::remove_judged(cache, call, &rest, &call.info.name, &options).await?;
     Ok(answer::encoded(201, call.accepted.encoding, &done()))

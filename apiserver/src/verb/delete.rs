@@ -1,17 +1,15 @@
 //! DELETE: of one object, and of a collection.
 
-use api::schema::builtin;
-use api::status::field::{Error, Path};
 use bytes::Bytes;
 use http::Response;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::admit::Admission;
-use super::decode::{self, Expected};
 use super::deletion::{self, Manners, Options, Propagation, Step};
 use super::list::{self, Selector};
 use super::options::ListOptions;
 use super::store::{self, Change, Written};
+use super::{strategy, write_options};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
@@ -21,12 +19,17 @@ use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
 
+pub use super::write_options::read_delete as read_options;
+
+/// The warning for a Job that is deleted without a propagation policy.
+const JOB_ORPHANS: &str = "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning";
+
 /// Deletes the object that the path names.
 ///
 /// # Errors
 /// It is not there, or not the one that is meant.
 pub async fn delete(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let options = options(call, body)?;
+    let options = write_options::delete(call, body)?;
     let gone = remove(cache, call, &call.rest(), &call.info.name, &options).await?;
     let Written {
         object, is_deleted, ..
@@ -45,7 +48,9 @@ pub async fn delete(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response
             &status.to_value(),
         ));
     }
-    answer::object(call, 200, &object)
+    // Only clients that use the deprecated option get 202 for a deletion that has not finished.
+    let is_accepted = !is_deleted && options.orphans == Some(false);
+    answer::object(call, if is_accepted { 202 } else { 200 }, &object)
 }
 
 /// Deletes one object, or marks it.
@@ -89,6 +94,9 @@ async fn remove_if(
     may: impl Fn(&Value) -> Result<()>,
 ) -> Result<Written> {
     let endpoint = &call.endpoint;
+    if options.is_dry {
+        call.query.set_dry_run();
+    }
     let mut options = options.clone();
     let mut marked: Option<Written> = None;
     loop {
@@ -109,6 +117,7 @@ async fn remove_if(
             let cleaned =
                 custom::is_definition(endpoint).then(|| custom::marked(&found.object, call.now));
             let object = cleaned.as_ref().unwrap_or(&found.object);
+            let options = effective(call, object, &options);
             Ok(
                 match deletion::step(object, &options, manners(call, object), call.now) {
                     Step::Delete => Change::Delete,
@@ -136,7 +145,8 @@ async fn remove_if(
             },
             (written, _) => written?,
         };
-        if !again || written.is_deleted || options.is_dry {
+        // A dry run has not stored the mark that the second step would look for.
+        if !again || written.is_deleted || call.query.is_dry_run() {
             return Ok(written);
         }
         // Its time is up: it has been marked, so that whoever watches sees it, and goes.
@@ -185,8 +195,28 @@ fn manners(call: &Call, object: &Value) -> Manners {
     }
 }
 
-/// How long a pod gets: what it asks for, nothing if it runs nowhere or has ended.
-fn pod_grace(pod: &Value) -> i64 {
+/// The options that apply to one object, after the defaults and overrides of its kind.
+fn effective(call: &Call, object: &Value, asked: &Options) -> Options {
+    let mut options = asked.clone();
+    let resource = (&*call.endpoint.group, &*call.endpoint.plural);
+    if resource == ("", "pods") && !object::is_deleting(object) && !is_running(object) {
+        options.grace = Some(0);
+    }
+    if asked.propagation.is_some() || asked.orphans.is_some() {
+        return options;
+    }
+    if resource == ("batch", "jobs") {
+        call.warn(JOB_ORPHANS);
+    }
+    let is_foreground = object::finalizers(object).any(|name| name == deletion::FOREGROUND);
+    if strategy::orphans_by_default(&call.endpoint) && !is_foreground {
+        options.propagation = Some(Propagation::Orphan);
+    }
+    options
+}
+
+/// Whether a pod is bound to a node and has not terminated.
+fn is_running(pod: &Value) -> bool {
     let is_bound = pod["spec"]["nodeName"]
         .as_str()
         .is_some_and(|node| !node.is_empty());
@@ -194,102 +224,15 @@ fn pod_grace(pod: &Value) -> i64 {
         pod["status"]["phase"].as_str(),
         Some("Failed" | "Succeeded")
     );
-    if !is_bound || has_ended {
-        return 0;
-    }
+    is_bound && !has_ended
+}
+
+/// The grace period that a pod asks for.
+fn pod_grace(pod: &Value) -> i64 {
     let asked = pod["spec"]["terminationGracePeriodSeconds"]
         .as_i64()
         .unwrap_or(30);
     if asked < 0 { 1 } else { asked }
-}
-
-/// The options of a deletion: of the body, or else of the query.
-fn options(call: &Call, body: &Bytes) -> Result<Options> {
-    let value = if body.is_empty() {
-        from_query(call)?
-    } else {
-        let kind = api::schema::Gvk::new("", "v1", "DeleteOptions");
-        let id = builtin()
-            .kind(&kind)
-            .ok_or_else(|| Status::internal("DeleteOptions are not known"))?;
-        let expected = Expected {
-            kind,
-            schema: (builtin(), id),
-        };
-        decode::options(call, body, &expected)?
-    };
-    read_options(&value, call)
-}
-
-/// Reads and checks options.
-///
-/// # Errors
-/// They are none, or contradict each other.
-pub fn read_options(value: &Value, call: &Call) -> Result<Options> {
-    let mut options = Options {
-        grace: value["gracePeriodSeconds"].as_i64(),
-        orphans: value["orphanDependents"].as_bool(),
-        uid: value["preconditions"]["uid"].as_str().map(str::to_owned),
-        revision: value["preconditions"]["resourceVersion"]
-            .as_str()
-            .map(str::to_owned),
-        is_dry: call.is_dry()?,
-        ..Options::default()
-    };
-    let mut errors = Vec::new();
-    if let Some(text) = value["propagationPolicy"].as_str() {
-        options.propagation = match text {
-            "Orphan" => Some(Propagation::Orphan),
-            "Background" => Some(Propagation::Background),
-            "Foreground" => Some(Propagation::Foreground),
-            other => {
-                let supported = ["Background", "Foreground", "Orphan"];
-                errors.push(Error::not_supported(
-                    &Path::new("propagationPolicy"),
-                    other,
-                    supported,
-                ));
-                None
-            }
-        };
-        if options.orphans.is_some() {
-            let why = "orphanDependents and deletionPropagation cannot be both set";
-            errors.push(Error::invalid(&Path::new("propagationPolicy"), text, why));
-        }
-    }
-    for dry in value["dryRun"].as_array().into_iter().flatten() {
-        match dry.as_str() {
-            Some("All") => options.is_dry = true,
-            other => errors.push(Error::not_supported(
-                &Path::new("dryRun"),
-                other.unwrap_or_default(),
-                ["All"],
-            )),
-        }
-    }
-    if errors.is_empty() {
-        return Ok(options);
-    }
-    Err(Status::invalid("meta.k8s.io", "DeleteOptions", "", &errors))
-}
-
-fn from_query(call: &Call) -> Result<Value> {
-    let bad = |why: String| Status::bad_request(why);
-    let mut value = json!({});
-    if let Some(seconds) = call.query.number("gracePeriodSeconds").map_err(bad)? {
-        value["gracePeriodSeconds"] = seconds.into();
-    }
-    if let Some(policy) = call
-        .query
-        .get("propagationPolicy")
-        .filter(|text| !text.is_empty())
-    {
-        value["propagationPolicy"] = policy.into();
-    }
-    if call.query.get("orphanDependents").is_some() {
-        value["orphanDependents"] = call.query.flag("orphanDependents").into();
-    }
-    Ok(value)
 }
 
 /// Deletes the objects of a collection that are meant.
@@ -297,7 +240,7 @@ fn from_query(call: &Call) -> Result<Value> {
 /// # Errors
 /// The options are none; an object cannot be deleted.
 pub async fn delete_collection(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let options = options(call, body)?;
+    let options = write_options::delete(call, body)?;
     let listing = ListOptions::read(&call.query, false)?;
     let selector = Selector::of(call, &listing)?;
     let listed = list::list(cache, call, &listing, &selector).await?;

@@ -17,5 +17,7 @@ pub mod review;
 pub mod rules;
 pub mod scale;
 pub mod store;
+mod strategy;
 pub mod update;
 pub mod watch;
+pub(crate) mod write_options;

@@ -3,7 +3,6 @@
 use api::patch::{self, PatchError};
 use api::schema::{Schema, TypeId};
 use api::status::Reason;
-use api::status::field::{Error, Path};
 use bytes::Bytes;
 use http::Response;
 use http::header::CONTENT_TYPE;
@@ -41,13 +40,6 @@ pub async fn patch(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
     if media(call) == apply::YAML {
         return apply::apply(cache, call, body).await;
     }
-    if call.query.get("force").is_some() {
-        let error = Error::forbidden(
-            &Path::new("force"),
-            "may not be specified for non-apply patch",
-        );
-        return Err(Status::invalid("meta.k8s.io", "PatchOptions", "", &[error]));
-    }
     let expected = Expected {
         kind: call.endpoint.gvk(),
         schema: call.schema()?,
@@ -67,7 +59,7 @@ pub async fn patch(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
 }
 
 /// The media type of the body.
-fn media(call: &Call) -> &str {
+pub(super) fn media(call: &Call) -> &str {
     let header = call.headers.get(CONTENT_TYPE);
     let header = header
         .and_then(|value| value.to_str().ok())

@@ -68,22 +68,20 @@ pub async fn create(
 ) -> Result<Value> {
     let key = key(cache, call, rest);
     let claims = service::claim(cache, call, None, &mut object).await?;
-    if call.is_dry()? {
-        return match cache.store().get(key.as_bytes()).await? {
-            (None, _) => Ok(object),
-            (Some(_), _) => Err(exists(call, &object)),
-        };
-    }
+    let store = call.store(cache);
     let outcome = match encode(call, &mut object) {
         Ok(value) => {
-            let created = cache.store().create(key.as_bytes(), value, lease).await;
+            let created = store.create(key.as_bytes(), value, lease).await;
             created.map_err(Status::from)
         }
         Err(status) => Err(status),
     };
     match outcome {
         Ok(Ok(revision)) => {
-            set_revision(&mut object, revision);
+            // A dry run assigns no revision.
+            if revision != 0 {
+                set_revision(&mut object, revision);
+            }
             Ok(object)
         }
         Ok(Err(_)) => {
@@ -155,7 +153,7 @@ async fn write(
     mut decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
     let key = key(cache, call, rest);
-    let is_dry = call.is_dry()?;
+    let store = call.store(cache);
     let mut found = cached(cache, call, rest)?;
     // What the cache has may be old: a refusal counts only when it is of what the store has.
     let mut is_fresh = false;
@@ -201,28 +199,11 @@ async fn write(
                     is_created: false,
                 });
             }
-            Change::Write(mut object) if is_dry => {
-                let old = found.as_ref().map(|found| &found.object);
-                service::claim(cache, call, old, &mut object).await?;
-                return Ok(Written {
-                    object,
-                    is_deleted: false,
-                    is_created: before == 0,
-                });
-            }
-            Change::Delete if is_dry => {
-                return Ok(Written {
-                    object: found.map(|found| found.object).unwrap_or_default(),
-                    is_deleted: true,
-                    is_created: false,
-                });
-            }
             Change::Write(mut object) => {
                 let old = found.as_ref().map(|found| &found.object);
                 let claims = service::claim(cache, call, old, &mut object).await?;
                 let outcome = match encode(call, &mut object) {
                     Ok(value) => {
-                        let store = cache.store();
                         let written = store.update(key.as_bytes(), before, value, lease).await;
                         written.map_err(Status::from)
                     }
@@ -235,7 +216,7 @@ async fn write(
                 (outcome?, object, false)
             }
             Change::Delete => {
-                let outcome = cache.store().delete(key.as_bytes(), before).await?;
+                let outcome = store.delete(key.as_bytes(), before).await?;
                 let last = found.as_ref().map(|found| found.object.clone());
                 if let (Ok(_), Some(last)) = (&outcome, &last) {
                     service::release(cache, call, last).await;

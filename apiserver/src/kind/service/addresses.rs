@@ -47,10 +47,6 @@ pub(super) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
 /// # Errors
 /// The store cannot be written.
 pub(super) async fn take(cache: &Cache, call: &Call, ip: IpAddr, of: (&str, &str)) -> Result<bool> {
-    let name = ip.to_string();
-    if call.is_dry()? {
-        return Ok(cache.bucket("ipaddresses").get(&name).is_none());
-    }
     // The write of an address is a write within the write of a service.
     let made = Box::pin(create::insert(
         cache,

@@ -40,7 +40,7 @@ async fn give_back(cache: &Cache, call: &Call, (ips, numbers): (Vec<String>, Vec
         addresses::give_back(cache, call, &ip).await;
     }
     if !numbers.is_empty() {
-        ports::give_back(cache, &call.shared.ranges.ports, &numbers).await;
+        ports::give_back(cache, call, &numbers).await;
     }
 }
 
@@ -85,9 +85,6 @@ pub async fn claim(
     let numbers = held_ports(now);
     claims.freed.1 = held_ports(before);
     claims.freed.1.retain(|port| !numbers.contains(port));
-    if call.is_dry()? {
-        claims = Claims::default();
-    }
     Ok(claims)
 }
 
@@ -294,8 +291,7 @@ async fn claim_ports(
         return Ok(());
     }
     let ports = Path::new("spec.ports");
-    let given = match ports::take(cache, &call.shared.ranges.ports, &wishes, call.is_dry()?).await?
-    {
+    let given = match ports::take(cache, call, &wishes).await? {
         Ok(given) => given,
         Err((at, why)) => {
             let place = places

@@ -14,8 +14,9 @@ use serde_json::{Value, json};
 
 use super::held_ports;
 use crate::cache::Cache;
+use crate::call::Call;
 use crate::fault::{Result, Status};
-use crate::storage::{Current, Stored, encoding};
+use crate::storage::{Current, Store, Stored, encoding};
 
 const KEY: &str = "ranges/servicenodeports";
 /// How often the bitmap may change under a write.
@@ -74,13 +75,13 @@ pub(super) enum Taken {
 /// The inner error: one cannot be had, with its place. The outer: the store cannot be written.
 pub(super) async fn take(
     cache: &Cache,
-    range: &RangeInclusive<u16>,
+    call: &Call,
     wishes: &[Wish],
-    is_dry: bool,
 ) -> Result<std::result::Result<Vec<u16>, (usize, Taken)>> {
+    let range = &call.shared.ranges.ports;
     let mut given = Vec::new();
     let mut refused = None;
-    change(cache, range, is_dry, |bitmap| {
+    change(cache, &call.store(cache), range, |bitmap| {
         given.clear();
         refused = None;
         for (at, wish) in wishes.iter().enumerate() {
@@ -135,8 +136,9 @@ fn one(
 }
 
 /// Gives ports back.
-pub(super) async fn give_back(cache: &Cache, range: &RangeInclusive<u16>, ports: &[u16]) {
-    let done = change(cache, range, false, |bitmap| {
+pub(super) async fn give_back(cache: &Cache, call: &Call, ports: &[u16]) {
+    let (store, range) = (call.store(cache), &call.shared.ranges.ports);
+    let done = change(cache, &store, range, |bitmap| {
         for port in ports.iter().filter(|port| range.contains(port)) {
             bitmap.set(usize::from(port - range.start()), false);
         }
@@ -151,27 +153,23 @@ pub(super) async fn give_back(cache: &Cache, range: &RangeInclusive<u16>, ports:
 /// Changes the bitmap unless somebody else does meanwhile, else again; whether to write says `change`.
 pub(super) async fn change(
     cache: &Cache,
+    store: &Store,
     range: &RangeInclusive<u16>,
-    is_dry: bool,
     mut change: impl FnMut(&mut Bitmap) -> bool,
 ) -> Result<()> {
     let key = format!("{}{KEY}", cache.prefix());
     let shown = format!("{}-{}", range.start(), range.end());
-    let (mut found, _) = cache.store().get(key.as_bytes()).await?;
+    let (mut found, _) = store.get(key.as_bytes()).await?;
     for _ in 0..TRIES {
         let known = found.as_ref().and_then(|stored| read(stored, &shown));
         let mut bitmap = known.unwrap_or_else(|| of_services(cache, range));
-        if !change(&mut bitmap) || is_dry {
+        if !change(&mut bitmap) {
             return Ok(());
         }
         let value = encoding::encode(&mut written(&bitmap, &shown), true);
         let value = value.map_err(Status::internal)?;
         let revision = found.as_ref().map_or(0, |stored| stored.revision);
-        match cache
-            .store()
-            .update(key.as_bytes(), revision, value, 0)
-            .await?
-        {
+        match store.update(key.as_bytes(), revision, value, 0).await? {
             Ok(_) => return Ok(()),
             Err(Current { stored }) => found = stored,
         }

@@ -113,7 +113,7 @@ async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
     let wanted = ports::of_services(cache, range);
     let size = usize::from(range.end() - range.start()) + 1;
     let mut seen = ports::Bitmap::default();
-    ports::change(cache, range, false, |bitmap| {
+    ports::change(cache, cache.store(), range, |bitmap| {
         seen = ports::Bitmap::default();
         let mut is_changed = false;
         for at in 0..size {

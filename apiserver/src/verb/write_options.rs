@@ -1,0 +1,154 @@
+//! The options of writes: `CreateOptions`, `UpdateOptions`, `PatchOptions` and `DeleteOptions`.
+//!
+//! Verbs do not branch on dry run. It is recorded once on the request, and [`Call::store`] then hands out a store
+//! that discards writes.
+
+use api::schema::{Gvk, builtin};
+use api::status::field::{Error, Path};
+use api::status::text::printable;
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use super::decode::{self, Expected};
+use super::deletion::{Options, Propagation};
+use super::{apply, patch};
+use crate::call::Call;
+use crate::chain::query::Query;
+use crate::fault::{Result, Status};
+
+/// The longest `fieldManager`, in bytes.
+const MANAGER_MAX: usize = 128;
+
+/// Validates the query of a create, an update or a patch.
+pub(crate) fn validate(call: &Call) -> Result<()> {
+    let kind = match call.info.verb {
+        "create" => "CreateOptions",
+        "update" => "UpdateOptions",
+        "patch" => "PatchOptions",
+        _ => return Ok(()),
+    };
+    let query = &call.query;
+    let mut errors = Vec::new();
+    let (manager, path) = (query.text("fieldManager"), Path::new("fieldManager"));
+    if call.info.verb == "patch" {
+        let is_apply = patch::media(call) == apply::YAML;
+        if is_apply && manager.is_empty() {
+            errors.push(Error::required(&path, "is required for apply patch"));
+        }
+        if !is_apply && query.get("force").is_some() {
+            let detail = "may not be specified for non-apply patch";
+            errors.push(Error::forbidden(&Path::new("force"), detail));
+        }
+    }
+    if manager.len() > MANAGER_MAX {
+        errors.push(Error::too_long(&path, MANAGER_MAX));
+    }
+    if let Some((at, c)) = manager.char_indices().find(|(_, c)| !printable(*c)) {
+        let code = u32::from(c);
+        let detail = format!("invalid character U+{code:04X} (at position {at})");
+        errors.push(Error::invalid(&path, manager, detail));
+    }
+    errors.extend(check_dry_run(query.all("dryRun").collect()));
+    if call.field_validation().is_err() {
+        errors.push(Error::not_supported(
+            &Path::new("fieldValidation"),
+            query.text("fieldValidation"),
+            ["", "Ignore", "Strict", "Warn"],
+        ));
+    }
+    reject(kind, &errors)
+}
+
+/// The options of a deletion: those of the body, or those of the query if there is no body.
+pub(super) fn delete(call: &Call, body: &Bytes) -> Result<Options> {
+    if body.is_empty() {
+        return read_delete(&from_query(&call.query)?, call);
+    }
+    let kind = Gvk::new("", "v1", "DeleteOptions");
+    let id = builtin()
+        .kind(&kind)
+        .ok_or_else(|| Status::internal("DeleteOptions are not known"))?;
+    let expected = Expected {
+        kind,
+        schema: (builtin(), id),
+    };
+    let value = decode::options(call, body, &expected)?;
+    match value["kind"].as_str() {
+        None | Some("DeleteOptions") => read_delete(&value, call),
+        Some(kind) => Err(Status::bad_request(format!(
+            "the body of a deletion must be DeleteOptions, not {kind}"
+        ))),
+    }
+}
+
+/// Validates decoded `DeleteOptions`. If they ask for a dry run, the whole request becomes one.
+///
+/// Kubernetes ignores the query of a DELETE that has a body, and so deletes despite `?dryRun=All`. Here `dryRun`
+/// counts in either place.
+///
+/// # Errors
+/// An option has an unsupported value, or two of them conflict.
+pub fn read_delete(value: &Value, call: &Call) -> Result<Options> {
+    let mut errors = Vec::new();
+    let orphans = value["orphanDependents"].as_bool();
+    let (policy, path) = (
+        value["propagationPolicy"].as_str(),
+        Path::new("propagationPolicy"),
+    );
+    if let (Some(policy), Some(_)) = (policy, orphans) {
+        let detail = "orphanDependents and deletionPropagation cannot be both set";
+        errors.push(Error::invalid(&path, policy, detail));
+    }
+    let propagation = policy.and_then(|policy| match policy {
+        "Orphan" => Some(Propagation::Orphan),
+        "Background" => Some(Propagation::Background),
+        "Foreground" => Some(Propagation::Foreground),
+        other => {
+            let supported = ["Foreground", "Background", "Orphan", "nil"];
+            errors.push(Error::not_supported(&path, other, supported));
+            None
+        }
+    });
+    let in_body = value["dryRun"].as_array().into_iter().flatten();
+    let in_body = in_body.map(|value| value.as_str().unwrap_or_default());
+    let dry_run: Vec<&str> = in_body.chain(call.query.all("dryRun")).collect();
+    let is_dry = !dry_run.is_empty();
+    if is_dry {
+        call.query.set_dry_run();
+    }
+    errors.extend(check_dry_run(dry_run));
+    reject("DeleteOptions", &errors)?;
+    let precondition = |field: &str| value["preconditions"][field].as_str().map(str::to_owned);
+    Ok(Options {
+        grace: value["gracePeriodSeconds"].as_i64(),
+        propagation,
+        orphans,
+        uid: precondition("uid"),
+        revision: precondition("resourceVersion"),
+        is_dry,
+    })
+}
+
+/// The `DeleteOptions` that a query stands for, without `dryRun`.
+fn from_query(query: &Query) -> Result<Value> {
+    let grace = query.number("gracePeriodSeconds");
+    let precondition = |name: &str| query.get(name).filter(|value| !value.is_empty());
+    Ok(json!({
+        "gracePeriodSeconds": grace.map_err(Status::bad_request)?,
+        "propagationPolicy": query.get("propagationPolicy"),
+        "orphanDependents": query.get("orphanDependents").map(|_| query.flag("orphanDependents")),
+        "preconditions": {"uid": precondition("uid"), "resourceVersion": precondition("resourceVersion")},
+    }))
+}
+
+fn check_dry_run(values: Vec<&str>) -> Option<Error> {
+    let is_invalid = values.iter().any(|value| *value != "All");
+    is_invalid.then(|| Error::not_supported(&Path::new("dryRun"), values, ["All"]))
+}
+
+fn reject(kind: &str, errors: &[Error]) -> Result<()> {
+    if errors.is_empty() {
+        return Ok(());
+    }
+    Err(Status::invalid("meta.k8s.io", kind, "", errors))
+}
