@@ -9,10 +9,8 @@ use super::decode::{self, Expected};
 use super::store::Written;
 use super::{create, owners, store, update};
 use crate::answer;
-use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::call::Call;
-use crate::chain;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
@@ -56,7 +54,7 @@ pub async fn apply(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
             Err(status) if status.reason == Reason::NotFound && call.part.is_none() => {}
             Err(status) => return Err(status),
         }
-        may_create(call)?;
+        create::may_create(call)?;
         let uid = object::text(&wanted, "uid");
         if !uid.is_empty() {
             let why = format!(
@@ -89,19 +87,4 @@ fn made(call: &Call, expected: &Expected<'_>, mut object: Value) -> Result<Value
     decode::default(call, expected, &mut object)?;
     decode::name(&mut object, &expected.kind);
     Ok(object)
-}
-
-/// Whoever applies what is not there has to be allowed to create it.
-fn may_create(call: &Call) -> Result<()> {
-    let info = &call.info;
-    let what = Attributes {
-        version: &info.version,
-        namespace: &info.namespace,
-        name: &info.name,
-        ..Attributes::of_resource(&call.user, "create", &info.group, &info.resource)
-    };
-    match call.shared.gate.may(&what) {
-        Decision::Allow(_) => Ok(()),
-        Decision::Deny(why) | Decision::NoOpinion(why) => Err(chain::forbidden(&what, &why)),
-    }
 }

@@ -12,8 +12,10 @@ use super::deletion::time;
 use super::{owners, rules, store};
 use crate::admission::Operation;
 use crate::answer;
+use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::call::Call;
+use crate::chain;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
@@ -156,4 +158,19 @@ pub fn generate(base: &str) -> String {
         name.push(LETTERS[random.random_range(..LETTERS.len())].into());
     }
     name
+}
+
+/// Authorizes `create` for an update or an apply of an object that does not exist.
+pub(super) fn may_create(call: &Call) -> Result<()> {
+    let info = &call.info;
+    let what = Attributes {
+        version: &info.version,
+        namespace: &info.namespace,
+        name: &info.name,
+        ..Attributes::of_resource(&call.user, "create", &info.group, &info.resource)
+    };
+    match call.shared.gate.may(&what) {
+        Decision::Allow(_) => Ok(()),
+        Decision::Deny(why) | Decision::NoOpinion(why) => Err(chain::forbidden(&what, &why)),
+    }
 }

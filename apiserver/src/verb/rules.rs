@@ -11,6 +11,7 @@ use api::validate::{self, Subject, meta, name};
 use serde_json::Value;
 
 use super::store::Found;
+use super::strategy;
 use crate::aggregate;
 use crate::authz::rbac::GROUP;
 use crate::authz::rbac::escalation::Refused;
@@ -200,27 +201,10 @@ pub fn normalize(call: &Call, object: &mut Value) -> Result<()> {
 pub fn prepare_update(call: &Call, new: &mut Value, old: &Found) -> Result<()> {
     grant(call, new, Some(&old.object))?;
     let endpoint = &call.endpoint;
-    let asked = object::text(new, "resourceVersion");
-    let current = object::text(&old.object, "resourceVersion").to_owned();
-    if asked.is_empty() {
-        object::set(new, "resourceVersion", Some(current.into()));
-    } else if asked != current {
-        return Err(call.stale());
-    }
-    let uid = object::text(new, "uid");
-    let known = object::text(&old.object, "uid").to_owned();
-    if !uid.is_empty() && uid != known {
-        let why =
-            format!("Precondition failed: UID in precondition: {uid}, UID in object meta: {known}");
-        return Err(Status::conflict(
-            &endpoint.group,
-            &endpoint.plural,
-            &call.info.name,
-            why,
-        ));
-    }
+    check_preconditions(call, new, &old.object)?;
     for field in [
         "uid",
+        "resourceVersion",
         "creationTimestamp",
         "generation",
         "deletionTimestamp",
@@ -291,6 +275,38 @@ pub fn prepare_update(call: &Call, new: &mut Value, old: &Found) -> Result<()> {
     normalize(call, new)?;
     count(call, new, &old.object);
     check_update(call, new, &old.object)
+}
+
+/// Checks that an update is of the stored object and of its current version.
+fn check_preconditions(call: &Call, new: &Value, old: &Value) -> Result<()> {
+    check_uid(call, new, object::text(old, "uid"))?;
+    let endpoint = &call.endpoint;
+    match object::text(new, "resourceVersion") {
+        "" | "0" if strategy::allows_unconditional_update(endpoint) => Ok(()),
+        "" | "0" => {
+            let path = Path::new("metadata.resourceVersion");
+            let error = Error::invalid(&path, 0, "must be specified for an update");
+            let (group, name) = (&endpoint.group, object::name(old));
+            Err(Status::invalid(group, &endpoint.plural, name, &[error]))
+        }
+        asked if asked == object::text(old, "resourceVersion") => Ok(()),
+        _ => Err(call.stale()),
+    }
+}
+
+/// Checks that an object that has a UID has the stored one, which is empty if nothing is stored.
+pub(super) fn check_uid(call: &Call, new: &Value, stored: &str) -> Result<()> {
+    let uid = object::text(new, "uid");
+    if uid.is_empty() || uid == stored {
+        return Ok(());
+    }
+    let endpoint = &call.endpoint;
+    Err(Status::conflict(
+        &endpoint.group,
+        &endpoint.plural,
+        &call.info.name,
+        format!("Precondition failed: UID in precondition: {uid}, UID in object meta: {stored}"),
+    ))
 }
 
 /// Another generation, if something else is asked for.

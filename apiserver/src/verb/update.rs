@@ -1,5 +1,6 @@
 //! UPDATE: an object as a whole.
 
+use api::status::Reason;
 use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
@@ -7,7 +8,7 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::store::{Change, Found, Written};
-use super::{create, owners, rules, store};
+use super::{create, owners, rules, store, strategy};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
@@ -15,7 +16,10 @@ use crate::call::Call;
 use crate::fault::Result;
 use crate::serve::Body;
 
-/// Replaces an object by that of the body.
+/// Attempts to write an object that others create and delete at the same time.
+const TRIES: usize = 8;
+
+/// Replaces an object by that of the body. Some resources create it if it does not exist.
 ///
 /// # Errors
 /// It is none, is refused, has changed meanwhile, or is not there.
@@ -28,12 +32,29 @@ pub async fn update(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response
     rules::match_name(call, &mut object)?;
     create::match_namespace(call, &mut object)?;
     let rest = call.rest();
-    let written = store::update_charged(cache, call, &rest, |found| {
-        let found = found.ok_or_else(|| call.not_found())?;
-        change(cache, call, found, object.clone())
-    });
-    let Written { object, .. } = written.await?;
-    answer::object(call, 200, &object)
+    let may_create = call.part.is_none() && strategy::allows_create_on_update(&call.endpoint);
+    for _ in 0..TRIES {
+        let mut is_absent = false;
+        let written = store::update_charged(cache, call, &rest, |found| {
+            is_absent = found.is_none();
+            let found = found.ok_or_else(|| call.not_found())?;
+            change(cache, call, found, object.clone())
+        });
+        match written.await {
+            Ok(Written { object, .. }) => return answer::object(call, 200, &object),
+            Err(status) if may_create && is_absent && status.reason == Reason::NotFound => {}
+            Err(status) => return Err(status),
+        }
+        rules::check_uid(call, &object, "")?;
+        create::may_create(call)?;
+        let mut new = object.clone();
+        crate::object::set(&mut new, "resourceVersion", None);
+        match create::insert(cache, call, new).await {
+            Err(status) if status.reason == Reason::AlreadyExists => {}
+            outcome => return answer::object(call, 201, &outcome?),
+        }
+    }
+    Err(call.stale())
 }
 
 /// What a new form of an object comes to.
