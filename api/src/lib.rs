@@ -16,6 +16,7 @@ pub mod quantity;
 pub mod resources;
 pub mod schema;
 pub mod selector;
+pub mod semantic;
 pub mod status;
 pub mod validate;
 pub mod versions;

@@ -4,3 +4,4 @@ pub mod job;
 pub mod pod;
 pub mod service;
 pub mod signing;
+pub(crate) mod stateful_set;

@@ -60,6 +60,9 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
     if bytes.starts_with(envelope::MAGIC) {
         let mut object = envelope::read(builtin(), bytes)?;
         api::versions::to_kept(&mut object)?;
+        if object["kind"] == "StatefulSet" {
+            crate::kind::stateful_set::set_claim_kinds(&mut object);
+        }
         return Ok(object);
     }
     let object = json::read_any(bytes)?.value;

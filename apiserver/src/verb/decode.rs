@@ -10,6 +10,7 @@ use crate::answer::MEDIA;
 use crate::call::{Call, FieldValidation};
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
+use crate::kind::stateful_set;
 
 /// What a body is to hold.
 #[derive(Debug, Clone)]
@@ -119,6 +120,9 @@ pub fn default(call: &Call, expected: &Expected<'_>, value: &mut Value) -> Resul
         return Ok(());
     }
     api::defaults::apply(id, value);
+    if &*expected.kind.kind == "StatefulSet" {
+        stateful_set::set_claim_kinds(value);
+    }
     let is_whole = call.endpoint.resource.type_id == Some(id);
     wire::normalize(schema, id, value)
         .and_then(|()| match is_whole {

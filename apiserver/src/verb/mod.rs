@@ -2,6 +2,7 @@
 
 pub mod admit;
 pub mod apply;
+mod baseline;
 pub mod bind;
 pub mod create;
 pub mod decode;

@@ -70,16 +70,18 @@ pub fn prepare_create(call: &Call, object: &mut Value) -> Result<()> {
     if (&*call.endpoint.group, &*call.endpoint.kind) == ("", "Namespace") {
         object["spec"]["finalizers"] = serde_json::json!(["kubernetes"]);
         object["status"]["phase"] = "Active".into();
-        let name = object::name(object).to_owned();
-        let labels = object::metadata(object)
-            .entry("labels")
-            .or_insert_with(|| serde_json::json!({}));
-        labels["kubernetes.io/metadata.name"] = name.into();
+        label_namespace(object);
     }
     normalize(call, object)?;
     refuse(call, object, &validate::create(subject(call), object))?;
     warn(call, object, &Value::Null);
     Ok(())
+}
+
+/// Sets the label by which selectors find a namespace by name.
+fn label_namespace(namespace: &mut Value) {
+    let name = object::name(namespace).to_owned();
+    namespace["metadata"]["labels"]["kubernetes.io/metadata.name"] = name.into();
 }
 
 /// Tells what is odd about a built-in object.
@@ -259,7 +261,8 @@ pub fn prepare_update(call: &Call, new: &mut Value, old: &Found) -> Result<()> {
         count(call, new, &old.object);
         return check_update(call, new, &old.object);
     }
-    if splits_status(call) {
+    // A Node too: only its creation may set the status.
+    if endpoint.subresource("status").is_some() {
         new["status"] = old.object["status"].clone();
     }
     if is_pod(call) {
@@ -271,6 +274,7 @@ pub fn prepare_update(call: &Call, new: &mut Value, old: &Found) -> Result<()> {
     }
     if (&*endpoint.group, &*endpoint.kind) == ("", "Namespace") {
         new["spec"]["finalizers"] = old.object["spec"]["finalizers"].clone();
+        label_namespace(new);
     }
     normalize(call, new)?;
     count(call, new, &old.object);

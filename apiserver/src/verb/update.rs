@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::store::{Change, Found, Written};
-use super::{create, owners, rules, store, strategy};
+use super::{baseline, create, owners, rules, store, strategy};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
@@ -62,6 +62,7 @@ pub async fn update(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response
 /// # Errors
 /// It is refused.
 pub fn change(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Result<Change> {
+    baseline::align(call, found, &mut new)?;
     new = owners::written(call, Some(&found.object), new)?;
     tracked(cache, call, found, new)
 }
@@ -72,9 +73,11 @@ pub fn change(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Resu
 /// It is refused.
 pub fn tracked(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Result<Change> {
     let admission = Admission::new(cache, call, Operation::Update);
-    admission.admit(&mut new, Some(&found.object))?;
-    rules::prepare_update(call, &mut new, found)?;
-    admission.validate(Some(&new), Some(&found.object))?;
+    baseline::align(call, found, &mut new)?;
+    let old = baseline::of(call, found, &new)?;
+    admission.admit(&mut new, Some(&old.object))?;
+    rules::prepare_update(call, &mut new, &old)?;
+    admission.validate(Some(&new), Some(&old.object))?;
     if rules::is_released(&new) {
         return Ok(Change::Delete);
     }
