@@ -33,8 +33,8 @@ fn first_status(pod: &Value, now: &str) -> Value {
 }
 
 /// Where the template of a kind lies.
-fn template(endpoint: &Endpoint) -> Option<&'static str> {
-    match (&*endpoint.group, &*endpoint.kind) {
+pub(crate) fn template(group: &str, kind: &str) -> Option<&'static str> {
+    match (group, kind) {
         ("", "PodTemplate") => Some("/template"),
         ("", "ReplicationController")
         | ("apps", "DaemonSet" | "Deployment" | "ReplicaSet" | "StatefulSet")
@@ -46,7 +46,9 @@ fn template(endpoint: &Endpoint) -> Option<&'static str> {
 
 /// Takes what is not known here out of a template, unless it has been there before.
 pub fn close_template(endpoint: &Endpoint, object: &mut Value, old: &Value) {
-    let Some(at) = template(endpoint) else { return };
+    let Some(at) = template(&endpoint.group, &endpoint.kind) else {
+        return;
+    };
     if let Some(template) = object.pointer_mut(at) {
         prepare::close(template, old.pointer(at).unwrap_or(&Value::Null));
     }

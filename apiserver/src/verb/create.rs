@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::deletion::time;
-use super::{owners, rules, store};
+use super::{owners, rules, store, unenforced};
 use crate::admission::Operation;
 use crate::answer;
 use crate::authz::{Attributes, Decision};
@@ -84,6 +84,7 @@ pub async fn tracked(cache: &Cache, call: &Call, mut object: Value) -> Result<Va
         }
         rules::prepare_create(call, &mut candidate)?;
         admission.validate(Some(&candidate), None)?;
+        unenforced::warn(call, &candidate);
         admission.charge(&candidate, None).await?;
         let rest = endpoint.rest(object::namespace(&candidate), object::name(&candidate));
         let lease = if call.is_dry()? {

@@ -19,6 +19,7 @@ pub mod rules;
 pub mod scale;
 pub mod store;
 mod strategy;
+mod unenforced;
 pub mod update;
 pub mod watch;
 pub(crate) mod write_options;

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::store::{Change, Found, Written};
-use super::{baseline, create, owners, rules, store, strategy};
+use super::{baseline, create, owners, rules, store, strategy, unenforced};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
@@ -81,6 +81,7 @@ pub fn tracked(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Res
     if rules::is_released(&new) {
         return Ok(Change::Delete);
     }
+    unenforced::warn(call, &new);
     // A write that does nothing does not count as one.
     let new = api::apply::keep_times(&found.object, new);
     if new == found.object {

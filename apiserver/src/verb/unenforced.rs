@@ -1,0 +1,197 @@
+//! Kinds and fields that are stored but not acted on. Each write of one gets a `Warning` header.
+//!
+//! Rejecting them would break kubeadm and most charts. Remove a row when its feature is implemented.
+
+#[cfg(test)]
+mod tests;
+
+use api::validate::tree::{items, map, text};
+use serde_json::Value;
+
+use self::Scope::{Container, Kind, Pod};
+use crate::call::Call;
+use crate::kind::pod;
+
+/// What the path of a row starts from.
+#[derive(Clone, Copy)]
+enum Scope {
+    /// An object of this group and kind.
+    Kind(&'static str, &'static str),
+    /// A Pod, or the pod template of a workload.
+    Pod,
+    /// Each container of those.
+    Container,
+}
+
+/// The scope; the path of the field, through all items of lists, or empty for the whole object; the values that are
+/// not enforced; the consequence.
+type Row = (Scope, &'static str, fn(&Value) -> bool, &'static str);
+
+const ADMISSION: &str = "admissionregistration.k8s.io";
+const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
+const RESOURCE: &str = "resource.k8s.io";
+const STORAGE: &str = "storage.k8s.io";
+
+const NO_WEBHOOKS: &str = "admission webhooks are never called, whatever their failurePolicy";
+const NO_POLICIES: &str = "admission policies are never evaluated";
+const NO_FAIRNESS: &str = "API Priority and Fairness is not implemented";
+const NO_DRA: &str = "the built-in scheduler and kubelet do not allocate devices";
+const NO_CSI: &str = "the built-in controllers, scheduler and kubelet do not support CSI";
+const NO_APPARMOR: &str = "the built-in container runtime applies no AppArmor profile";
+const NO_SELINUX: &str = "the built-in container runtime applies no SELinux label";
+const NO_DISK_LIMIT: &str = "the built-in kubelet does not evict a pod that exceeds this limit";
+
+#[rustfmt::skip]
+const TABLE: &[Row] = &[
+    (Kind(ADMISSION, "ValidatingWebhookConfiguration"), "", any, NO_WEBHOOKS),
+    (Kind(ADMISSION, "MutatingWebhookConfiguration"), "", any, NO_WEBHOOKS),
+    (Kind(ADMISSION, "ValidatingAdmissionPolicy"), "", any, NO_POLICIES),
+    (Kind(ADMISSION, "ValidatingAdmissionPolicyBinding"), "", any, NO_POLICIES),
+    (Kind(ADMISSION, "MutatingAdmissionPolicy"), "", any, NO_POLICIES),
+    (Kind(ADMISSION, "MutatingAdmissionPolicyBinding"), "", any, NO_POLICIES),
+    (Kind("apiextensions.k8s.io", "CustomResourceDefinition"), "spec.versions.schema.openAPIV3Schema", has_cel_rules,
+        "the CEL rules in x-kubernetes-validations are never evaluated"),
+    (Kind(FLOW_CONTROL, "FlowSchema"), "", any, NO_FAIRNESS),
+    (Kind(FLOW_CONTROL, "PriorityLevelConfiguration"), "", any, NO_FAIRNESS),
+    (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic"),
+    (Kind("networking.k8s.io", "ServiceCIDR"), "", |it| it["metadata"]["name"] != "kubernetes",
+        "cluster IPs are allocated only from --service-cluster-ip-range"),
+    (Kind("", "Secret"), "type", |it| it == "kubernetes.io/service-account-token",
+        "no token is issued for this Secret; use `kubectl create token`"),
+    (Kind("", "Secret"), "type", |it| it == "bootstrap.kubernetes.io/token", "bootstrap tokens do not authenticate"),
+    (Kind("policy", "PodDisruptionBudget"), "spec.unhealthyPodEvictionPolicy", |it| it == "AlwaysAllow",
+        "evictions of unhealthy pods are subject to the budget"),
+    (Kind("certificates.k8s.io", "ClusterTrustBundle"), "", any, "the built-in kubelet does not project trust bundles"),
+    (Kind("certificates.k8s.io", "PodCertificateRequest"), "", any, "the built-in kubelet does not project pod certificates"),
+    (Kind(RESOURCE, "DeviceClass"), "", any, NO_DRA),
+    (Kind(RESOURCE, "DeviceTaintRule"), "", any, NO_DRA),
+    (Kind(RESOURCE, "ResourceClaim"), "", any, NO_DRA),
+    (Kind(RESOURCE, "ResourceClaimTemplate"), "", any, NO_DRA),
+    (Kind(RESOURCE, "ResourceSlice"), "", any, NO_DRA),
+    (Kind(STORAGE, "CSIDriver"), "", any, NO_CSI),
+    (Kind(STORAGE, "CSINode"), "spec.drivers", any, NO_CSI),
+    (Kind(STORAGE, "CSIStorageCapacity"), "", any, NO_CSI),
+    (Kind(STORAGE, "VolumeAttachment"), "", any, NO_CSI),
+    (Kind(STORAGE, "VolumeAttributesClass"), "", any, NO_CSI),
+    (Kind("storagemigration.k8s.io", "StorageVersionMigration"), "", any, "no controller migrates stored objects"),
+    (Pod, "spec.hostUsers", |it| it == false, "the built-in kubelet runs the pod in the host's user namespace"),
+    (Pod, "spec.securityContext.appArmorProfile", is_confined, NO_APPARMOR),
+    (Container, "securityContext.appArmorProfile", is_confined, NO_APPARMOR),
+    (Pod, "metadata.annotations", has_apparmor_annotation, NO_APPARMOR),
+    (Pod, "spec.securityContext.seLinuxOptions", has_fields, NO_SELINUX),
+    (Container, "securityContext.seLinuxOptions", has_fields, NO_SELINUX),
+    (Container, "volumeMounts.recursiveReadOnly", |it| it == "Enabled", "the built-in kubelet leaves submounts writable"),
+    (Container, "volumeDevices", any, "the built-in kubelet does not map block volumes"),
+    (Container, "resources.limits.ephemeral-storage", any, NO_DISK_LIMIT),
+    (Pod, "spec.volumes.emptyDir", is_limited_on_disk, "the built-in kubelet applies sizeLimit only to the medium Memory"),
+    (Container, "resources.limits", has_huge_pages, "the built-in kubelet does not limit huge pages"),
+    (Pod, "metadata.annotations", has_bandwidth_annotation, "the built-in pod network does not limit bandwidth"),
+    (Pod, "spec.resourceClaims", any, NO_DRA),
+];
+
+fn any(_: &Value) -> bool {
+    true
+}
+
+fn has_fields(value: &Value) -> bool {
+    map(value).next().is_some()
+}
+
+fn is_confined(profile: &Value) -> bool {
+    profile["type"] != "Unconfined"
+}
+
+fn has_apparmor_annotation(annotations: &Value) -> bool {
+    map(annotations).any(|(key, value)| {
+        key.starts_with("container.apparmor.security.beta.kubernetes.io/") && value != "unconfined"
+    })
+}
+
+fn has_bandwidth_annotation(annotations: &Value) -> bool {
+    let keys = [
+        "kubernetes.io/ingress-bandwidth",
+        "kubernetes.io/egress-bandwidth",
+    ];
+    keys.iter().any(|key| annotations.get(key).is_some())
+}
+
+fn is_limited_on_disk(empty_dir: &Value) -> bool {
+    empty_dir["sizeLimit"].is_string() && text(&empty_dir["medium"]).is_empty()
+}
+
+fn has_huge_pages(limits: &Value) -> bool {
+    map(limits).any(|(name, _)| name.starts_with("hugepages-"))
+}
+
+/// Whether a structural schema has CEL rules at any depth.
+fn has_cel_rules(schema: &Value) -> bool {
+    let nested = ["items", "additionalProperties"].map(|key| &schema[key]);
+    let properties = map(&schema["properties"]).map(|(_, property)| property);
+    let mut children = properties.chain(nested).filter(|child| child.is_object());
+    !items(&schema["x-kubernetes-validations"]).is_empty() || children.any(has_cel_rules)
+}
+
+/// Warns of what is not enforced in an object that is about to be written.
+pub(super) fn warn(call: &Call, object: &Value) {
+    let endpoint = &call.endpoint;
+    let is_spec = matches!(&*call.info.subresource, "" | "ephemeralcontainers");
+    if is_spec && endpoint.custom.is_none() {
+        for warning in warnings(&endpoint.group, &endpoint.kind, object) {
+            call.warn(warning);
+        }
+    }
+}
+
+/// One warning for each row that applies, naming the first field that it applies to.
+fn warnings(group: &str, kind: &str, object: &Value) -> Vec<String> {
+    let pointer = match (group, kind) {
+        ("", "Pod") => Some(""),
+        _ => pod::template(group, kind),
+    };
+    let pod = pointer.and_then(|pointer| Some((pointer, object.pointer(pointer)?)));
+    let warning = |&(scope, path, applies, consequence): &Row| {
+        let field = match scope {
+            Kind(of_group, of_kind) if (of_group, of_kind) == (group, kind) => {
+                find(object, path, &|value| applies(value).then(String::new))?
+            }
+            Kind(..) => return None,
+            Pod | Container => {
+                let (pointer, pod) = pod?;
+                let within = |root: &Value| find(root, path, &|it| applies(it).then(String::new));
+                let field = match scope {
+                    Container => CONTAINERS.iter().find_map(|list| find(pod, list, &within)),
+                    _ => within(pod),
+                }?;
+                pointer.replace('/', ".") + &field
+            }
+        };
+        let subject = field.strip_prefix('.').unwrap_or(kind);
+        Some(format!(
+            "{subject} is not enforced by Pintle: {consequence}"
+        ))
+    };
+    TABLE.iter().filter_map(warning).collect()
+}
+
+const CONTAINERS: [&str; 3] = [
+    "spec.containers",
+    "spec.initContainers",
+    "spec.ephemeralContainers",
+];
+
+/// The first value under a dotted path that `matches`, as a field path with indices, followed by what `matches`
+/// returned.
+fn find(value: &Value, path: &str, matches: &dyn Fn(&Value) -> Option<String>) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .find_map(|(at, item)| find(item, path, matches).map(|rest| format!("[{at}]{rest}"))),
+        _ if path.is_empty() => matches(value),
+        _ => {
+            let (field, rest) = path.split_once('.').unwrap_or((path, ""));
+            find(&value[field], rest, matches).map(|rest| format!(".{field}{rest}"))
+        }
+    }
+}

@@ -1,0 +1,104 @@
+use api::schema::{Shape, builtin};
+use serde_json::json;
+
+use super::*;
+use crate::registry::Served;
+
+/// The subjects of the warnings about an object.
+fn subjects(group: &str, kind: &str, object: &Value) -> Vec<String> {
+    let subject = |warning: String| warning.split_once(' ').unwrap().0.to_owned();
+    let all = warnings(group, kind, object);
+    all.into_iter().map(subject).collect()
+}
+
+#[test]
+fn every_row_names_a_field_that_exists() {
+    let served = Served::builtin();
+    for (scope, path, ..) in TABLE {
+        let root = match scope {
+            Kind(group, kind) => served
+                .registry
+                .resources()
+                .find(|it| (&*it.group, &*it.kind) == (*group, *kind))
+                .and_then(|it| it.type_id),
+            Pod => builtin().named("io.k8s.api.core.v1.PodTemplateSpec"),
+            Container => builtin().named("io.k8s.api.core.v1.Container"),
+        };
+        let mut shape = Shape::Object(root.unwrap());
+        for name in path.split_terminator('.') {
+            if let Shape::List(list) = &shape {
+                shape = list.item.shape.clone();
+            }
+            shape = match &shape {
+                Shape::Object(id) => builtin()
+                    .get(*id)
+                    .field(name)
+                    .expect(path)
+                    .slot
+                    .shape
+                    .clone(),
+                Shape::Map(of) => of.value.shape.clone(),
+                other => panic!("{path}: {other:?}"),
+            };
+        }
+    }
+}
+
+#[test]
+fn fields_of_pods_and_templates_are_named() {
+    let pod = json!({
+        "metadata": {"annotations": {"kubernetes.io/egress-bandwidth": "1M"}},
+        "spec": {
+            "hostUsers": false,
+            "securityContext": {"seLinuxOptions": {"level": "s0"}},
+            "containers": [{}, {"volumeMounts": [{}, {"recursiveReadOnly": "Enabled"}]}],
+            "initContainers": [{"securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}}],
+            "volumes": [{"emptyDir": {"sizeLimit": "1Gi"}}],
+        },
+    });
+    let fields = [
+        "spec.hostUsers",
+        "spec.initContainers[0].securityContext.appArmorProfile",
+        "spec.securityContext.seLinuxOptions",
+        "spec.containers[1].volumeMounts[1].recursiveReadOnly",
+        "spec.volumes[0].emptyDir",
+        "metadata.annotations",
+    ];
+    assert_eq!(subjects("", "Pod", &pod), fields);
+    let cron_job = json!({"spec": {"jobTemplate": {"spec": {"template": pod}}}});
+    assert_eq!(
+        subjects("batch", "CronJob", &cron_job),
+        fields.map(|field| format!("spec.jobTemplate.spec.template.{field}"))
+    );
+}
+
+#[test]
+fn values_that_ask_for_nothing_get_no_warning() {
+    let pod = json!({
+        "metadata": {"annotations": {"container.apparmor.security.beta.kubernetes.io/c": "unconfined"}},
+        "spec": {
+            "hostUsers": true,
+            "securityContext": {"seLinuxOptions": {}, "appArmorProfile": {"type": "Unconfined"}},
+            "containers": [{"volumeMounts": [{"recursiveReadOnly": "IfPossible"}], "resources": {"limits": {"cpu": "1"}}}],
+            "volumes": [{"emptyDir": {"sizeLimit": "1Gi", "medium": "Memory"}}, {"emptyDir": {}}],
+        },
+    });
+    assert_eq!(subjects("", "Pod", &pod), [""; 0]);
+    assert_eq!(subjects("", "Secret", &json!({"type": "Opaque"})), [""; 0]);
+}
+
+#[test]
+fn cel_rules_are_found_at_any_depth() {
+    let crd = |schema: Value| {
+        let crd = json!({"spec": {"versions": [{}, {"schema": {"openAPIV3Schema": schema}}]}});
+        subjects("apiextensions.k8s.io", "CustomResourceDefinition", &crd)
+    };
+    let ruled = json!({"x-kubernetes-validations": [{"rule": "self < 5"}]});
+    assert_eq!(
+        crd(json!({"properties": {"a": {"items": {"additionalProperties": ruled}}}})),
+        ["spec.versions[1].schema.openAPIV3Schema"]
+    );
+    let named_alike =
+        json!({"properties": {"x-kubernetes-validations": {"type": "array"}}, "default": ruled});
+    assert_eq!(crd(named_alike), [""; 0]);
+}
