@@ -9,14 +9,13 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use base64::Engine as _;
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::runtime::wait::await_condition;
 use kube::{Api, Client, Config};
 use pki::{Pair, Request};
-use reconcile::call;
+use reconcile::{call, informer};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -111,7 +110,7 @@ impl Join {
                 path.display()
             );
         }
-        let admin = Client::try_from(config)?;
+        let admin = reconcile::client::connect(config)?;
         let user = format!("system:node:{}", place.name);
         let nodes = Some("system:nodes");
         let own = Request::new(&user, nodes, &[], &[])?;
@@ -153,7 +152,7 @@ async fn client(path: &Path) -> anyhow::Result<Client> {
     let file = Kubeconfig::read_from(path)
         .context("this machine has joined no cluster yet: give --kubeconfig")?;
     let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
-    Ok(Client::try_from(config)?)
+    Ok(reconcile::client::connect(config)?)
 }
 
 /// Has the cluster sign a request that it is told to approve.
@@ -194,15 +193,10 @@ async fn sign(
         let status = found.status.as_ref()?;
         status.certificate.as_ref().map(|bytes| bytes.0.clone())
     };
-    let is_signed = |found: Option<&CertificateSigningRequest>| {
-        found.is_some_and(|found| certificate(found).is_some())
-    };
-    let signed = await_condition(all, &name, is_signed);
+    let signed = informer::wait_for(all, &name, |found| found.and_then(certificate));
     let signed = tokio::time::timeout(PATIENCE, signed)
         .await
-        .with_context(|| format!("the cluster has not signed {name}: do its controllers run?"))??;
-    let signed = signed.as_ref().and_then(certificate);
-    let signed = signed.ok_or_else(|| anyhow!("{name} is gone"))?;
+        .with_context(|| format!("the cluster has not signed {name}: do its controllers run?"))?;
     Ok(request.keep(folder, stem, String::from_utf8(signed)?)?)
 }
 

@@ -21,7 +21,7 @@ use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop, call, discovery};
+use reconcile::{Error, FailureLog, Loop, call, discovery};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
@@ -79,6 +79,7 @@ impl Loop for Autoscalers {
             feeds: &self.feeds,
             client,
             past: Mutex::default(),
+            failures: FailureLog::default(),
         };
         work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
     }
@@ -89,6 +90,7 @@ struct Sync<'a> {
     events: Recorder,
     feeds: &'a Feeds,
     past: Mutex<HashMap<Key, Past>>,
+    failures: FailureLog,
 }
 
 impl Sync<'_> {
@@ -110,9 +112,7 @@ impl Sync<'_> {
                 Ok(_) | Err(_) => {}
             }
         }
-        if let Err(error) = done {
-            tracing::debug!(?key, %error, "an autoscaler does not know what to do");
-        }
+        self.failures.track("autoscale", &key, &done);
         Ok(Next::After(PERIOD))
     }
 

@@ -16,7 +16,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop};
+use reconcile::{Error, FailureLog, Loop};
 pub use union::{Role, rules};
 
 /// Upstream starts five workers.
@@ -33,6 +33,7 @@ impl Loop for ClusterRoleAggregation {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let failures = &FailureLog::default();
         let queue = Queue::default();
         let store: Store<Role> = Store::default();
         let resource = Resource {
@@ -66,13 +67,10 @@ impl Loop for ClusterRoleAggregation {
             let handle = |name: String| {
                 let (client, store, resource) = (&client, &store, &resource);
                 async move {
-                    match sync(client, resource, store, &name).await {
-                        Ok(()) => Next::Done,
-                        Err(error) => {
-                            tracing::warn!(name, %error, "a ClusterRole could not be aggregated");
-                            Next::Retry
-                        }
-                    }
+                    let next = sync(client, resource, store, &name)
+                        .await
+                        .map(|()| Next::Done);
+                    crate::work::outcome(failures, self.name(), &name, next)
                 }
             };
             queue.work(WORKERS, handle).await

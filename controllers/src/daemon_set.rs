@@ -19,6 +19,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, DaemonSetSpec};
 use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use reconcile::informer::Key;
@@ -314,7 +315,12 @@ impl Sync<'_> {
                 .map(drop)
         })
         .await;
-        let ending = plan.delete.iter().take(BURST);
+        // A node that cannot be decoded is not gone.
+        let is_node_known = |pod: &&Arc<Pod>| {
+            let is_its_node = |node: &ObjectMeta| node.name.as_deref() == Some(pods::node(pod));
+            self.feeds.nodes.check_decodable(is_its_node).is_ok()
+        };
+        let ending = plan.delete.iter().filter(is_node_known).take(BURST);
         let ending = ending.map(|pod| pods::delete(client, feed, events, set, pod));
         let ended: Result<(), Error> = futures::future::join_all(ending)
             .await

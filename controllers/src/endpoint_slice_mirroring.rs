@@ -56,6 +56,12 @@ impl EndpointSliceMirroring {
             pack::belongs_to(slice, &key.name, MANAGER)
         });
         existing.retain(|slice| slice.metadata.deletion_timestamp.is_none());
+        self.feeds
+            .services
+            .check_decodable(|it| Key::of(it) == key)?;
+        self.feeds
+            .endpoints
+            .check_decodable(|it| Key::of(it) == key)?;
         let service = self.feeds.services.get(&key);
         let endpoints = self
             .feeds

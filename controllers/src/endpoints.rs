@@ -46,6 +46,9 @@ impl EndpointsLoop {
         let feed = &self.feeds.endpoints;
         let known = feed.get(&key);
         let Some(service) = self.feeds.services.get(&key) else {
+            self.feeds
+                .services
+                .check_decodable(|it| Key::of(it) == key)?;
             if let Some(known) = known {
                 match feed.delete(client, &*known, Grace::Own).await {
                     Err(error) if !error.is_not_found() => return Err(error),

@@ -115,6 +115,7 @@ struct Written {
 async fn write(client: Client, component: &'static str, mut waiting: mpsc::Receiver<Event>) {
     let mut written: LruCache<String, Written> = LruCache::new(MEMORY);
     let mut allowance: LruCache<String, (f64, Instant)> = LruCache::new(MEMORY);
+    let failures = reconcile::FailureLog::default();
     while let Some(event) = waiting.recv().await {
         let (left, since) =
             allowance.get_or_insert_mut(event.about.uid.clone(), || (BURST, Instant::now()));
@@ -126,8 +127,9 @@ async fn write(client: Client, component: &'static str, mut waiting: mpsc::Recei
         }
         *left -= 1.0;
         let id = format!("{}/{}/{}", event.about.uid, event.reason, event.message);
-        if let Err(error) = one(&client, component, &event, id, &mut written).await {
-            tracing::debug!(%error, "an event could not be written");
+        match one(&client, component, &event, id, &mut written).await {
+            Err(error) if error.is_namespace_gone() => {}
+            result => failures.track("write events", component, &result),
         }
     }
 }

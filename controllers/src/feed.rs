@@ -1,7 +1,7 @@
 //! What is known of the objects of one kind, shared by all loops that want to know.
 //!
 //! ```text
-//! list, watch ─▶ follow ─▶ objects ─▶ listeners: the queues of loops
+//! list_watch ─▶ objects ─▶ listeners: the queues of loops
 //! create, replace, patch, delete ─▶ objects     (what a loop has written, all know at once)
 //! ```
 //!
@@ -10,8 +10,10 @@
 //! server are numbers that grow, by which is known what has been told already.
 //!
 //! One list and one watch serve all loops of a process, from the first that listens until the last is gone.
+//!
+//! An object that cannot be decoded keeps its last decoded state. If it has none it is missing from the feed, so
+//! a loop calls [`Feed::check_decodable`] before it takes a missing object for deleted.
 
-mod follow;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -22,9 +24,12 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::{Client, Resource, ResourceExt};
+use kube::core::ObjectMeta;
+use kube::{Api, Client, Resource, ResourceExt};
 use parking_lot::{Mutex, RwLock};
-use reconcile::informer::Key;
+use reconcile::Error;
+use reconcile::informer::{self, Key};
+use reconcile::list_watch::{self, Event};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -95,6 +100,13 @@ struct Objects<K> {
     seen: u64,
     /// The UIDs of what has been deleted without the server having told of it.
     doomed: HashSet<String>,
+    /// During a list, the objects known before it that it has not reported yet. The list supersedes them even with
+    /// a lower version, since the store may have been restored.
+    stale: HashSet<Key>,
+    /// During a list, the objects written meanwhile that it has not reported, with their versions.
+    written: Option<BTreeMap<Key, u64>>,
+    /// Objects that exist but are not in `all`, since no state of them could be decoded.
+    undecodable: BTreeMap<Key, ObjectMeta>,
 }
 
 struct Listeners<K> {
@@ -128,6 +140,9 @@ impl<K> Default for Feed<K> {
                 all: BTreeMap::new(),
                 seen: 0,
                 doomed: HashSet::new(),
+                stale: HashSet::new(),
+                written: None,
+                undecodable: BTreeMap::new(),
             }),
             listeners: Mutex::new(Listeners {
                 next: 0,
@@ -163,7 +178,9 @@ impl<K: Kind> Feed<K> {
         listeners.next += 1;
         listeners.all.insert(number, Arc::new(listener));
         if listeners.following.is_none() {
-            let following = tokio::spawn(follow::follow(self.clone(), client.clone()));
+            let (feed, api) = (self.clone(), Api::all(client.clone()));
+            let handle = move |event| feed.handle(event);
+            let following = tokio::spawn(list_watch::run(api, informer::config(), handle));
             listeners.following = Some(following.abort_handle());
         }
         let feed = self.clone();
@@ -186,6 +203,8 @@ impl<K: Kind> Feed<K> {
             let mut objects = self.0.objects.write();
             objects.all.clear();
             objects.doomed.clear();
+            objects.stale.clear();
+            objects.undecodable.clear();
             objects.seen = 0;
         }
     }
@@ -237,10 +256,59 @@ impl<K: Kind> Feed<K> {
             .collect()
     }
 
+    /// Confirms that no object which is `wanted` is missing from the feed because it cannot be decoded. `wanted`
+    /// is given the name, namespace, UID and owners.
+    ///
+    /// # Errors
+    ///
+    /// Names such an object.
+    pub fn check_decodable(&self, wanted: impl Fn(&ObjectMeta) -> bool) -> Result<(), Error> {
+        let objects = self.0.objects.read();
+        let mut undecodable = objects.undecodable.iter();
+        match undecodable.find(|(_, metadata)| wanted(metadata)) {
+            None => Ok(()),
+            Some((key, _)) => {
+                let kind = K::kind(&());
+                Err(Error::Malformed(format!("{kind} {key} cannot be decoded")))
+            }
+        }
+    }
+
+    fn handle(&self, event: Event<K>) {
+        match event {
+            Event::ListStarted => self.listing(),
+            Event::ListDone(version) => self.listed(version.parse().unwrap_or_default()),
+            Event::Applied(object) => self.put(object, true),
+            Event::Undecodable(metadata) => self.put_undecodable(metadata, true),
+            Event::Deleted(metadata) => self.gone(&metadata),
+        }
+    }
+
+    /// As [`Feed::put`], for an object that cannot be decoded.
+    fn put_undecodable(&self, metadata: ObjectMeta, told: bool) {
+        let listeners = self.0.listeners.lock();
+        let mut objects = self.0.objects.write();
+        let (key, version) = (Key::of(&metadata), version(&metadata));
+        if !told && (version <= objects.seen || listeners.following.is_none()) {
+            return;
+        }
+        objects.note(&key, (!told).then_some(version));
+        let known = objects.all.get(&key);
+        if known.is_some_and(|known| known.meta().uid == metadata.uid) {
+            return;
+        }
+        let old = objects.all.remove(&key);
+        objects.undecodable.insert(key.clone(), metadata);
+        drop(objects);
+        if old.is_some() {
+            listeners.tell(key, old, None);
+        }
+    }
+
     /// An object as it is now; `told` if the server tells of it by itself, and not as the answer to a write.
     fn put(&self, mut object: K, told: bool) {
         object.meta_mut().managed_fields = None;
-        let (key, version) = (key(&object), version(&object));
+        let (key, version) = (key(&object), version(object.meta()));
         let uid = object.uid().unwrap_or_default();
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
@@ -253,10 +321,21 @@ impl<K: Kind> Feed<K> {
         if objects.doomed.contains(&uid) && object.meta().deletion_timestamp.is_none() {
             object.meta_mut().deletion_timestamp = Some(Time(Timestamp::now()));
         }
-        let known = objects.all.get(&key).map(|known| self::version(&**known));
-        if known.is_some_and(|known| known >= version) {
+        let is_listed = told && objects.note(&key, None);
+        let is_known = objects.all.get(&key).is_some_and(|known| {
+            if is_listed {
+                known.meta() == object.meta()
+            } else {
+                self::version(known.meta()) >= version
+            }
+        });
+        if is_known {
             return;
         }
+        if !told {
+            objects.note(&key, Some(version));
+        }
+        objects.undecodable.remove(&key);
         let new = Arc::new(object);
         let mut old = objects.all.insert(key.clone(), new.clone());
         drop(objects);
@@ -267,16 +346,22 @@ impl<K: Kind> Feed<K> {
     }
 
     /// The server tells that an object is gone.
-    fn gone(&self, object: &K) {
+    fn gone(&self, object: &ObjectMeta) {
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
-        let (key, version) = (key(object), version(object));
+        let (key, version) = (Key::of(object), version(object));
         objects.seen = objects.seen.max(version);
-        objects.doomed.remove(&object.uid().unwrap_or_default());
+        objects
+            .doomed
+            .remove(object.uid.as_deref().unwrap_or_default());
+        let is_it = |known: &ObjectMeta| known.uid == object.uid || self::version(known) <= version;
+        if objects.undecodable.get(&key).is_some_and(is_it) {
+            objects.undecodable.remove(&key);
+        }
         let is_it = objects
             .all
             .get(&key)
-            .is_some_and(|known| known.uid() == object.uid() || self::version(&**known) <= version);
+            .is_some_and(|known| is_it(known.meta()));
         if is_it {
             let old = objects.all.remove(&key);
             drop(objects);
@@ -284,29 +369,34 @@ impl<K: Kind> Feed<K> {
         }
     }
 
-    /// All that the server had at a version, told one by one before, were these.
-    fn listed(&self, there: &HashSet<Key>, version: u64) {
+    /// A list is about to be requested. It reflects all writes so far, and its versions may be lower than before.
+    fn listing(&self) {
+        let mut objects = self.0.objects.write();
+        let known = objects.all.keys().chain(objects.undecodable.keys());
+        objects.stale = known.cloned().collect();
+        objects.written = Some(BTreeMap::new());
+        objects.doomed.clear();
+        objects.seen = 0;
+    }
+
+    /// The list is complete at `version`. What it lacks is gone, unless it was written after that version.
+    fn listed(&self, version: u64) {
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
         objects.seen = objects.seen.max(version);
-        let is_gone = |(key, object): &(&Key, &Arc<K>)| {
-            !there.contains(*key) && self::version(&***object) <= version
-        };
-        let gone: Vec<Key> = objects
-            .all
-            .iter()
-            .filter(is_gone)
-            .map(|it| it.0.clone())
-            .collect();
-        let gone: Vec<_> = gone
-            .into_iter()
-            .map(|key| (key.clone(), objects.all.remove(&key)))
-            .collect();
+        let mut missing = std::mem::take(&mut objects.stale);
+        let written = objects.written.take().unwrap_or_default().into_iter();
+        missing.extend(written.filter_map(|(key, at)| (at <= version).then_some(key)));
+        let mut gone = Vec::new();
+        for key in missing {
+            objects.undecodable.remove(&key);
+            gone.extend(objects.all.remove_entry(&key));
+        }
         let uids: HashSet<String> = objects.all.values().filter_map(|it| it.uid()).collect();
         objects.doomed.retain(|uid| uids.contains(uid));
         drop(objects);
         for (key, old) in gone {
-            listeners.tell(key, old, None);
+            listeners.tell(key, Some(old), None);
         }
         self.0.synced.send_replace(true);
     }
@@ -333,6 +423,21 @@ impl<K: Kind> Feed<K> {
     }
 }
 
+impl<K> Objects<K> {
+    /// Notes for a running list that an object was listed, or `written` at a version. Returns whether its state in
+    /// the feed is from before the list.
+    fn note(&mut self, key: &Key, written: Option<u64>) -> bool {
+        let Some(all) = &mut self.written else {
+            return false;
+        };
+        match written {
+            Some(version) => all.insert(key.clone(), version),
+            None => all.remove(key),
+        };
+        self.stale.remove(key)
+    }
+}
+
 impl<K> Listeners<K> {
     fn tell(&self, key: Key, old: Option<Arc<K>>, new: Option<Arc<K>>) {
         let change = Change { key, old, new };
@@ -345,14 +450,11 @@ impl<K> Listeners<K> {
 /// Where an object is.
 #[must_use]
 pub fn key<K: Resource>(object: &K) -> Key {
-    Key {
-        namespace: object.meta().namespace.clone().unwrap_or_default(),
-        name: object.meta().name.clone().unwrap_or_default(),
-    }
+    Key::of(object.meta())
 }
 
 /// The version of an object as a number; 0 if it has none.
-fn version<K: Resource>(object: &K) -> u64 {
-    let version = object.meta().resource_version.as_deref();
+fn version(metadata: &ObjectMeta) -> u64 {
+    let version = metadata.resource_version.as_deref();
     version.and_then(|it| it.parse().ok()).unwrap_or_default()
 }

@@ -29,7 +29,7 @@ use identity::{Identity, Uid};
 use reconcile::discovery::{self, Catalog, Resource};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop};
+use reconcile::{Error, FailureLog, Loop};
 
 /// Objects that are examined at the same time; upstream's default of `--concurrent-gc-syncs`.
 const WORKERS: usize = 20;
@@ -56,6 +56,7 @@ impl Loop for GarbageCollector {
             examine: Queue::default(),
             orphan: Queue::default(),
             reports,
+            failures: FailureLog::default(),
         });
         let synced = watch::Sender::new(false);
         let working = async {
@@ -104,6 +105,7 @@ struct Collector {
     examine: Queue<Uid>,
     orphan: Queue<Uid>,
     reports: tokio::sync::mpsc::Sender<report::Misplaced>,
+    failures: FailureLog,
 }
 
 impl Collector {

@@ -56,7 +56,10 @@ pub(crate) async fn find<O: Kind>(
         stored(revision).is_some_and(|stored| template::is_same(&stored, wanted))
     };
     let newest = all.iter().rposition(is_current).map(|at| all.remove(at));
-    let next = all.last().map_or(0, |revision| number(revision)) + 1;
+    let next = all
+        .last()
+        .map_or(0, |revision| number(revision))
+        .saturating_add(1);
     let current = match newest {
         None => {
             let new = revision(owner, wanted, collisions, next, label);
@@ -109,7 +112,7 @@ fn number(revision: &ControllerRevision) -> i64 {
 /// The template that a revision holds.
 pub(crate) fn stored(revision: &ControllerRevision) -> Option<PodTemplateSpec> {
     let template = revision.data.0.pointer("/spec/template")?;
-    serde_json::from_value(template.clone()).ok()
+    reconcile::decode::from_value(template.clone()).ok()
 }
 
 fn revision<O: Kind>(

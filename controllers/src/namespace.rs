@@ -22,7 +22,7 @@ use reconcile::discovery::{self, Resource};
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop};
+use reconcile::{Error, FailureLog, Loop};
 use wake::Remaining;
 
 /// What keeps a namespace until this loop has emptied it.
@@ -58,6 +58,7 @@ impl Loop for Namespaces {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let failures = &FailureLog::default();
         let queue = Queue::new(LONGEST);
         let resource = namespaces();
         let store = Store::default();
@@ -88,12 +89,12 @@ impl Loop for Namespaces {
                     if store.get(&key).is_none() {
                         return Next::Done;
                     }
-                    match empty(client, &name).await {
-                        Ok(Left { seconds: 0, .. }) => Next::Done,
-                        Ok(Left { seconds, resources }) => {
+                    let next = empty(client, &name).await.map(|left| match left {
+                        Left { seconds: 0, .. } => Next::Done,
+                        Left { seconds, resources } => {
                             let seconds = u64::try_from(seconds / 2 + 1).unwrap_or(1);
                             let time = Duration::from_secs(seconds);
-                            let namespace = name;
+                            let namespace = name.clone();
                             // If too many wait already, this one is looked at after the time.
                             let _ = ask.try_send(Remaining {
                                 namespace,
@@ -102,11 +103,8 @@ impl Loop for Namespaces {
                             });
                             Next::After(time)
                         }
-                        Err(error) => {
-                            tracing::warn!(name, %error, "a namespace could not be emptied");
-                            Next::Retry
-                        }
-                    }
+                    });
+                    crate::work::outcome(failures, self.name(), &name, next)
                 }
             };
             queue.work(WORKERS, handle).await
@@ -192,8 +190,10 @@ async fn report(client: &Client, path: &str, mut namespace: Value, outcome: &Out
     if !conditions::update(&mut namespace["status"], outcome, &now()) {
         return;
     }
-    if let Err(error) = call::replace(client, &format!("{path}/status"), &namespace).await {
-        tracing::warn!(path, %error, "the conditions of a namespace could not be written");
+    if let Err(error) = call::replace(client, &format!("{path}/status"), &namespace).await
+        && !error.is_conflict()
+    {
+        tracing::warn!(path, %error, "failed to update the conditions of a namespace");
     }
 }
 

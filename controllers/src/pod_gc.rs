@@ -14,7 +14,7 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::{Client, ResourceExt};
 use reconcile::run::until;
-use reconcile::{Error, Loop, call, discovery};
+use reconcile::{Error, FailureLog, Loop, call, discovery};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -64,12 +64,13 @@ impl Loop for PodGc {
         let _nodes = self.feeds.nodes.keep(&client);
         let _pods = self.feeds.pods.keep(&client);
         tokio::join!(self.feeds.nodes.synced(), self.feeds.pods.synced());
+        let failures = FailureLog::default();
         let mut missing: HashMap<String, Instant> = HashMap::new();
         until(&stop, async {
             let mut ticks = tokio::time::interval(PERIOD);
             loop {
                 ticks.tick().await;
-                self.collect(&client, &mut missing).await;
+                self.collect(&client, &mut missing, &failures).await;
             }
         })
         .await
@@ -77,7 +78,12 @@ impl Loop for PodGc {
 }
 
 impl PodGc {
-    async fn collect(&self, client: &Client, missing: &mut HashMap<String, Instant>) {
+    async fn collect(
+        &self,
+        client: &Client,
+        missing: &mut HashMap<String, Instant>,
+        failures: &FailureLog,
+    ) {
         let all: Vec<Arc<Pod>> = self
             .feeds
             .pods
@@ -103,7 +109,7 @@ impl PodGc {
             if let Err(error) = self.end(client, &pod, why).await
                 && !error.is_not_found()
             {
-                tracing::warn!(pod = pod.name_any(), %error, "a pod could not be collected");
+                failures.warn("delete a pod", crate::feed::key(&*pod), error);
             }
         }
     }

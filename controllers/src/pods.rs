@@ -71,7 +71,10 @@ pub(crate) fn available_in(pod: &Pod, min_ready_seconds: i32, now: Timestamp) ->
     if min_ready_seconds <= 0 {
         return None;
     }
-    let at = ready_since(pod)? + SignedDuration::from_secs(min_ready_seconds.into());
+    let at = reconcile::time::add(
+        ready_since(pod)?,
+        SignedDuration::from_secs(min_ready_seconds.into()),
+    );
     Some(Duration::try_from(now.duration_until(at)).unwrap_or_default())
 }
 

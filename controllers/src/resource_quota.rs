@@ -28,7 +28,7 @@ use reconcile::discovery::{self, Catalog, Resource};
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop, call};
+use reconcile::{Error, FailureLog, Loop, call};
 use source::Source;
 
 /// Upstream's default of `--concurrent-resource-quota-syncs`.
@@ -47,6 +47,7 @@ impl Loop for ResourceQuotas {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let failures = &FailureLog::default();
         let (wanted, asked) = mpsc::channel(SOURCES);
         let state = State {
             client: client.clone(),
@@ -73,13 +74,8 @@ impl Loop for ResourceQuotas {
         );
         let state = &state;
         let working = state.queue.work(WORKERS, |key: Key| async move {
-            match state.sync(&key).await {
-                Ok(()) => Next::Done,
-                Err(error) => {
-                    tracing::warn!(?key, %error, "a quota could not be calculated");
-                    Next::Retry
-                }
-            }
+            let next = state.sync(&key).await.map(|()| Next::Done);
+            crate::work::outcome(failures, self.name(), &key, next)
         });
         until(&stop, async {
             tokio::select! {
@@ -117,20 +113,23 @@ impl State {
         let Some(status) = self.status(key, &quota) else {
             return Ok(());
         };
+        // The controller's role allows `list` but not `get`.
+        let collection = self.resource.collection(&key.namespace);
+        let Some(mut live) = call::find(&self.client, &collection, &key.name).await? else {
+            return Ok(());
+        };
+        // What has changed since is told soon, and calculated then.
+        let same = call::text(&live, "/metadata/uid") == call::text(&quota, "/metadata/uid")
+            && live.get("spec") == quota.get("spec");
+        if !same || live.get("status") == Some(&status) {
+            return Ok(());
+        }
+        live["status"] = status;
         let path = self.resource.object(&key.namespace, &key.name);
-        let target = format!("{path}/status");
-        call::edit_at(&self.client, &path, &target, |live| {
-            // What has changed since is told soon, and calculated then.
-            let same = call::text(live, "/metadata/uid") == call::text(&quota, "/metadata/uid")
-                && live.get("spec") == quota.get("spec");
-            let changed = same && live.get("status") != Some(&status);
-            if changed {
-                live["status"] = status.clone();
-            }
-            Ok(changed)
-        })
-        .await?;
-        Ok(())
+        match call::replace(&self.client, &format!("{path}/status"), &live).await {
+            Err(error) if !error.is_not_found() => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     fn status(&self, key: &Key, quota: &Value) -> Option<Value> {

@@ -16,7 +16,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop};
+use reconcile::{Error, FailureLog, Loop};
 
 /// The name of the ConfigMap.
 pub const NAME: &str = "kube-root-ca.crt";
@@ -52,6 +52,7 @@ impl Loop for RootCa {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let failures = &FailureLog::default();
         let queue = Queue::default();
         let (phases, maps) = (Store::default(), Store::default());
         let resource = Resource::core("configmaps", "ConfigMap", true);
@@ -92,13 +93,13 @@ impl Loop for RootCa {
                         name: NAME.to_owned(),
                     };
                     let known = maps.get(&key);
-                    match self.keep(client, resource, &key, known.as_deref()).await {
-                        Ok(()) => Next::Done,
-                        Err(error) => {
-                            tracing::warn!(namespace, %error, "the root CA could not be published");
-                            Next::Retry
-                        }
-                    }
+                    let kept = self.keep(client, resource, &key, known.as_deref()).await;
+                    crate::work::outcome(
+                        failures,
+                        self.name(),
+                        &namespace,
+                        kept.map(|()| Next::Done),
+                    )
                 }
             };
             queue.work(WORKERS, handle).await
@@ -126,9 +127,13 @@ impl RootCa {
             return Ok(());
         }
         if known.is_some() {
-            let path = resource.object(&key.namespace, &key.name);
-            let change = |map: &mut Value| Ok(correct(map, &self.certificates));
-            call::edit(client, &path, change).await?;
+            // The controller's role does not allow `get`.
+            let live = call::find(client, &resource.collection(&key.namespace), &key.name).await?;
+            if let Some(mut map) = live
+                && correct(&mut map, &self.certificates)
+            {
+                call::replace(client, &resource.object(&key.namespace, &key.name), &map).await?;
+            }
             return Ok(());
         }
         let mut map = json!({

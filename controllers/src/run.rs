@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Parser as _;
+use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Client, Config};
 use reconcile::election::Election;
 use reconcile::{Loop, supervise};
 use tokio::signal::unix::{SignalKind, signal};
@@ -101,7 +101,7 @@ async fn until_told(flags: Flags) -> Result<(), Failure> {
 async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
     let settings = settings(flags)?;
     let config = connection(flags).await?;
-    let client = Client::try_from(config.clone())?;
+    let client = reconcile::client::connect(config.clone())?;
     let (config, client) = (&config, &client);
     let work = |stop: CancellationToken| async move {
         let mut running = tokio::task::JoinSet::new();

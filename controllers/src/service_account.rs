@@ -12,7 +12,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop, call};
+use reconcile::{Error, FailureLog, Loop, call};
 
 /// The account that pods have which name none.
 const NAME: &str = "default";
@@ -30,6 +30,7 @@ impl Loop for ServiceAccounts {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let failures = &FailureLog::default();
         let queue = Queue::default();
         let (phases, accounts) = (Store::default(), Store::default());
         let resource = Resource::core("serviceaccounts", "ServiceAccount", true);
@@ -73,13 +74,10 @@ impl Loop for ServiceAccounts {
                     if !active || accounts.get(&account).is_some() {
                         return Next::Done;
                     }
-                    match create(client, resource, &namespace).await {
-                        Ok(()) => Next::Done,
-                        Err(error) => {
-                            tracing::warn!(namespace, %error, "no default account could be created");
-                            Next::Retry
-                        }
-                    }
+                    let next = create(client, resource, &namespace)
+                        .await
+                        .map(|()| Next::Done);
+                    crate::work::outcome(failures, self.name(), &namespace, next)
                 }
             };
             queue.work(WORKERS, handle).await

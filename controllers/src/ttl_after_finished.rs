@@ -18,7 +18,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, Loop};
+use reconcile::{Error, FailureLog, Loop};
 
 /// Upstream's default of `--concurrent-ttl-after-finished-syncs`.
 const WORKERS: usize = 5;
@@ -34,6 +34,7 @@ impl Loop for TtlAfterFinished {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let failures = &FailureLog::default();
         let queue = Queue::default();
         let resource = Resource {
             group: "batch".to_owned(),
@@ -55,13 +56,8 @@ impl Loop for TtlAfterFinished {
         let working = queue.work(WORKERS, |key: Key| {
             let (client, resource) = (&client, &resource);
             async move {
-                match expire(client, &resource.object(&key.namespace, &key.name)).await {
-                    Ok(next) => next,
-                    Err(error) => {
-                        tracing::warn!(?key, %error, "a finished Job could not be deleted");
-                        Next::Retry
-                    }
-                }
+                let next = expire(client, &resource.object(&key.namespace, &key.name)).await;
+                crate::work::outcome(failures, self.name(), &key, next)
             }
         });
         until(&stop, async {

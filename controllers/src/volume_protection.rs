@@ -47,6 +47,10 @@ impl ClaimProtection {
         let Some(claim) = self.feeds.claims.get(&key) else {
             return Ok(Next::Done);
         };
+        if claim.metadata.deletion_timestamp.is_some() {
+            let pods = &self.feeds.pods;
+            pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
+        }
         let is_used = || {
             let users = self
                 .feeds

@@ -4,16 +4,15 @@ use std::fmt::Debug;
 use std::future::Future;
 use std::hash::Hash;
 
-use reconcile::Error;
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
+use reconcile::{Error, FailureLog};
 use tokio_util::sync::CancellationToken;
 
 /// Upstream's default of most flags `--concurrent-…-syncs`.
 pub(crate) const WORKERS: usize = 5;
 
-/// Hands keys to `sync`, up to `workers` at the same time. What fails comes again after a pause; that others
-/// were quicker to change an object is nothing to tell of.
+/// Hands keys to `sync`, up to `workers` at the same time. What fails is logged and retried with backoff.
 pub(crate) async fn work<K, F, Fut>(
     stop: &CancellationToken,
     queue: &Queue<K>,
@@ -26,21 +25,29 @@ where
     F: Fn(K) -> Fut,
     Fut: Future<Output = Result<Next, Error>>,
 {
+    let failures = &FailureLog::default();
     let handle = |key: K| {
         let syncing = sync(key.clone());
-        async move {
-            match syncing.await {
-                Ok(next) => next,
-                Err(error) if error.is_conflict() => {
-                    tracing::debug!(name, ?key, %error, "somebody else was quicker");
-                    Next::Retry
-                }
-                Err(error) => {
-                    tracing::warn!(name, ?key, %error, "could not be brought to what is wanted");
-                    Next::Retry
-                }
-            }
-        }
+        async move { outcome(failures, name, &key, syncing.await) }
     };
     until(stop, async { match queue.work(workers, handle).await {} }).await
+}
+
+/// Logs how the controller `name` fared with `key`, and returns what the queue does next. A conflict is a warning
+/// only if it persists.
+pub(crate) fn outcome(
+    failures: &FailureLog,
+    name: &str,
+    key: &impl Debug,
+    result: Result<Next, Error>,
+) -> Next {
+    const ACTION: &str = "reconcile";
+    match &result {
+        Ok(_) => failures.clear(ACTION, format_args!("{key:?} in {name}")),
+        Err(error) if error.is_conflict() => {
+            failures.transient(ACTION, format_args!("{key:?} in {name}"), error);
+        }
+        Err(error) => failures.warn(ACTION, format_args!("{key:?} in {name}"), error),
+    }
+    result.unwrap_or(Next::Retry)
 }

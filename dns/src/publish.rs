@@ -8,8 +8,8 @@ mod tests;
 use std::time::Duration;
 
 use kube::Client;
-use reconcile::Error;
 use reconcile::call::{self, Propagation, delete_options, text};
+use reconcile::{Error, FailureLog};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
@@ -27,13 +27,13 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Keeps both as they should be for as long as it is polled; `changed` tells that somebody has changed them.
 pub(crate) async fn keep(client: &Client, dns: &Dns, ports: Ports, changed: &Notify) {
+    let failures = FailureLog::default();
     loop {
-        match publish(client, dns, ports).await {
+        let published = publish(client, dns, ports).await;
+        failures.track("publish the DNS Service", NAME, &published);
+        match published {
             Ok(()) => changed.notified().await,
-            Err(error) => {
-                tracing::debug!(%error, "pods do not find the DNS server yet");
-                tokio::time::sleep(RETRY).await;
-            }
+            Err(_) => tokio::time::sleep(RETRY).await,
         }
     }
 }

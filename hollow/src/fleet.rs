@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
-use kube::api::{Api, DynamicObject, Patch, PatchParams};
+use kube::api::{Api, Patch, PatchParams};
 use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
@@ -82,12 +82,13 @@ async fn renew(client: &Client, flags: &Flags) {
         times.tick().await;
         Some((numbers.next()?, (times, numbers)))
     });
+    let failures = &reconcile::FailureLog::default();
     due.for_each_concurrent(AT_ONCE, async |(round, number)| {
         // All nodes at once would be a burst.
         let tells = number % TELLS_EVERY == round;
-        if let Err(error) = give_sign(client, &node::name(flags, number), tells).await {
-            tracing::debug!(number, %error, "a node could not give a sign");
-        }
+        let name = node::name(flags, number);
+        let renewed = call::within(RENEWS_EVERY, give_sign(client, &name, tells)).await;
+        failures.track("renew the node lease", name, &renewed);
     })
     .await;
 }
@@ -95,15 +96,13 @@ async fn renew(client: &Client, flags: &Flags) {
 async fn give_sign(client: &Client, name: &str, tells: bool) -> Result<(), Error> {
     let parameters = PatchParams::default();
     let renewed = json!({"spec": {"renewTime": node::micro_now()}});
-    let api = informer::object_api(client, &leases(), "kube-node-lease");
-    let _: DynamicObject = api
-        .patch(name, &parameters, &Patch::Merge(&renewed))
+    let api = informer::lenient_api(client, &leases(), "kube-node-lease");
+    api.patch(name, &parameters, &Patch::Merge(&renewed))
         .await?;
     if tells {
         let status = json!({"status": {"conditions": node::conditions()}});
-        let api = informer::object_api(client, &nodes(), "");
-        let _: DynamicObject = api
-            .patch_status(name, &parameters, &Patch::Strategic(&status))
+        let api = informer::lenient_api(client, &nodes(), "");
+        api.patch_status(name, &parameters, &Patch::Strategic(&status))
             .await?;
     }
     Ok(())
@@ -126,6 +125,7 @@ async fn serve(client: &Client, flags: &Flags) {
             }
         },
     );
+    let failures = &reconcile::FailureLog::default();
     let working = queue.work(AT_ONCE, |key: Key| {
         let due = store.get(&key);
         let started = &started;
@@ -135,7 +135,7 @@ async fn serve(client: &Client, flags: &Flags) {
             };
             match handle(client, &key, &due, started).await {
                 Err(error) if !error.is_not_found() => {
-                    tracing::debug!(?key, %error, "the state of a pod could not be told");
+                    failures.warn("update the pod status", &key, error);
                     Next::Retry
                 }
                 Ok(()) | Err(_) => Next::Done,
@@ -155,10 +155,9 @@ async fn handle(client: &Client, key: &Key, due: &Due, started: &AtomicU32) -> R
         Due::Start(start) => {
             let own = pod::address(started.fetch_add(1, Ordering::Relaxed));
             let status = start.status(node::address(start.node), own);
-            let api = informer::object_api(client, &pods, &key.namespace);
+            let api = informer::lenient_api(client, &pods, &key.namespace);
             let patch = Patch::Strategic(&status);
-            let _: DynamicObject = api
-                .patch_status(&key.name, &PatchParams::default(), &patch)
+            api.patch_status(&key.name, &PatchParams::default(), &patch)
                 .await?;
         }
         Due::End { uid } => {

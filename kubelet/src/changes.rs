@@ -16,12 +16,19 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Calls `wake` with the ids of pods in which something has changed, for as long as it is polled. Nothing is
 /// asked while there are no pods.
 pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -> bool) {
+    const ACTION: &str = "follow container events";
+    const RUNTIME: &str = "container runtime";
+    let failures = reconcile::FailureLog::default();
     loop {
+        let started = tokio::time::Instant::now();
         let ended = hear(cri, &wake).await;
         if ended.code() == Code::Unimplemented {
             break;
         }
-        tracing::debug!(%ended, "the runtime has stopped telling");
+        if started.elapsed() > PERIOD {
+            failures.clear(ACTION, RUNTIME);
+        }
+        failures.transient(ACTION, RUNTIME, ended);
         tokio::time::sleep(PERIOD).await;
     }
     tracing::debug!("the runtime does not tell of containers: they are looked at");
@@ -41,7 +48,7 @@ pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -
                 gone.for_each(|(_, (_, uid)): (_, &(i32, String))| wake(uid));
                 known = now;
             }
-            Err(error) => tracing::debug!(%error, "containers cannot be looked at"),
+            Err(error) => failures.warn("list containers", RUNTIME, error),
         }
     }
 }

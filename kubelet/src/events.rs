@@ -131,14 +131,16 @@ impl Recorder {
 
 async fn write_all(client: Client, host: String, mut events: mpsc::Receiver<Event>) {
     let mut correlator = Correlator::default();
+    let failures = reconcile::FailureLog::default();
     while let Some(event) = events.recv().await {
         let now = Timestamp::now();
         let Some(write) = correlator.take(event, now) else {
             continue;
         };
-        if let Err(error) = put(&client, &host, &write, now).await {
-            // Whoever is deleted cannot be told of any more; all else is lost as upstream loses it.
-            tracing::debug!(%error, "an event is lost");
+        // An event that cannot be written is dropped, as upstream drops it.
+        match put(&client, &host, &write, now).await {
+            Err(error) if error.is_namespace_gone() => {}
+            result => failures.track("write events", &host, &result),
         }
     }
 }

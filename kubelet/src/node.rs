@@ -15,6 +15,8 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Api, Patch, PatchParams, PostParams};
 use proto::cri;
+use reconcile::Error;
+use reconcile::decode::Lenient;
 use serde_json::{Value, json};
 
 use crate::shared::Shared;
@@ -33,7 +35,10 @@ pub(crate) async fn register(shared: &Shared) {
         match try_register(shared).await {
             Ok(()) => return,
             Err(error) => {
-                tracing::warn!(%error, "the node cannot register yet");
+                let name = &shared.settings.node_name;
+                shared
+                    .failures
+                    .warn("register the node", name, Error::from(error));
                 tokio::time::sleep(SOON * 2).await;
             }
         }
@@ -42,7 +47,7 @@ pub(crate) async fn register(shared: &Shared) {
 
 async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
     let settings = &shared.settings;
-    let api: Api<Node> = Api::all(shared.client.clone());
+    let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let name = &settings.node_name;
     let labels = labels(shared);
     if api.get_opt(name).await?.is_some() {
@@ -71,7 +76,7 @@ async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
         }),
         status: None,
     };
-    match api.create(&PostParams::default(), &node).await {
+    match api.create(&PostParams::default(), &Lenient(node)).await {
         Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => Ok(()),
         created => created.map(|_| ()),
     }
@@ -95,9 +100,9 @@ fn labels(shared: &Shared) -> BTreeMap<String, String> {
 /// Looks at the node again and again, and tells what has changed, for as long as it is polled.
 pub(crate) async fn report(shared: &Arc<Shared>) {
     let settings = &shared.settings;
-    let api: Api<Node> = Api::all(shared.client.clone());
+    let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let known = api.get_opt(&settings.node_name).await.ok().flatten();
-    let mut told = known.and_then(|node| node.status).unwrap_or_default();
+    let mut told = known.and_then(|node| node.0.status).unwrap_or_default();
     let mut last: Option<Instant> = None;
     loop {
         let status = status(shared, &told).await;
@@ -115,7 +120,11 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
                     last = Some(Instant::now());
                     told = status;
                 }
-                Err(error) => tracing::warn!(%error, "the node's status cannot be told yet"),
+                Err(error) => {
+                    shared
+                        .failures
+                        .warn("update the node status", name, Error::from(error))
+                }
             }
         }
         let pause = settings.node_status_update_frequency;

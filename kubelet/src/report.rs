@@ -5,7 +5,9 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use kube::Client;
 use kube::api::{Api, Patch, PatchParams};
+use reconcile::decode::Lenient;
 use reconcile::queue::{Next, Queue};
+use reconcile::{Error, FailureLog};
 use serde_json::{Map, Value, json};
 
 use crate::pod::PodExt;
@@ -37,21 +39,21 @@ const OTHERS: [&str; 5] = [
 
 /// Writes the statuses of those pods that are put into the queue, for as long as it is polled.
 pub(crate) async fn run(client: Client, table: &Table, queue: &Queue<String>) {
+    let failures = &FailureLog::default();
     let handle = |uid: String| {
         let client = client.clone();
         async move {
             let Some((pod, version)) = table.newest(&uid) else {
                 return Next::Done;
             };
-            match write(&client, table, &pod).await {
+            let written = write(&client, table, &pod).await.map_err(Error::from);
+            failures.track("update the pod status", pod.full_name(), &written);
+            match written {
                 Ok(()) => {
                     table.written(&uid, version);
                     Next::Done
                 }
-                Err(error) => {
-                    tracing::debug!(pod = pod.full_name(), %error, "a status is told later");
-                    Next::Retry
-                }
+                Err(_) => Next::Retry,
             }
         }
     };
@@ -63,7 +65,7 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
     if table.is_known(pod.uid()) {
         return Ok(());
     }
-    let api: Api<Pod> = Api::namespaced(client.clone(), pod.namespace());
+    let api: Api<Lenient<Pod>> = Api::namespaced(client.clone(), pod.namespace());
     let mut body = json!({ "status": patch(pod.status()) });
     if !is_static(pod) {
         // The server knows static pods by copies with ids of their own.

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Parser as _;
+use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Client, Config};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -59,7 +59,7 @@ async fn until_told(settings: Settings, kubeconfig: &Path) -> Result<(), String>
     let text = |error: &dyn std::fmt::Display| format!("{}: {error}", kubeconfig.display());
     let file = Kubeconfig::read_from(kubeconfig).map_err(|error| text(&error))?;
     let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
-    let client = Client::try_from(config.map_err(|error| text(&error))?);
+    let client = reconcile::client::connect(config.map_err(|error| text(&error))?);
     let client = client.map_err(|error| text(&error))?;
     let fail = |error: std::io::Error| error.to_string();
     let mut terminate = signal(SignalKind::terminate()).map_err(fail)?;

@@ -161,6 +161,7 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
         services: Store::default(),
         table: Arc::new(Table::default()),
         reports: Queue::new(Duration::from_secs(10)),
+        failures: reconcile::FailureLog::default(),
         settings,
         client,
         cri,
@@ -242,6 +243,7 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
                 let is_known = |uid: &str| {
                     shared.table.newest(uid).is_some()
                         || known.all().iter().any(|(_, pod)| pod.uid() == uid)
+                        || known.has_undecodable(uid)
                 };
                 clean::clean(&shared.settings, &shared.cri, is_known).await;
             });

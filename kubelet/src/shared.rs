@@ -5,6 +5,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{ConfigMap, PodStatus, Secret, Service};
 use kube::Client;
 use proto::cri::DnsConfig;
+use reconcile::FailureLog;
 use reconcile::informer::Store;
 use reconcile::queue::Queue;
 
@@ -47,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) table: Arc<Table>,
     /// Those whose status has changed.
     pub(crate) reports: Queue<String>,
+    /// Rate-limits the warnings of loops that retry.
+    pub(crate) failures: FailureLog,
 }
 
 impl Shared {

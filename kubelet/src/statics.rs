@@ -132,9 +132,12 @@ async fn mirror(
             }]
         });
         let api: Api<Pod> = Api::namespaced(shared.client.clone(), &key.namespace);
-        match api.create(&PostParams::default(), &copy).await {
-            Ok(_) => shared.reports.add(uid.clone()),
-            Err(error) => tracing::debug!(%error, "a mirror pod cannot be made yet"),
+        let created = api.create(&PostParams::default(), &copy).await;
+        shared
+            .failures
+            .track("create the mirror pod", &key, &created);
+        if created.is_ok() {
+            shared.reports.add(uid.clone());
         }
     }
 }
@@ -149,9 +152,10 @@ async fn remove(shared: &Shared, key: &Key, copy: &Pod) {
         }),
         ..DeleteParams::default()
     };
-    if let Err(error) = api.delete(&key.name, &options).await {
-        tracing::debug!(%error, "a mirror pod cannot be removed yet");
-    }
+    let deleted = api.delete(&key.name, &options).await;
+    shared
+        .failures
+        .track("delete the mirror pod", key, &deleted);
 }
 
 /// Lets the kernel tell of changes in a folder.

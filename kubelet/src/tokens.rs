@@ -120,7 +120,7 @@ async fn ask(
     let asked = SignedDuration::from_secs(*seconds);
     let life = end.map_or(asked, |end| end.duration_since(now));
     // Renewed when four fifths are over, as upstream does.
-    let renew = now + (life * 4 / 5).min(LONGEST);
+    let renew = reconcile::time::add(now, (life / 5 * 4).min(LONGEST));
     Ok(Token {
         text: call::text(&answer, "/status/token").to_owned(),
         renew,

@@ -316,7 +316,9 @@ impl Worker {
 
     /// The runtime does not answer as it should.
     fn trouble(&self, pod: &Pod, error: &Status) -> Next {
-        tracing::warn!(pod = pod.full_name(), %error, "the container runtime is in trouble");
+        self.shared
+            .failures
+            .warn("sync the pod", pod.full_name(), error);
         Next::Wait(Some(after(PAUSE)))
     }
 }

@@ -65,6 +65,7 @@ impl Loop for PodRoutes {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let nodes = Store::default();
         let changed = Notify::new();
+        let failures = reconcile::FailureLog::default();
         let following = informer::follow(
             Api::<Node>::all(client),
             informer::config(),
@@ -81,7 +82,7 @@ impl Loop for PodRoutes {
                 );
                 let done = kernel::set(&wanted).await;
                 if let Err(error) = &done {
-                    tracing::warn!(%error, "pods of some nodes cannot be reached");
+                    failures.warn("sync the routes to other nodes", &self.node, error);
                 }
                 tokio::select! {
                     () = changed.notified() => {}

@@ -32,6 +32,7 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
         State::new(false, settings.clone()),
         State::new(true, settings.clone()),
     ];
+    let failures = reconcile::FailureLog::default();
     let mut first = true;
     let mut whole = true;
     let mut next = Instant::now() + LOOK;
@@ -50,7 +51,8 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
                     tracing::info!(%error, "there are no rules for IPv6");
                     continue;
                 }
-                tracing::warn!(%error, "the rules of Services are not as they should be");
+                let family = if state.is_ipv6() { "IPv6" } else { "IPv4" };
+                failures.warn("sync the nftables rules of Services", family, error);
                 refused = true;
             }
             taken.push(state);

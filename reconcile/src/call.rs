@@ -3,20 +3,23 @@
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{Method, Request};
 use kube::Client;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use crate::Error;
 use crate::discovery::Resource;
+use crate::{Error, decode};
 
 /// How often a change is tried when others change the object as well; upstream's `DefaultRetry` has as many.
 const TRIES: usize = 5;
 /// Objects in one page of a list.
 const PAGE: u32 = 500;
 const JSON: &str = "application/json";
+const MERGE_PATCH: &str = "application/merge-patch+json";
 const METADATA: &str =
     "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 const METADATA_LIST: &str =
@@ -104,6 +107,38 @@ pub async fn get(client: &Client, path: &str) -> Result<Value, Error> {
     send(client, Method::GET, path, JSON, None).await
 }
 
+/// Reads one object of a collection by a list with a field selector, for callers whose role allows `list` but not
+/// `get`. `None` if it does not exist.
+///
+/// # Errors
+///
+/// As [`get`].
+pub async fn find(client: &Client, collection: &str, name: &str) -> Result<Option<Value>, Error> {
+    let name = utf8_percent_encode(name, SEGMENT);
+    let path = format!("{collection}?fieldSelector=metadata.name%3D{name}");
+    let text = fetch(client, Method::GET, &path, JSON, None).await?;
+    let malformed = |error| undecodable(&path, &error);
+    let page: decode::Page<'_> = serde_json::from_str(&text).map_err(malformed)?;
+    let item = page.items.unwrap_or_default().pop();
+    item.map(|item| decode::value(item.get()).map_err(malformed))
+        .transpose()
+}
+
+/// Limits the time of one or more requests.
+///
+/// # Errors
+///
+/// Those of `requests`, or one for which [`Error::is_timeout`] holds.
+pub async fn within<T, E: Into<Error>>(
+    limit: Duration,
+    requests: impl Future<Output = Result<T, E>>,
+) -> Result<T, Error> {
+    match tokio::time::timeout(limit, requests).await {
+        Ok(result) => result.map_err(Into::into),
+        Err(_) => Err(Error::timeout(limit)),
+    }
+}
+
 /// Reads the metadata of an object.
 ///
 /// # Errors
@@ -113,7 +148,8 @@ pub async fn get_metadata(client: &Client, path: &str) -> Result<Value, Error> {
     send(client, Method::GET, path, METADATA, None).await
 }
 
-/// Reads a collection, page by page. A page that has expired ends in an error; the caller tries again.
+/// Reads a collection, page by page. A page that has expired ends in an error; the caller tries again. Of an
+/// object that is nested too deeply, only the metadata is returned.
 ///
 /// # Errors
 ///
@@ -203,6 +239,41 @@ pub async fn edit_at(
     }
 }
 
+/// As [`edit`], for changes of `ownerReferences` and `finalizers`. It reads and patches only the metadata, so it
+/// also works on an object whose content cannot be decoded.
+///
+/// # Errors
+///
+/// As [`get`].
+pub async fn edit_ownership(
+    client: &Client,
+    path: &str,
+    mut change: impl FnMut(&mut Value) -> bool,
+) -> Result<(), Error> {
+    let mut tries = 0;
+    loop {
+        tries += 1;
+        let mut object = match get_metadata(client, path).await {
+            Err(error) if error.is_not_found() => return Ok(()),
+            other => other?,
+        };
+        if !change(&mut object) {
+            return Ok(());
+        }
+        let metadata = &object["metadata"];
+        let patch = json!({"metadata": {
+            "resourceVersion": metadata["resourceVersion"],
+            "ownerReferences": metadata["ownerReferences"],
+            "finalizers": metadata["finalizers"],
+        }});
+        match fetch(client, Method::PATCH, path, METADATA, Some(&patch)).await {
+            Err(error) if error.is_conflict() && tries < TRIES => {}
+            Err(error) if !error.is_not_found() => return Err(error),
+            Ok(_) | Err(_) => return Ok(()),
+        }
+    }
+}
+
 async fn pages(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, Error> {
     let mut items = Vec::new();
     let mut next = String::new();
@@ -230,20 +301,72 @@ async fn send(
     accept: &str,
     body: Option<&Value>,
 ) -> Result<Value, Error> {
+    let is_delete = method == Method::DELETE;
+    let text = fetch(client, method, path, accept, body).await?;
+    let error = match decode::value(&text) {
+        Ok(value) => return Ok(value),
+        Err(error) => error,
+    };
+    let reduced = match serde_json::from_str(&text) {
+        Ok(decode::Page {
+            metadata,
+            items: Some(items),
+        }) => {
+            let items = items.iter().map(|item| list_item(path, item.get()));
+            let items: Result<Vec<Value>, _> = items.collect();
+            items.map(|items| json!({"metadata": metadata, "items": items}))
+        }
+        // The deletion has succeeded, whatever the object held.
+        _ if is_delete => decode::metadata_only(&text),
+        _ => Err(error),
+    };
+    reduced.map_err(|error| undecodable(path, &error))
+}
+
+/// An item of a list, or its metadata if the whole cannot be decoded.
+fn list_item(path: &str, item: &str) -> Result<Value, serde_json::Error> {
+    decode::value(item).or_else(|error| {
+        let object = decode::metadata_only(item)?;
+        let name = text(&object, "/metadata/name");
+        tracing::warn!(path, name, %error, "failed to decode an object, using only its metadata");
+        Ok(object)
+    })
+}
+
+fn undecodable(path: &str, error: &serde_json::Error) -> Error {
+    Error::Malformed(format!(
+        "failed to decode {path}: {:.200}",
+        error.to_string()
+    ))
+}
+
+/// Sends a request and returns the body of its response.
+async fn fetch(
+    client: &Client,
+    method: Method,
+    path: &str,
+    accept: &str,
+    body: Option<&Value>,
+) -> Result<String, Error> {
+    let content_type = if method == Method::PATCH {
+        MERGE_PATCH
+    } else {
+        JSON
+    };
     let mut request = Request::builder()
         .method(method)
         .uri(path)
         .header(ACCEPT, accept);
     let mut bytes = Vec::new();
     if let Some(body) = body {
-        request = request.header(CONTENT_TYPE, JSON);
+        request = request.header(CONTENT_TYPE, content_type);
         bytes = body.to_string().into_bytes();
     }
     let request = request.body(bytes).map_err(|source| Error::Request {
         path: path.to_owned(),
         source,
     })?;
-    Ok(client.request(request).await?)
+    Ok(client.request_text(request).await?)
 }
 
 /// The text at a JSON pointer; empty where there is none.

@@ -13,9 +13,8 @@ use kube::Client;
 use serde_json::Value;
 use tokio::sync::{Notify, watch};
 
-use crate::Error;
-use crate::call;
 use crate::informer::{self, Change, Store};
+use crate::{Error, FailureLog, call};
 pub use catalog::{Catalog, Resource};
 
 /// When the documents are read again after a change of what they follow.
@@ -84,25 +83,27 @@ pub async fn follow(client: &Client, catalog: &watch::Sender<Arc<Catalog>>) -> R
         )
     }));
     let reading = async {
+        let failures = FailureLog::default();
+        let mut is_stale = false;
         loop {
-            let failing = !catalog.borrow().failures.is_empty();
+            let failing = is_stale || !catalog.borrow().failures.is_empty();
             tokio::select! {
                 () = changed.notified() => {}
                 () = tokio::time::sleep(RETRY), if failing => {}
             }
             for pause in FOLLOWS {
                 tokio::time::sleep(pause).await;
-                match discover(client).await {
-                    Ok(now) => {
-                        catalog.send_if_modified(|known| {
-                            let news = **known != now;
-                            if news {
-                                *known = Arc::new(now);
-                            }
-                            news
-                        });
-                    }
-                    Err(error) => tracing::debug!(%error, "discovery failed"),
+                let found = discover(client).await;
+                failures.track("discover API resources", "/apis", &found);
+                is_stale = found.is_err();
+                if let Ok(now) = found {
+                    catalog.send_if_modified(|known| {
+                        let news = **known != now;
+                        if news {
+                            *known = Arc::new(now);
+                        }
+                        news
+                    });
                 }
             }
         }

@@ -15,9 +15,9 @@ use serde_json::Value;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::Error;
 use crate::call::{self, text};
 use crate::discovery::Resource;
+use crate::{Error, FailureLog};
 use record::{Decision, Observed};
 
 /// Who stands for election and how long terms are.
@@ -63,10 +63,10 @@ impl Election {
         F: FnOnce(CancellationToken) -> Fut,
         Fut: Future<Output = ()>,
     {
-        let mut observed = Observed::default();
+        let (mut observed, failures) = (Observed::default(), FailureLog::default());
         let acquired = tokio::select! {
             () = stop.cancelled() => false,
-            () = self.acquire(client, &mut observed) => true,
+            () = self.acquire(client, &mut observed, &failures) => true,
         };
         if !acquired {
             return false;
@@ -77,7 +77,7 @@ impl Election {
         let lost = tokio::select! {
             () = leading => false,
             () = stopped(stop, self.renew_deadline) => false,
-            () = self.renew(client, &mut observed) => true,
+            () = self.renew(client, &mut observed, &failures) => true,
         };
         term.cancel();
         if lost {
@@ -86,26 +86,26 @@ impl Election {
                 identity = self.identity,
                 "lost the lease"
             );
-        } else if let Err(error) = self.release(client).await {
-            tracing::debug!(%error, "a lease could not be released");
+        } else if let Err(error) = call::within(self.renew_deadline, self.release(client)).await {
+            tracing::warn!(lease = self.name, %error, "failed to release the leader lease");
         }
         lost
     }
 
-    async fn acquire(&self, client: &Client, observed: &mut Observed) {
-        while !self.attempt(client, observed).await {
+    async fn acquire(&self, client: &Client, observed: &mut Observed, failures: &FailureLog) {
+        while !self.attempt(client, observed, failures).await {
             let jitter = rand::random_range(1.0..2.2);
             tokio::time::sleep(self.retry_period.mul_f64(jitter)).await;
         }
     }
 
     /// Renews for as long as that succeeds.
-    async fn renew(&self, client: &Client, observed: &mut Observed) {
+    async fn renew(&self, client: &Client, observed: &mut Observed, failures: &FailureLog) {
         let mut renewed = Instant::now();
         loop {
             tokio::time::sleep(self.retry_period).await;
             let deadline = renewed + self.renew_deadline;
-            let attempt = self.attempt(client, observed);
+            let attempt = self.attempt(client, observed, failures);
             match tokio::time::timeout_at(deadline, attempt).await {
                 Ok(true) => renewed = Instant::now(),
                 Ok(false) if Instant::now() < deadline && observed.is_held_by(&self.identity) => {}
@@ -114,14 +114,17 @@ impl Election {
         }
     }
 
-    async fn attempt(&self, client: &Client, observed: &mut Observed) -> bool {
-        match self.try_acquire_or_renew(client, observed).await {
-            Ok(held) => held,
-            Err(error) => {
-                tracing::debug!(lease = self.name, %error, "a lease could not be had");
-                false
-            }
-        }
+    async fn attempt(
+        &self,
+        client: &Client,
+        observed: &mut Observed,
+        failures: &FailureLog,
+    ) -> bool {
+        // Leaves time for a second attempt on a new connection before the deadline.
+        let limit = (self.renew_deadline / 2).max(Duration::from_secs(1));
+        let held = call::within(limit, self.try_acquire_or_renew(client, observed)).await;
+        failures.track("acquire or renew the leader lease", &self.name, &held);
+        held.unwrap_or(false)
     }
 
     async fn try_acquire_or_renew(

@@ -1,5 +1,7 @@
 //! What can go wrong in a loop.
 
+use std::error::Error as _;
+
 /// Why a step of a loop failed. All are tried again.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -37,6 +39,24 @@ impl From<kube::Error> for Error {
 }
 
 impl Error {
+    /// The error of a request that got no response within `limit`.
+    pub(crate) fn timeout(limit: std::time::Duration) -> Self {
+        crate::client::timed_out(limit).into()
+    }
+
+    /// Whether the server did not respond in time.
+    #[must_use]
+    pub fn is_timeout(&self) -> bool {
+        let Self::Call(error) = self else {
+            return false;
+        };
+        let kube::Error::Service(error) = &**error else {
+            return false;
+        };
+        let error = error.downcast_ref::<std::io::Error>();
+        error.is_some_and(|error| error.kind() == std::io::ErrorKind::TimedOut)
+    }
+
     /// The HTTP code of the server's answer, if there was one.
     #[must_use]
     pub fn code(&self) -> Option<u16> {
@@ -90,6 +110,12 @@ impl Error {
         })
     }
 
+    /// Whether a create failed because its namespace is terminating or already deleted.
+    #[must_use]
+    pub fn is_namespace_gone(&self) -> bool {
+        self.is_namespace_terminating() || self.is_not_found()
+    }
+
     fn reason(&self) -> &str {
         match self {
             Self::Call(error) => match &**error {
@@ -104,6 +130,16 @@ impl Error {
 fn text(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
-        other => other.to_string(),
+        other => {
+            // The outer messages, such as "client error (Connect)", do not name the cause.
+            let mut text = other.to_string();
+            let causes = std::iter::successors(other.source(), |&error| error.source());
+            for cause in causes.map(ToString::to_string) {
+                if !text.contains(&cause) {
+                    text = format!("{text}: {cause}");
+                }
+            }
+            text
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Following the objects of a resource: a store of what is of interest in them, and its changes.
 //!
 //! A change is told after the store has it. What vanished while the server was not heard is told as deleted;
-//! an object that was deleted and made anew under its name is told as both.
+//! an object that was deleted and made anew under its name is told as both. An object that cannot be decoded keeps
+//! its last decoded state, if it has one.
 
 #[cfg(test)]
 mod tests;
@@ -10,17 +11,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use futures::StreamExt;
 use kube::Client;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind};
-use kube::core::PartialObjectMeta;
-use kube::runtime::watcher::{self, Event};
-use kube::runtime::{WatchStreamExt, watcher as watch_objects};
+use kube::core::{ObjectMeta, PartialObjectMeta};
+use kube::runtime::watcher;
 use parking_lot::RwLock;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
+use crate::decode::Lenient;
 use crate::discovery::Resource;
+use crate::list_watch::{self, Event};
 
 /// Where an object is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -29,6 +30,27 @@ pub struct Key {
     pub namespace: String,
     /// Its name.
     pub name: String,
+}
+
+impl Key {
+    /// The key of the object with this metadata.
+    #[must_use]
+    pub fn of(metadata: &ObjectMeta) -> Self {
+        Self {
+            namespace: metadata.namespace.clone().unwrap_or_default(),
+            name: metadata.name.clone().unwrap_or_default(),
+        }
+    }
+}
+
+/// As `namespace/name`, or `name` for a cluster-scoped object.
+impl std::fmt::Display for Key {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.namespace.as_str() {
+            "" => out.write_str(&self.name),
+            namespace => write!(out, "{namespace}/{}", self.name),
+        }
+    }
 }
 
 /// What happened to an object.
@@ -46,6 +68,8 @@ pub enum Change<T> {
 #[derive(Debug)]
 pub struct Store<T> {
     entries: Arc<RwLock<BTreeMap<Key, Entry<T>>>>,
+    /// The UIDs of objects whose latest state cannot be decoded.
+    undecodable: Arc<RwLock<BTreeMap<Key, String>>>,
     synced: watch::Sender<bool>,
 }
 
@@ -59,6 +83,7 @@ impl<T> Clone for Store<T> {
     fn clone(&self) -> Self {
         Self {
             entries: self.entries.clone(),
+            undecodable: self.undecodable.clone(),
             synced: self.synced.clone(),
         }
     }
@@ -68,6 +93,7 @@ impl<T> Default for Store<T> {
     fn default() -> Self {
         Self {
             entries: Arc::default(),
+            undecodable: Arc::default(),
             synced: watch::Sender::new(false),
         }
     }
@@ -110,6 +136,13 @@ impl<T> Store<T> {
         self.entries.read().is_empty()
     }
 
+    /// Whether an object with this UID exists but cannot be decoded. Check this before cleaning up after an object
+    /// that the store does not have.
+    #[must_use]
+    pub fn has_undecodable(&self, uid: &str) -> bool {
+        self.undecodable.read().values().any(|known| known == uid)
+    }
+
     /// Whether all objects of the start are known.
     #[must_use]
     pub fn is_synced(&self) -> bool {
@@ -130,6 +163,7 @@ impl<T> Store<T> {
             object: object.clone(),
         };
         let old = self.entries.write().insert(key.clone(), entry);
+        self.undecodable.write().remove(&key);
         if let Some(old) = old
             && old.uid != uid
         {
@@ -138,7 +172,20 @@ impl<T> Store<T> {
         tell(Change::Applied(key, object));
     }
 
+    fn mark_undecodable(&self, key: Key, uid: String, tell: &mut impl FnMut(Change<T>)) {
+        let is_replaced = self
+            .entries
+            .read()
+            .get(&key)
+            .is_some_and(|old| old.uid != uid);
+        if is_replaced {
+            self.delete(&key, tell);
+        }
+        self.undecodable.write().insert(key, uid);
+    }
+
     fn delete(&self, key: &Key, tell: &mut impl FnMut(Change<T>)) {
+        self.undecodable.write().remove(key);
         let old = self.entries.write().remove(key);
         if let Some(old) = old {
             tell(Change::Deleted(key.clone(), old.object));
@@ -154,12 +201,13 @@ impl<T> Store<T> {
         for key in gone {
             self.delete(&key, tell);
         }
+        self.undecodable.write().retain(|key, _| seen.contains(key));
         self.synced.send_replace(true);
         tell(Change::Synced);
     }
 }
 
-/// How the loops watch: pages of 500 objects, bookmarks, all else as kube has it.
+/// How the loops watch: pages of 500 objects, with bookmarks.
 #[must_use]
 pub fn config() -> watcher::Config {
     watcher::Config::default()
@@ -168,6 +216,21 @@ pub fn config() -> watcher::Config {
 /// The objects of a resource, as they come; all namespaces if `namespace` is empty.
 #[must_use]
 pub fn object_api(client: &Client, resource: &Resource, namespace: &str) -> Api<DynamicObject> {
+    let resource_type = api_resource(resource);
+    if namespace.is_empty() {
+        Api::all_with(client.clone(), &resource_type)
+    } else {
+        Api::namespaced_with(client.clone(), namespace, &resource_type)
+    }
+}
+
+/// As [`object_api`], for single requests, whose responses may hold values that need [`Lenient`].
+#[must_use]
+pub fn lenient_api(
+    client: &Client,
+    resource: &Resource,
+    namespace: &str,
+) -> Api<Lenient<DynamicObject>> {
     let resource_type = api_resource(resource);
     if namespace.is_empty() {
         Api::all_with(client.clone(), &resource_type)
@@ -196,8 +259,8 @@ fn api_resource(resource: &Resource) -> ApiResource {
     ApiResource::from_gvk_with_plural(&kind, &resource.plural)
 }
 
-/// Keeps `store` as the server's objects are and tells changes, for as long as it is polled. Errors are
-/// waited out with a growing pause.
+/// Keeps `store` as the server's objects are and tells changes, for as long as it is polled. See
+/// [`list_watch`] for how it recovers from failures.
 pub async fn follow<K, T>(
     api: Api<K>,
     config: watcher::Config,
@@ -207,44 +270,64 @@ pub async fn follow<K, T>(
 ) where
     K: kube::Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    let mut events = std::pin::pin!(watch_objects(api, config).default_backoff());
-    let mut seen = BTreeSet::new();
-    while let Some(event) = events.next().await {
-        match event {
-            Ok(event) => digest(event, &store, &mut seen, &extract, &mut tell),
-            Err(error) => tracing::debug!(%error, "a watch failed and is tried again"),
+    let mut listed = None;
+    let handle = move |event| digest(event, &store, &mut listed, &extract, &mut tell);
+    list_watch::run(api, config, handle).await;
+}
+
+/// Waits until `check` returns a value for the object `name`, which it is given as `None` while there is none.
+pub async fn wait_for<K, T>(api: Api<K>, name: &str, check: impl Fn(Option<&K>) -> Option<T>) -> T
+where
+    K: kube::Resource + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
+{
+    let (store, changed) = (Store::default(), tokio::sync::Notify::new());
+    let config = config().fields(&format!("metadata.name={name}"));
+    let following = follow(
+        api,
+        config,
+        store.clone(),
+        |object| object,
+        |_| changed.notify_one(),
+    );
+    let mut following = std::pin::pin!(following);
+    loop {
+        tokio::select! {
+            () = &mut following => {}
+            () = changed.notified() => {}
+        }
+        let object = store.all().pop().map(|(_, object)| object);
+        if let Some(value) = check(object.as_deref()) {
+            return value;
         }
     }
 }
 
+/// Applies an event to the store. During a list, `listed` holds the keys that it has reported so far.
 fn digest<K: kube::Resource, T>(
     event: Event<K>,
     store: &Store<T>,
-    seen: &mut BTreeSet<Key>,
+    listed: &mut Option<BTreeSet<Key>>,
     extract: &impl Fn(K) -> T,
     tell: &mut impl FnMut(Change<T>),
 ) {
-    match event {
-        Event::Init => seen.clear(),
-        Event::InitApply(object) => {
-            let (key, uid) = identity(&object);
-            seen.insert(key.clone());
-            store.apply(key, uid, extract(object), tell);
+    let mut identify = |metadata: &ObjectMeta| {
+        let key = Key::of(metadata);
+        if let Some(listed) = listed.as_mut() {
+            listed.insert(key.clone());
         }
-        Event::InitDone => store.retain(&std::mem::take(seen), tell),
-        Event::Apply(object) => {
-            let (key, uid) = identity(&object);
-            store.apply(key, uid, extract(object), tell);
-        }
-        Event::Delete(object) => store.delete(&identity(&object).0, tell),
-    }
-}
-
-fn identity<K: kube::Resource>(object: &K) -> (Key, String) {
-    let metadata = object.meta();
-    let key = Key {
-        namespace: metadata.namespace.clone().unwrap_or_default(),
-        name: metadata.name.clone().unwrap_or_default(),
+        (key, metadata.uid.clone().unwrap_or_default())
     };
-    (key, metadata.uid.clone().unwrap_or_default())
+    match event {
+        Event::Applied(object) => {
+            let (key, uid) = identify(object.meta());
+            store.apply(key, uid, extract(object), tell);
+        }
+        Event::Undecodable(metadata) => {
+            let (key, uid) = identify(&metadata);
+            store.mark_undecodable(key, uid, tell);
+        }
+        Event::Deleted(metadata) => store.delete(&Key::of(&metadata), tell),
+        Event::ListStarted => *listed = Some(BTreeSet::new()),
+        Event::ListDone(_) => store.retain(&listed.take().unwrap_or_default(), tell),
+    }
 }

@@ -6,17 +6,25 @@
 //!
 //! [`run`] starts and restarts, [`queue`] and [`limiter`] order the work, [`informer`] follows changes,
 //! [`discovery`] knows the kinds, [`call`] speaks to the server; [`election`] chooses among several;
-//! [`process`] is for those that run alone.
+//! [`process`] is for those that run alone. [`list_watch`] keeps informers in sync through restarts and lost
+//! connections, [`client`] does the same for single requests, and [`decode`] and [`time`] cope with extreme values.
 
 pub mod call;
+pub mod client;
+pub mod decode;
 pub mod discovery;
 pub mod election;
 mod error;
 pub mod informer;
 pub mod limiter;
+pub mod list_watch;
+#[cfg(test)]
+mod mock;
 pub mod process;
 pub mod queue;
 pub mod run;
+pub mod time;
 
 pub use error::Error;
+pub use failures::FailureLog;
 pub use run::{Loop, supervise};

@@ -46,7 +46,7 @@ pub async fn client(kubeconfig: Option<&Path>, server: Option<&str>) -> Result<C
     if let Some(server) = server {
         config.cluster_url = server.parse()?;
     }
-    Ok(Client::try_from(config)?)
+    Ok(crate::client::connect(config)?)
 }
 
 /// Runs `work` until it ends. SIGTERM and SIGINT cancel what it is given, and it is waited for.

@@ -18,6 +18,9 @@ use tokio::time::Instant;
 
 use crate::limiter::{LONGEST, Limiter};
 
+/// Longer delays, which come from fields of objects, could overflow an `Instant`. The key is handled early instead.
+const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+
 /// What is to happen with a key after it has been worked on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
@@ -84,7 +87,9 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         if pause.is_zero() {
             return self.add(key);
         }
-        self.state.lock().add_at(key, Instant::now() + pause);
+        self.state
+            .lock()
+            .add_at(key, Instant::now() + pause.min(MAX_DELAY));
         self.wake.notify_one();
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::Client;
-use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::api::{Patch, PatchParams};
 use reconcile::discovery::Resource;
 use reconcile::{Error, call, informer};
 use serde_json::{Value, json};
@@ -32,6 +32,11 @@ pub(crate) struct Actor {
     pub(crate) recorder: Recorder,
 }
 
+/// Whether a patch failed because the pod was deleted, or replaced by one with another UID.
+fn is_pod_gone(error: &Error) -> bool {
+    matches!(error.code(), Some(404 | 409 | 422))
+}
+
 impl Actor {
     /// Does one piece of work. What fails is told to the state, and tried again by it.
     pub(crate) async fn act(self, work: Work) {
@@ -39,6 +44,11 @@ impl Actor {
             Work::Bind(pod, placement) => self.bind(&pod, &placement).await,
             Work::Tell(pod, verdict) => self.tell(&pod, verdict).await,
         }
+    }
+
+    fn failed(&self, action: &'static str, pod: &Pod, cause: impl std::fmt::Display) {
+        let object = format!("{}/{}", pod.namespace(), pod.name);
+        self.shared.failures.warn(action, object, cause);
     }
 
     async fn bind(&self, pod: &Arc<Pod>, placement: &Placement) {
@@ -61,12 +71,11 @@ impl Actor {
                 },
             );
         };
-        tracing::info!(
-            namespace = pod.namespace(),
-            name = pod.name,
-            message,
-            "a pod was not bound"
-        );
+        // A single failure is normal: the pod may have been deleted meanwhile.
+        let object = format!("{}/{} ({})", pod.namespace(), pod.name, pod.uid);
+        self.shared
+            .failures
+            .transient("bind the pod", object, &message);
         let still_wants = self
             .shared
             .change(|state| state.not_bound(pod, Instant::now()));
@@ -145,9 +154,8 @@ impl Actor {
         name: &str,
         change: &Value,
     ) -> Result<(), Error> {
-        let api = informer::object_api(&self.client, resource, namespace);
-        let _: DynamicObject = api
-            .patch(name, &PatchParams::default(), &Patch::Merge(change))
+        let api = informer::lenient_api(&self.client, resource, namespace);
+        api.patch(name, &PatchParams::default(), &Patch::Merge(change))
             .await?;
         Ok(())
     }
@@ -173,18 +181,21 @@ impl Actor {
         if let Err(error) = self
             .set_status(pod, condition, verdict.nominated.as_deref())
             .await
+            && !is_pod_gone(&error)
         {
-            tracing::debug!(name = pod.name, %error, "the status of a pod could not be written");
+            self.failed("update the pod status", pod, error);
         }
         for loser in &verdict.losers {
-            if let Err(error) = self.set_status(loser, None, Some("")).await {
-                tracing::debug!(name = loser.name, %error, "a pod hopes in vain");
+            if let Err(error) = self.set_status(loser, None, Some("")).await
+                && !is_pod_gone(&error)
+            {
+                self.failed("clear nominatedNodeName", loser, error);
             }
         }
         if let Some(plan) = verdict.plan {
             let made = self.make_room(pod, &plan).await;
             if let Err(error) = &made {
-                tracing::warn!(name = pod.name, %error, "no room could be made for a pod");
+                self.failed("preempt pods", pod, error);
             }
             let now = Instant::now();
             self.shared
@@ -211,10 +222,9 @@ impl Actor {
         }
         // With its identity, so that another pod of that name is left alone.
         let change = json!({"metadata": {"uid": &*pod.uid}, "status": status});
-        let api = informer::object_api(&self.client, &pods(), pod.namespace());
+        let api = informer::lenient_api(&self.client, &pods(), pod.namespace());
         let patch = Patch::Strategic(&change);
-        let _: DynamicObject = api
-            .patch_status(&pod.name, &PatchParams::default(), &patch)
+        api.patch_status(&pod.name, &PatchParams::default(), &patch)
             .await?;
         Ok(())
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use kube::Client;
-use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::api::{Patch, PatchParams};
 use parking_lot::Mutex;
 use reconcile::discovery::Resource;
 use reconcile::{Error, call, informer};
@@ -101,11 +101,12 @@ impl Writer {
         let events = futures::stream::unfold(events, async |mut events| {
             Some((events.recv().await?, events))
         });
-        let writer = &self;
+        let (writer, failures) = (&self, &reconcile::FailureLog::default());
         events
             .for_each_concurrent(AT_ONCE, async |(pod, event)| {
-                if let Err(error) = writer.write(&pod, &event).await {
-                    tracing::debug!(pod = pod.name, %error, "an event could not be written");
+                match writer.write(&pod, &event).await {
+                    Err(error) if error.is_namespace_gone() => {}
+                    result => failures.track("write events", "scheduler", &result),
                 }
             })
             .await;
@@ -127,9 +128,9 @@ impl Writer {
         // The second tells that there is a series; how long that is may be told later.
         if count.is_power_of_two() {
             let series = json!({"series": {"count": count, "lastObservedTime": time}});
-            let api = informer::object_api(&self.client, &resource, pod.namespace());
+            let api = informer::lenient_api(&self.client, &resource, pod.namespace());
             let patch = Patch::Merge(&series);
-            let _: DynamicObject = api.patch(&name, &PatchParams::default(), &patch).await?;
+            api.patch(&name, &PatchParams::default(), &patch).await?;
         }
         Ok(())
     }

@@ -13,6 +13,8 @@ pub(crate) struct Shared {
     pub(crate) changed: Notify,
     /// Something about volumes has changed.
     pub(crate) storage: watch::Sender<()>,
+    /// Rate-limits the warnings about failed requests.
+    pub(crate) failures: reconcile::FailureLog,
 }
 
 impl Shared {
@@ -21,6 +23,7 @@ impl Shared {
             state: Mutex::new(state),
             changed: Notify::new(),
             storage: watch::Sender::new(()),
+            failures: reconcile::FailureLog::default(),
         }
     }
 

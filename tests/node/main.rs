@@ -10,5 +10,6 @@ mod heal;
 mod host;
 mod leaks;
 mod lesson;
+mod rejoin;
 mod security;
 mod up;

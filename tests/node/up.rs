@@ -88,6 +88,16 @@ impl Up {
         let _ = self.child.wait();
     }
 
+    /// Sends SIGTERM and waits until the process has exited; pods go on.
+    pub(crate) fn terminate(&mut self) {
+        harness::signal(&mut self.child, harness::Signal::TERM).unwrap();
+        assert!(eventually(LIMIT, || self
+            .child
+            .try_wait()
+            .unwrap()
+            .is_some()));
+    }
+
     /// Kills the process at once, and starts another.
     pub(crate) fn restart(&mut self) {
         self.kill();

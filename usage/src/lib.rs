@@ -57,6 +57,7 @@ pub struct Asked {
 /// See the module.
 pub struct Usage {
     client: Client,
+    failures: reconcile::FailureLog,
     known: Mutex<Known>,
 }
 
@@ -101,6 +102,7 @@ impl Usage {
         Self {
             client,
             known: Mutex::default(),
+            failures: reconcile::FailureLog::default(),
         }
     }
 
@@ -147,11 +149,11 @@ impl Usage {
         }
         let mut before = known.figures.clone();
         if age.is_none_or(|age| age > LONGEST) {
-            let samples = source::ask(&self.client).await;
+            let samples = source::ask(&self.client, &self.failures).await;
             before = Arc::new(Figures::default().next(samples));
             tokio::time::sleep(SHORT).await;
         }
-        let samples = source::ask(&self.client).await;
+        let samples = source::ask(&self.client, &self.failures).await;
         *known = Known {
             figures: Arc::new(before.next(samples)),
             at: Some(Instant::now()),

@@ -7,8 +7,8 @@ use futures::stream;
 use http::Request;
 use jiff::Timestamp;
 use kube::Client;
-use reconcile::call;
 use reconcile::discovery::Resource;
+use reconcile::{FailureLog, call};
 
 use crate::sample::{self, Sample};
 
@@ -18,11 +18,11 @@ const AT_ONCE: usize = 64;
 const WITHIN: Duration = Duration::from_secs(3);
 
 /// What they tell, by the names of their nodes; those that do not answer are left out.
-pub(crate) async fn ask(client: &Client) -> Vec<(String, Sample)> {
+pub(crate) async fn ask(client: &Client, failures: &FailureLog) -> Vec<(String, Sample)> {
     let nodes = Resource::core("nodes", "Node", false);
     let list = call::get_metadata(client, &nodes.collection("")).await;
     let list = list.unwrap_or_else(|error| {
-        tracing::warn!(%error, "nobody knows what nodes there are");
+        failures.warn("list nodes for metrics", "nodes", error);
         serde_json::Value::Null
     });
     let names = call::array(&list, "/items").iter();
@@ -32,16 +32,11 @@ pub(crate) async fn ask(client: &Client) -> Vec<(String, Sample)> {
     let asked = stream::iter(names).map(|name| async {
         let path = format!("{}/proxy/metrics/resource", nodes.object("", &name));
         let asked = tokio::time::timeout(WITHIN, one(client, &path));
-        match asked
+        let sample = asked
             .await
-            .unwrap_or_else(|_| Err("no answer in time".to_owned()))
-        {
-            Ok(sample) => Some((name, sample)),
-            Err(error) => {
-                tracing::debug!(name, error, "a kubelet does not tell what is used");
-                None
-            }
-        }
+            .unwrap_or_else(|_| Err("no answer in time".to_owned()));
+        failures.track("scrape the kubelet's metrics", &name, &sample);
+        sample.ok().map(|sample| (name, sample))
     });
     let told = asked.buffer_unordered(AT_ONCE);
     told.filter_map(std::future::ready).collect().await

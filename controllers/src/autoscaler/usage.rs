@@ -112,9 +112,9 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
         .as_ref()
         .map_or(start.0, |time| time.0);
     let is_ready = ready.status == "True";
-    let is_starting = start.0 + STARTING > now;
-    let is_measured = usage.at >= since + usage.window;
-    let was_never = start.0 + INITIAL > since;
+    let is_starting = reconcile::time::add(start.0, STARTING) > now;
+    let is_measured = usage.at >= reconcile::time::add(since, usage.window);
+    let was_never = reconcile::time::add(start.0, INITIAL) > since;
     if (is_starting && !(is_ready && is_measured)) || (!is_starting && !is_ready && was_never) {
         return State::NotReady;
     }

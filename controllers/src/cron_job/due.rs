@@ -37,7 +37,8 @@ fn since(cron: &CronJob) -> Timestamp {
 #[must_use]
 pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     let deadline = cron.spec.starting_deadline_seconds;
-    let earliest = deadline.map(|seconds| now - SignedDuration::from_secs(seconds));
+    let earliest =
+        deadline.map(|seconds| reconcile::time::sub(now, SignedDuration::from_secs(seconds)));
     let since = since(cron);
     let mut next = schedule.after(earliest.map_or(since, |earliest| earliest.max(since)));
     let mut due = Due::default();

@@ -174,7 +174,10 @@ fn has_timed_out(status: &DeploymentStatus, deadline: i32, now: Timestamp) -> bo
 
 fn due(condition: &DeploymentCondition, deadline: i32) -> Timestamp {
     let since = condition.last_update_time.as_ref().map(|time| time.0);
-    since.unwrap_or_default() + SignedDuration::from_secs(deadline.into())
+    reconcile::time::add(
+        since.unwrap_or_default(),
+        SignedDuration::from_secs(deadline.into()),
+    )
 }
 
 /// When to look again whether the deployment has timed out.

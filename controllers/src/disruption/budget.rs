@@ -52,11 +52,11 @@ pub fn status(
             .iter()
             .filter(staying)
             .any(|pod| pod.name_any() == *name);
-        is_there && since.0 + PATIENCE >= now
+        is_there && reconcile::time::add(since.0, PATIENCE) >= now
     });
     let next = disrupted
         .values()
-        .map(|since| now.duration_until(since.0 + PATIENCE))
+        .map(|since| now.duration_until(reconcile::time::add(since.0, PATIENCE)))
         .min();
     let healthy = pods
         .iter()

@@ -1,5 +1,4 @@
 use k8s_openapi::api::core::v1::ConfigMap;
-use kube::core::ObjectMeta;
 
 use super::*;
 
@@ -27,8 +26,8 @@ fn followed() -> (Feed<ConfigMap>, Arc<Mutex<Vec<String>>>) {
         Arc::new(move |change| {
             let name = &change.key.name;
             tell.lock().push(match (&change.old, &change.new) {
-                (None, Some(new)) => format!("+{name} {}", version(&**new)),
-                (_, Some(new)) => format!("~{name} {}", version(&**new)),
+                (None, Some(new)) => format!("+{name} {}", version(new.meta())),
+                (_, Some(new)) => format!("~{name} {}", version(new.meta())),
                 _ => format!("-{name}"),
             });
         }),
@@ -53,7 +52,7 @@ async fn what_is_written_is_known_at_once_and_told_once() {
 async fn an_answer_that_comes_late_changes_nothing() {
     let (feed, told) = followed();
     feed.put(object("a", "1", 10), true);
-    feed.gone(&object("a", "1", 11));
+    feed.gone(object("a", "1", 11).meta());
     feed.put(object("a", "1", 10), false);
     assert!(feed.find("", "a").is_none());
     assert_eq!(*told.lock(), ["+a 10", "-a"]);
@@ -72,7 +71,7 @@ async fn what_was_deleted_counts_as_ending_until_it_is_told() {
     // A change from before the deletion.
     feed.put(object("a", "1", 11), true);
     assert!(is_ending(&feed));
-    feed.gone(&object("a", "1", 12));
+    feed.gone(object("a", "1", 12).meta());
     feed.put(object("a", "2", 13), true);
     assert!(!is_ending(&feed));
 }
@@ -81,8 +80,78 @@ async fn what_was_deleted_counts_as_ending_until_it_is_told() {
 async fn a_list_ends_what_is_not_in_it_but_for_what_is_newer() {
     let (feed, told) = followed();
     feed.put(object("old", "1", 10), true);
+    feed.listing();
+    feed.put(object("brief", "3", 15), false);
     feed.put(object("new", "2", 30), false);
-    feed.listed(&HashSet::new(), 20);
+    feed.listed(20);
     assert!(feed.find("", "new").is_some());
-    assert_eq!(*told.lock(), ["+old 10", "+new 30", "-old"]);
+    told.lock().sort();
+    let expected = ["+brief 15", "+new 30", "+old 10", "-brief", "-old"];
+    assert_eq!(*told.lock(), expected);
+}
+
+#[tokio::test]
+async fn a_list_of_a_restored_store_supersedes_higher_versions() {
+    let (feed, told) = followed();
+    for (name, version) in [
+        ("same", 5),
+        ("deleted", 6),
+        ("changed", 800),
+        ("later", 900),
+    ] {
+        feed.put(object(name, name, version), true);
+    }
+    feed.doom(&object("deleted", "deleted", 6));
+    told.lock().clear();
+    feed.listing();
+    for (name, version) in [("same", 5), ("deleted", 6), ("changed", 7)] {
+        feed.put(object(name, name, version), true);
+    }
+    feed.listed(10);
+    feed.put(object("written", "written", 11), false);
+    let expected = ["~deleted 6", "~changed 7", "-later", "+written 11"];
+    assert_eq!(*told.lock(), expected);
+    let back = feed.find("", "deleted").unwrap();
+    assert_eq!(back.metadata.deletion_timestamp, None);
+}
+
+#[tokio::test]
+async fn an_undecodable_object_is_not_deleted() {
+    let (feed, told) = followed();
+    feed.put(object("known", "1", 10), true);
+    feed.listing();
+    feed.put_undecodable(object("known", "1", 11).metadata, true);
+    feed.put_undecodable(object("unknown", "2", 12).metadata, true);
+    feed.listed(12);
+    assert_eq!(*told.lock(), ["+known 10"]);
+    let error = feed.check_decodable(|_| true).unwrap_err();
+    assert_eq!(error.to_string(), "ConfigMap unknown cannot be decoded");
+    feed.gone(object("unknown", "2", 13).meta());
+    assert!(feed.check_decodable(|_| true).is_ok());
+}
+
+#[tokio::test]
+async fn an_undecodable_dependent_is_not_created_again() {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    let mut wanted = object("a", "1", 10);
+    let owner = serde_json::json!([{"apiVersion": "v1", "kind": "K", "name": "o", "uid": "o", "controller": true}]);
+    wanted.metadata.owner_references = serde_json::from_value(owner).unwrap();
+    let created = serde_json::json!({"metadata": wanted.metadata, "data": 1}).to_string();
+    let requests = Arc::new(AtomicUsize::new(0));
+    let count = requests.clone();
+    let server = tower::service_fn(move |_: http::Request<kube::client::Body>| {
+        count.fetch_add(1, Ordering::Relaxed);
+        let body = kube::client::Body::from(created.clone().into_bytes());
+        std::future::ready(Ok::<_, std::io::Error>(http::Response::new(body)))
+    });
+    let ((feed, _), client) = (followed(), Client::new(server, "default"));
+    for _ in 0..3 {
+        let error = feed.create(&client, &wanted).await.unwrap_err();
+        assert!(
+            error.to_string().contains("ConfigMap a cannot be decoded"),
+            "{error}"
+        );
+    }
+    assert_eq!(requests.load(Ordering::Relaxed), 1);
 }

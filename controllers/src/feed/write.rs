@@ -6,10 +6,12 @@ use kube::api::{
 };
 use kube::core::Request;
 use kube::{Resource, ResourceExt};
-use reconcile::Error;
+use reconcile::informer::Key;
+use reconcile::{Error, call, decode};
 use serde_json::Value;
 
 use super::{Feed, Kind};
+use crate::owner;
 
 /// Who writes, as managed fields tell it; upstream's controllers have one name together.
 const MANAGER: &str = "kube-controller-manager";
@@ -25,12 +27,18 @@ pub enum Grace {
 }
 
 impl<K: Kind> Feed<K> {
-    /// Creates an object.
+    /// Creates an object, unless its controller already has one that cannot be decoded: the controller does not
+    /// count that one, and would replace it without end.
     ///
     /// # Errors
     ///
     /// If the server refuses or cannot be reached; the same goes for all writes.
     pub async fn create(&self, client: &Client, object: &K) -> Result<K, Error> {
+        if let Some(controller) = owner::controller(object.meta()) {
+            self.check_decodable(|other| {
+                owner::controller(other).is_some_and(|other| other.uid == controller.uid)
+            })?;
+        }
         let body = body(object)?;
         let request = requests(object).create(&posting(), body);
         self.written(client, request).await
@@ -52,7 +60,8 @@ impl<K: Kind> Feed<K> {
     ///
     /// As [`Feed::create`].
     pub async fn replace(&self, client: &Client, object: &K) -> Result<K, Error> {
-        let request = requests(object).replace(&object.name_any(), &posting(), body(object)?);
+        let body = update_body(client, object).await?;
+        let request = requests(object).replace(&object.name_any(), &posting(), body);
         self.written(client, request).await
     }
 
@@ -71,7 +80,7 @@ impl<K: Kind> Feed<K> {
     ///
     /// As [`Feed::create`].
     pub async fn replace_part(&self, client: &Client, object: &K, part: &str) -> Result<K, Error> {
-        let (name, body) = (object.name_any(), body(object)?);
+        let (name, body) = (object.name_any(), update_body(client, object).await?);
         let request = requests(object).replace_subresource(part, &name, &posting(), body);
         self.written(client, request).await
     }
@@ -120,7 +129,7 @@ impl<K: Kind> Feed<K> {
         };
         let request = requests(object).delete(&object.name_any(), &params);
         let request = request.map_err(kube::Error::BuildRequest)?;
-        client.request::<Value>(request).await?;
+        client.request_text(request).await?;
         self.doom(object);
         Ok(())
     }
@@ -131,7 +140,13 @@ impl<K: Kind> Feed<K> {
         request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
     ) -> Result<K, Error> {
         let request = request.map_err(kube::Error::BuildRequest)?;
-        let object: K = client.request(request).await?;
+        let text = client.request_text(request).await?;
+        let object: K = decode::object(&text).map_err(|error| {
+            let metadata = decode::identity(&text).unwrap_or_default();
+            let (kind, key) = (K::kind(&()), Key::of(&metadata));
+            self.put_undecodable(metadata, false);
+            Error::Malformed(format!("{kind} {key} cannot be decoded: {error}"))
+        })?;
         self.put(object.clone(), false);
         Ok(object)
     }
@@ -143,6 +158,20 @@ fn requests<K: Resource<DynamicType = ()>>(object: &K) -> Request {
 
 fn body<K: Kind>(object: &K) -> Result<Vec<u8>, Error> {
     serde_json::to_vec(object).map_err(|error| Error::Malformed(error.to_string()))
+}
+
+/// As [`body`], with the far dates that decoding clamped read back from the server, so that an update keeps them.
+async fn update_body<K: Kind>(client: &Client, object: &K) -> Result<Vec<u8>, Error> {
+    let malformed = |error: serde_json::Error| Error::Malformed(error.to_string());
+    let text = serde_json::to_string(object).map_err(malformed)?;
+    if !text.contains(decode::LATEST) {
+        return Ok(text.into_bytes());
+    }
+    let collection = K::url_path(&(), object.meta().namespace.as_deref());
+    let live = call::find(client, &collection, &object.name_any()).await?;
+    let mut value = serde_json::to_value(object).map_err(malformed)?;
+    decode::restore_times(&mut value, &live.unwrap_or_default());
+    Ok(value.to_string().into_bytes())
 }
 
 fn posting() -> PostParams {

@@ -38,19 +38,21 @@ impl Collector {
         let Some(node) = self.graph.lock().node(&uid).cloned() else {
             return Next::Done;
         };
-        match self.examine(&node).await {
-            Ok(Examined::Absent | Examined::Undecidable) => Next::Done,
+        const ACTION: &str = "collect garbage";
+        let examined = self.examine(&node).await;
+        match &examined {
+            // Discovery lags behind a new CRD.
+            Err(error) if error.is_conflict() || matches!(error, Error::NoMapping { .. }) => {
+                self.failures.transient(ACTION, &node.identity, error);
+            }
+            Err(error) => self.failures.warn(ACTION, &node.identity, error),
+            Ok(_) => self.failures.clear(ACTION, &node.identity),
+        }
+        match examined {
             // What is there, but has not been seen by an informer yet, is asked for again.
             Ok(Examined::Settled) if self.is_virtual(&uid) => Next::Retry,
-            Ok(Examined::Settled) => Next::Done,
-            Err(error @ Error::NoMapping { .. }) => {
-                tracing::debug!(object = %node.identity, %error, "an object cannot be examined");
-                Next::Retry
-            }
-            Err(error) => {
-                tracing::warn!(object = %node.identity, %error, "an object could not be examined");
-                Next::Retry
-            }
+            Ok(_) => Next::Done,
+            Err(_) => Next::Retry,
         }
     }
 

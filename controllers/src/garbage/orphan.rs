@@ -29,7 +29,8 @@ impl Collector {
         match self.orphan(&node, &dependents).await {
             Ok(()) => Next::Done,
             Err(error) => {
-                tracing::warn!(owner = %node.identity, %error, "dependents could not be let go of");
+                self.failures
+                    .warn("orphan dependents", &node.identity, error);
                 Next::Retry
             }
         }
@@ -72,20 +73,18 @@ impl Collector {
         uid: &str,
         gone: &[Uid],
     ) -> Result<(), Error> {
-        call::edit(&self.client, path, |object| {
-            Ok(is(object, uid) && without_owners(object, gone))
+        call::edit_ownership(&self.client, path, |object| {
+            is(object, uid) && without_owners(object, gone)
         })
-        .await?;
-        Ok(())
+        .await
     }
 
     /// Makes all owners of an object no longer wait for it.
     pub(super) async fn unblock_owners(&self, path: &str, uid: &str) -> Result<(), Error> {
-        call::edit(&self.client, path, |object| {
-            Ok(is(object, uid) && unblocked(object))
+        call::edit_ownership(&self.client, path, |object| {
+            is(object, uid) && unblocked(object)
         })
-        .await?;
-        Ok(())
+        .await
     }
 
     /// Takes a finalizer out of an object.
@@ -95,11 +94,10 @@ impl Collector {
         uid: &str,
         finalizer: &str,
     ) -> Result<(), Error> {
-        call::edit(&self.client, path, |object| {
-            Ok(is(object, uid) && without_finalizer(object, finalizer))
+        call::edit_ownership(&self.client, path, |object| {
+            is(object, uid) && without_finalizer(object, finalizer)
         })
-        .await?;
-        Ok(())
+        .await
     }
 }
 

@@ -11,8 +11,8 @@ use tokio::sync::mpsc::Receiver;
 
 use super::identity::{Identity, Owner};
 use crate::namespace::now;
-use reconcile::call;
 use reconcile::discovery::Resource;
+use reconcile::{FailureLog, call};
 
 const SOURCE: &str = "garbage-collector-controller";
 const REASON: &str = "OwnerRefInvalidNamespace";
@@ -29,7 +29,7 @@ pub(super) struct Misplaced {
 /// Writes an event for each reference that comes, once.
 pub(super) async fn run(client: &Client, mut told: Receiver<Misplaced>) {
     let events = Resource::core("events", "Event", true);
-    let mut known = HashSet::new();
+    let (mut known, failures) = (HashSet::new(), FailureLog::default());
     while let Some(misplaced) = told.recv().await {
         let pair = (misplaced.dependent.uid.clone(), misplaced.owner.uid.clone());
         if known.len() >= MEMORY {
@@ -41,9 +41,8 @@ pub(super) async fn run(client: &Client, mut told: Receiver<Misplaced>) {
         let suffix = format!("{:016x}", rand::random::<u64>());
         let event = event(&misplaced, &suffix, &now());
         let namespace = call::text(&event, "/metadata/namespace").to_owned();
-        if let Err(error) = call::create(client, &events.collection(&namespace), &event).await {
-            tracing::debug!(%error, "an event could not be written");
-        }
+        let written = call::create(client, &events.collection(&namespace), &event).await;
+        failures.track("write events", SOURCE, &written);
     }
 }
 

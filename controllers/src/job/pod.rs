@@ -81,7 +81,7 @@ pub fn ended(pod: &Pod) -> Option<Timestamp> {
         .deletion_grace_period_seconds
         .unwrap_or_default();
     let deleted = pod.metadata.deletion_timestamp.as_ref().map(|time| time.0);
-    let deleted = deleted.map(|time| time - SignedDuration::from_secs(grace));
+    let deleted = deleted.map(|time| reconcile::time::sub(time, SignedDuration::from_secs(grace)));
     let created = pod.metadata.creation_timestamp.as_ref().map(|time| time.0);
     last.or(unready).or(deleted).or(created)
 }

@@ -31,6 +31,7 @@ pub(super) struct Monitor<'a> {
     settings: Settings,
     known: HashMap<String, Health>,
     zones: Zones,
+    failures: reconcile::FailureLog,
 }
 
 /// Looks again and again.
@@ -57,6 +58,7 @@ impl<'a> Monitor<'a> {
             settings,
             known: HashMap::new(),
             zones: Zones::default(),
+            failures: reconcile::FailureLog::default(),
         }
     }
 
@@ -71,11 +73,11 @@ impl<'a> Monitor<'a> {
         });
         let mut counts: BTreeMap<String, Count> = BTreeMap::new();
         let mut lost = Vec::new();
-        for (_, node) in all {
+        for (key, node) in all {
             let node = match self.look_at(node).await {
                 Ok(node) => node,
                 Err(error) => {
-                    tracing::warn!(%error, "a node could not be looked after");
+                    self.failures.warn("monitor a node", key, error);
                     continue;
                 }
             };
@@ -105,9 +107,9 @@ impl<'a> Monitor<'a> {
                 true => None,
             };
             let (name, nodes) = (node.name_any(), &self.feeds.nodes);
-            if let Err(error) = nodes::change_taints(&self.client, nodes, &name, change).await {
-                tracing::debug!(node = name, %error, "a node could not be tainted");
-            }
+            let changed = nodes::change_taints(&self.client, nodes, &name, change).await;
+            self.failures
+                .track("update the taints of a node", name, &changed);
         }
     }
 
@@ -191,9 +193,7 @@ async fn live_lease(client: &Client, name: &str) -> Result<Option<Lease>, Error>
         group: "coordination.k8s.io".to_owned(),
         ..discovery::Resource::core("leases", "Lease", true)
     };
-    match call::get(client, &leases.object(LEASES, name)).await {
-        Ok(lease) => Ok(serde_json::from_value(lease).ok()),
-        Err(error) if error.is_not_found() => Ok(None),
-        Err(error) => Err(error),
-    }
+    // Not every release's role for this controller allows `get` on leases.
+    let lease = call::find(client, &leases.collection(LEASES), name).await?;
+    Ok(lease.and_then(|lease| reconcile::decode::from_value(lease).ok()))
 }

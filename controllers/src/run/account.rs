@@ -1,6 +1,11 @@
 //! Controllers that act as service accounts of their own, so that each may only do what it has to.
 //!
-//! They read as the manager: what they follow is shared among them.
+//! Upstream's bootstrap roles divide the rights as its code does: the manager may list and watch everything, for
+//! the informers that controllers share, but get almost nothing; an account may get and write what its controller
+//! needs. So lists, watches and discovery go as the manager, and all other requests as the account.
+
+#[cfg(test)]
+mod tests;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -9,7 +14,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use http::header::AUTHORIZATION;
-use http::{HeaderValue, Method, Request, Response};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use kube::client::Body;
 use kube::{Client, Config};
 use reconcile::discovery::Resource;
@@ -24,7 +29,7 @@ const LASTS: Duration = Duration::from_secs(3600);
 const RENEWED_AFTER: f64 = 0.8;
 const NAMESPACE: &str = "kube-system";
 
-/// A client that reads as `manager` and writes as this account.
+/// A client that lists and watches as `manager`, and does all else as this account.
 pub(super) fn client(config: &Config, manager: &Client, account: &'static str) -> Client {
     let service = Service(Arc::new(Account {
         config: config.clone(),
@@ -44,7 +49,7 @@ struct Account {
 }
 
 impl Account {
-    async fn writer(&self) -> Result<Client, Error> {
+    async fn client(&self) -> Result<Client, Error> {
         let mut current = self.current.lock().await;
         if let Some((client, until)) = &*current
             && Instant::now() < *until
@@ -57,7 +62,7 @@ impl Account {
         let mut config = self.config.clone();
         config.auth_info = kube::config::AuthInfo::default();
         config.headers.push((AUTHORIZATION, value));
-        let client = Client::try_from(config)?;
+        let client = reconcile::client::connect(config)?;
         *current = Some((
             client.clone(),
             Instant::now() + LASTS.mul_f64(RENEWED_AFTER),
@@ -106,12 +111,29 @@ impl tower::Service<Request<Body>> for Service {
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let account = self.0.clone();
         Box::pin(async move {
-            let client = if request.method() == Method::GET {
-                account.manager.clone()
-            } else {
-                account.writer().await?
-            };
-            Ok(client.send(request).await?)
+            if request.method() == Method::GET && !names_object(request.uri().path()) {
+                return Ok(account.manager.send(request).await?);
+            }
+            let response = account.client().await?.send(request).await?;
+            if response.status() == StatusCode::UNAUTHORIZED {
+                // The account was deleted, or the store restored: the retry requests a new token.
+                *account.current.lock().await = None;
+            }
+            Ok(response)
         })
+    }
+}
+
+/// Whether a path names one object or its subresource, as opposed to a collection or a discovery document.
+fn names_object(path: &str) -> bool {
+    let segments: Vec<&str> = path.split('/').filter(|it| !it.is_empty()).collect();
+    let rest = match segments.as_slice() {
+        ["api", _, rest @ ..] | ["apis", _, _, rest @ ..] => rest,
+        _ => return false,
+    };
+    match rest {
+        [] | [_] => false,
+        ["namespaces", _, last] => matches!(*last, "status" | "finalize"),
+        _ => true,
     }
 }

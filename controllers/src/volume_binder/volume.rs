@@ -31,6 +31,9 @@ impl Sync<'_> {
             .claims
             .find(&namespace, wanted.name.as_deref().unwrap_or_default());
         let Some(claim) = claim.filter(|claim| claim.uid() == wanted.uid) else {
+            self.feeds
+                .claims
+                .check_decodable(|it| it.uid == wanted.uid)?;
             self.release(&volume).await?;
             return Ok(Next::Done);
         };

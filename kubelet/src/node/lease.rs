@@ -7,6 +7,8 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta, OwnerReference};
 use kube::api::{Api, PostParams};
+use reconcile::call;
+use reconcile::decode::Lenient;
 
 use crate::shared::Shared;
 
@@ -14,31 +16,35 @@ use crate::shared::Shared;
 const NAMESPACE: &str = "kube-node-lease";
 /// The pause after a failure.
 const SOON: Duration = Duration::from_millis(500);
+/// The time limit of one renewal, so that a dead connection is replaced well before the lease expires.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Renews the lease for as long as it is polled.
 pub(crate) async fn renew(shared: &Shared) {
-    let api: Api<Lease> = Api::namespaced(shared.client.clone(), NAMESPACE);
+    let api: Api<Lenient<Lease>> = Api::namespaced(shared.client.clone(), NAMESPACE);
     let period = shared.settings.node_lease_duration / 4;
-    let mut known: Option<Lease> = None;
+    let mut known: Option<Lenient<Lease>> = None;
     loop {
-        match write(shared, &api, known.take()).await {
+        let written = call::within(TIMEOUT, write(shared, &api, known.take())).await;
+        let name = &shared.settings.node_name;
+        shared
+            .failures
+            .track("renew the node lease", name, &written);
+        match written {
             Ok(lease) => {
                 known = Some(lease);
                 tokio::time::sleep(period).await;
             }
-            Err(error) => {
-                tracing::debug!(%error, "the node's lease cannot be renewed yet");
-                tokio::time::sleep(SOON).await;
-            }
+            Err(_) => tokio::time::sleep(SOON).await,
         }
     }
 }
 
 async fn write(
     shared: &Shared,
-    api: &Api<Lease>,
-    known: Option<Lease>,
-) -> Result<Lease, kube::Error> {
+    api: &Api<Lenient<Lease>>,
+    known: Option<Lenient<Lease>>,
+) -> Result<Lenient<Lease>, kube::Error> {
     let name = &shared.settings.node_name;
     let known = match known {
         Some(lease) => Some(lease),
@@ -52,15 +58,15 @@ async fn write(
         ..LeaseSpec::default()
     };
     if let Some(mut lease) = known {
-        lease.spec = Some(spec);
+        lease.0.spec = Some(spec);
         return api.replace(name, &PostParams::default(), &lease).await;
     }
-    let nodes: Api<Node> = Api::all(shared.client.clone());
+    let nodes: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let owner = nodes.get_opt(name).await?.map(|node| OwnerReference {
         api_version: "v1".to_owned(),
         kind: "Node".to_owned(),
         name: name.clone(),
-        uid: node.metadata.uid.unwrap_or_default(),
+        uid: node.0.metadata.uid.unwrap_or_default(),
         ..OwnerReference::default()
     });
     let lease = Lease {
@@ -72,5 +78,5 @@ async fn write(
         },
         spec: Some(spec),
     };
-    api.create(&PostParams::default(), &lease).await
+    api.create(&PostParams::default(), &Lenient(lease)).await
 }

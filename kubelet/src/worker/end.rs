@@ -115,7 +115,9 @@ impl Worker {
             Ok(_) => true,
             Err(error) if error.is_not_found() || error.is_conflict() => true,
             Err(error) => {
-                tracing::warn!(pod = pod.full_name(), %error, "a pod cannot be removed yet");
+                self.shared
+                    .failures
+                    .warn("delete the pod", pod.full_name(), error);
                 false
             }
         }
@@ -244,7 +246,7 @@ impl Worker {
         let spent = i64::try_from(began.elapsed().as_secs()).unwrap_or(0);
         self.shared
             .cri
-            .stop_container(id, (grace - spent).max(LEAST))
+            .stop_container(id, grace.saturating_sub(spent).max(LEAST))
             .await
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use kube::api::Api;
+use reconcile::decode::Lenient;
 
 use super::{PAUSE, Worker, after};
 use crate::cgroup;
@@ -125,18 +126,19 @@ impl Worker {
 
     async fn folder(&self, namespace: &str, claim: &str) -> Result<PathBuf, String> {
         let client = &self.shared.client;
-        let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.clone(), namespace);
+        let claims: Api<Lenient<PersistentVolumeClaim>> =
+            Api::namespaced(client.clone(), namespace);
         let found = claims
             .get(claim)
             .await
             .map_err(|error| format!("error getting PVC {namespace}/{claim}: {error}"))?;
-        let name = found.spec.and_then(|spec| spec.volume_name);
+        let name = found.0.spec.and_then(|spec| spec.volume_name);
         let name = name.filter(|name| !name.is_empty());
         let name = name.ok_or_else(|| format!("PVC {namespace}/{claim} is not bound"))?;
-        let volumes: Api<PersistentVolume> = Api::all(client.clone());
+        let volumes: Api<Lenient<PersistentVolume>> = Api::all(client.clone());
         let volume = volumes.get(&name).await;
         let volume = volume.map_err(|error| format!("error getting PV {name}: {error}"))?;
-        let spec = volume.spec.unwrap_or_default();
+        let spec = volume.0.spec.unwrap_or_default();
         let path = spec.local.map(|local| local.path);
         let path = path.or_else(|| spec.host_path.map(|host| host.path));
         let path = path.map(PathBuf::from);

@@ -37,3 +37,29 @@ fn absent_fields_are_empty() {
     assert_eq!(array(&object, "/metadata/finalizers").len(), 1);
     assert!(array(&object, "/metadata/name").is_empty());
 }
+
+#[tokio::test]
+async fn a_deep_object_fails_neither_a_list_nor_its_deletion() {
+    use crate::mock::{self, Reply};
+
+    mock::warnings();
+    let nested = format!("{}{}", "[".repeat(500), "]".repeat(500));
+    let deep = format!(r#"{{"metadata":{{"name":"deep"}},"spec":{nested}}}"#);
+    let client = mock::client(move |request| match request.uri().path() {
+        "/things" => Reply::Body(200, format!(r#"{{"items":[{deep},{{"spec":1}}]}}"#)),
+        _ => Reply::Body(200, deep.clone()),
+    });
+    let reduced = json!({"metadata": {"name": "deep"}});
+    let deleted = delete(&client, "/things/deep", &json!({})).await;
+    assert_eq!(deleted.unwrap(), reduced);
+    let listed = list(&client, "/things").await;
+    assert_eq!(listed.unwrap(), [reduced, json!({"spec": 1})]);
+    // A reduced object must never be written back.
+    let error = edit(&client, "/things/deep", |_| Ok(true)).await;
+    assert!(error.unwrap_err().to_string().contains("/things/deep"));
+    let warnings = mock::warnings();
+    assert!(
+        warnings.len() == 1 && warnings[0].contains("deep"),
+        "{warnings:?}"
+    );
+}

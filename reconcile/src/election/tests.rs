@@ -94,3 +94,25 @@ fn times_have_microseconds() {
     let time = micro_now();
     assert_eq!(time.len(), "2026-01-01T00:00:00.000000Z".len(), "{time}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_outlasts_a_silent_request() {
+    use crate::mock::{self, Reply};
+
+    mock::warnings();
+    let mut requests = 0;
+    let client = mock::client(move |_| {
+        requests += 1;
+        let lease = r#"{"metadata":{},"spec":{"holderIdentity":"me","leaseDurationSeconds":15}}"#;
+        match requests {
+            // One while acquiring, one while renewing.
+            1 | 6 => Reply::Silence,
+            _ => Reply::Body(200, lease.to_owned()),
+        }
+    });
+    let (election, stop) = (Election::new("n", "lease", "me"), CancellationToken::new());
+    let lead = |_| tokio::time::sleep(Duration::from_secs(60));
+    let is_lost =
+        tokio::time::timeout(Duration::from_secs(600), election.run(&client, &stop, lead));
+    assert_eq!(is_lost.await, Ok(false));
+}

@@ -1,5 +1,3 @@
-use kube::core::ObjectMeta;
-
 use super::*;
 
 fn object(namespace: &str, name: &str, uid: &str) -> PartialObjectMeta<DynamicObject> {
@@ -21,7 +19,7 @@ fn told(
     events: Vec<Event<PartialObjectMeta<DynamicObject>>>,
 ) -> Vec<String> {
     let mut told = Vec::new();
-    let mut seen = BTreeSet::new();
+    let mut seen = None;
     for event in events {
         digest(
             event,
@@ -47,10 +45,10 @@ fn what_vanished_in_between_is_told_as_deleted() {
     let first = told(
         &store,
         vec![
-            Event::Init,
-            Event::InitApply(object("n", "a", "1")),
-            Event::InitApply(object("n", "b", "2")),
-            Event::InitDone,
+            Event::ListStarted,
+            Event::Applied(object("n", "a", "1")),
+            Event::Applied(object("n", "b", "2")),
+            Event::ListDone(String::new()),
         ],
     );
     assert_eq!(first, ["+a 1", "+b 2", "="]);
@@ -58,9 +56,9 @@ fn what_vanished_in_between_is_told_as_deleted() {
     let second = told(
         &store,
         vec![
-            Event::Init,
-            Event::InitApply(object("n", "b", "2")),
-            Event::InitDone,
+            Event::ListStarted,
+            Event::Applied(object("n", "b", "2")),
+            Event::ListDone(String::new()),
         ],
     );
     assert_eq!(second, ["+b 2", "-a 1", "="]);
@@ -72,10 +70,10 @@ fn an_object_made_anew_is_told_as_deleted_first() {
     let all = told(
         &store,
         vec![
-            Event::Apply(object("n", "a", "1")),
-            Event::Apply(object("n", "a", "2")),
-            Event::Delete(object("n", "a", "2")),
-            Event::Delete(object("n", "a", "2")),
+            Event::Applied(object("n", "a", "1")),
+            Event::Applied(object("n", "a", "2")),
+            Event::Deleted(object("n", "a", "2").metadata),
+            Event::Deleted(object("n", "a", "2").metadata),
         ],
     );
     assert_eq!(all, ["+a 1", "-a 1", "+a 2", "-a 2"]);
@@ -87,7 +85,7 @@ fn a_namespace_is_a_range() {
     let events = [("a", "x"), ("b", "x"), ("b", "y"), ("ba", "z")];
     let events = events
         .iter()
-        .map(|(namespace, name)| Event::Apply(object(namespace, name, "1")));
+        .map(|(namespace, name)| Event::Applied(object(namespace, name, "1")));
     told(&store, events.collect());
     let names: Vec<String> = store
         .within("b")

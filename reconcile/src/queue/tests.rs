@@ -101,3 +101,11 @@ async fn several_workers_share_the_keys() {
     }
     assert_eq!(most.load(Ordering::Relaxed), 4);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_endless_delay_does_not_overflow() {
+    let queue = Queue::default();
+    queue.add_after("late", Duration::MAX);
+    queue.add_after("soon", Duration::from_secs(1));
+    assert_eq!(queue.take().await, "soon");
+}

@@ -132,9 +132,8 @@ impl Look<'_> {
             .active_deadline_seconds
             .filter(|_| !self.is_suspended())?;
         let start = self.status.start_time.as_ref()?.0;
-        let left = self
-            .now
-            .duration_until(start + SignedDuration::from_secs(seconds));
+        let end = reconcile::time::add(start, SignedDuration::from_secs(seconds));
+        let left = self.now.duration_until(end);
         Some(Duration::try_from(left).unwrap_or_default())
     }
 }

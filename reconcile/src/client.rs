@@ -1,0 +1,122 @@
+//! Clients of a remote API server that survive silent connections.
+//!
+//! kube's client waits for a response without a limit and reuses idle connections. When a NAT or the server's
+//! machine drops connections without a FIN, a request hangs, and so does each retry that takes another pooled
+//! connection. The client here limits the time of a request and discards the pool after one went unanswered.
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{Request, Response};
+use kube::client::Body;
+use kube::{Client, Config};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tracing::instrument::WithSubscriber as _;
+
+/// The longest time of a request, or until the headers of a watch: the server's own limit of 60 s and a margin.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(65);
+/// A request that is given up after waiting this long, here or by its caller, discards the pool.
+const SUSPECT_AFTER: Duration = Duration::from_secs(3);
+
+/// Makes a client for the server of `config`. It buffers all responses except watches, so it does not suit logs
+/// or other streams.
+///
+/// # Errors
+///
+/// If the certificates or credentials of `config` are unusable.
+pub fn connect(config: Config) -> Result<Client, kube::Error> {
+    let namespace = config.default_namespace.clone();
+    reconnecting(move || Client::try_from(config.clone()), namespace)
+}
+
+fn reconnecting(
+    open: impl Fn() -> Result<Client, kube::Error> + Send + Sync + 'static,
+    namespace: String,
+) -> Result<Client, kube::Error> {
+    let pool = Arc::new(Pool {
+        current: Mutex::new(Some(Arc::new(open()?))),
+        open: Box::new(open),
+    });
+    let service = tower::service_fn(move |request| send(pool.clone(), request));
+    Ok(Client::new(service, namespace))
+}
+
+/// The error of a request that got no response within `limit`.
+pub(crate) fn timed_out(limit: Duration) -> kube::Error {
+    let text = format!("no response from the server for {} s", limit.as_secs());
+    let error = std::io::Error::new(std::io::ErrorKind::TimedOut, text);
+    kube::Error::Service(Box::new(error))
+}
+
+/// The inner client, which owns the idle connections.
+struct Pool {
+    open: Box<dyn Fn() -> Result<Client, kube::Error> + Send + Sync>,
+    current: Mutex<Option<Arc<Client>>>,
+}
+
+impl Pool {
+    fn client(&self) -> Result<Arc<Client>, kube::Error> {
+        let mut current = self.current.lock();
+        match &*current {
+            Some(client) => Ok(client.clone()),
+            None => Ok(current.insert(Arc::new((self.open)()?)).clone()),
+        }
+    }
+}
+
+/// A request in flight. Dropping it late and unanswered discards the pool that it used.
+struct InFlight {
+    pool: Arc<Pool>,
+    client: Arc<Client>,
+    started: Instant,
+    is_answered: bool,
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        if !self.is_answered && self.started.elapsed() >= SUSPECT_AFTER {
+            let mut current = self.pool.current.lock();
+            current.take_if(|client| Arc::ptr_eq(client, &self.client));
+        }
+    }
+}
+
+async fn send(pool: Arc<Pool>, request: Request<Body>) -> Result<Response<Body>, kube::Error> {
+    let mut in_flight = InFlight {
+        client: pool.client()?,
+        pool,
+        started: Instant::now(),
+        is_answered: false,
+    };
+    let exchange = exchange(&in_flight.client, request);
+    let exchange = tokio::time::timeout(REQUEST_TIMEOUT, exchange);
+    // kube logs every failed request at ERROR, without its path. Callers log them with context and a rate limit.
+    let response = if tracing::enabled!(tracing::Level::DEBUG) {
+        exchange.await
+    } else {
+        exchange.with_subscriber(tracing::Dispatch::none()).await
+    };
+    let response = response.map_err(|_| timed_out(REQUEST_TIMEOUT))??;
+    in_flight.is_answered = true;
+    Ok(response)
+}
+
+async fn exchange(client: &Client, request: Request<Body>) -> Result<Response<Body>, kube::Error> {
+    let query = request.uri().query().unwrap_or_default();
+    let is_watch = query
+        .split('&')
+        .any(|pair| matches!(pair, "watch=true" | "watch=1"));
+    let response = client.send(request).await?;
+    if is_watch {
+        return Ok(response);
+    }
+    let (parts, body) = response.into_parts();
+    Ok(Response::from_parts(
+        parts,
+        body.collect_bytes().await?.into(),
+    ))
+}

@@ -1,0 +1,55 @@
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::*;
+use crate::call;
+use crate::mock::{self, Reply};
+
+/// A client whose first pool replies with `first`, and whose later pools work; and the number of pools.
+fn client(first: fn() -> Reply) -> (Client, Arc<AtomicUsize>) {
+    let pools = Arc::new(AtomicUsize::new(0));
+    let opened = pools.clone();
+    let open = move || {
+        Ok(match opened.fetch_add(1, Ordering::Relaxed) {
+            0 => mock::client(move |_| first()),
+            _ => mock::client(|_| Reply::Body(200, "{}".to_owned())),
+        })
+    };
+    (reconnecting(open, "default".to_owned()).unwrap(), pools)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_request_times_out_and_the_retry_reconnects() {
+    let replies: [fn() -> Reply; 2] = [|| Reply::Silence, || Reply::Stalled("{".to_owned())];
+    for reply in replies {
+        let (client, pools) = client(reply);
+        let (one, two) = tokio::join!(call::get(&client, "/a"), call::get(&client, "/b"));
+        assert!(one.unwrap_err().is_timeout() && two.unwrap_err().is_timeout());
+        call::get(&client, "/a").await.unwrap();
+        assert_eq!(pools.load(Ordering::Relaxed), 2);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shorter_timeout_of_the_caller_reconnects_too() {
+    let (client, _) = client(|| Reply::Silence);
+    let renewal = call::within(Duration::from_secs(5), call::get(&client, "/lease"));
+    assert!(renewal.await.unwrap_err().is_timeout());
+    call::get(&client, "/lease").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn errors_and_watches_keep_the_pool() {
+    let (refused, pools) = client(|| Reply::status(403));
+    for _ in 0..2 {
+        let error = call::get(&refused, "/a").await.unwrap_err();
+        assert_eq!(error.code(), Some(403));
+    }
+    assert_eq!(pools.load(Ordering::Relaxed), 1);
+
+    let (watching, pools) = client(|| Reply::Stalled(String::new()));
+    for _ in 0..2 {
+        let request = Request::get("/a?&watch=true").body(Vec::new()).unwrap();
+        assert!(watching.request_stream(request).await.is_ok());
+    }
+    assert_eq!(pools.load(Ordering::Relaxed), 1);
+}

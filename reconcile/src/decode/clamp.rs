@@ -1,0 +1,90 @@
+//! A deserializer over a JSON tree that limits times to the range of jiff.
+
+use jiff::Timestamp;
+use serde::de::value::{MapDeserializer, SeqDeserializer};
+use serde::de::{IntoDeserializer, Visitor};
+use serde::{Deserializer, forward_to_deserialize_any};
+use serde_json::{Error, Value};
+
+use super::LATEST;
+
+/// Replaces a year before 0, which a zone offset can produce.
+const EARLIEST: &str = "0000-01-01T00:00:00Z";
+
+/// Recognises times by the names under which k8s-openapi requests its two newtypes.
+pub(super) struct Clamping(pub(super) Value);
+
+/// Whether `text` is an RFC 3339 time after [`LATEST`].
+pub(super) fn is_late(text: &str) -> bool {
+    let year = text.split('-').next().unwrap_or_default();
+    year.parse::<u64>().is_ok_and(|year| year >= 9999) && text.parse::<Timestamp>().is_err()
+}
+
+fn clamp(text: String) -> String {
+    if is_late(&text) {
+        format!("{LATEST}Z")
+    } else if text.starts_with('-') {
+        EARLIEST.to_owned()
+    } else {
+        text
+    }
+}
+
+impl IntoDeserializer<'_, Error> for Clamping {
+    type Deserializer = Self;
+
+    fn into_deserializer(self) -> Self {
+        self
+    }
+}
+
+impl<'de> Deserializer<'de> for Clamping {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.0 {
+            Value::Array(items) => {
+                SeqDeserializer::new(items.into_iter().map(Self)).deserialize_any(visitor)
+            }
+            Value::Object(members) => {
+                let members = members.into_iter().map(|(name, value)| (name, Self(value)));
+                MapDeserializer::new(members).deserialize_any(visitor)
+            }
+            scalar => scalar.deserialize_any(visitor),
+        }
+    }
+
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.0 {
+            Value::Null => visitor.visit_none(),
+            _ => visitor.visit_some(self),
+        }
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        match (name, self.0) {
+            ("Time" | "MicroTime", Value::String(text)) => {
+                visitor.visit_newtype_struct(Value::String(clamp(text)))
+            }
+            (_, value) => visitor.visit_newtype_struct(Self(value)),
+        }
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.0.deserialize_enum(name, variants, visitor)
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit unit_struct
+        seq tuple tuple_struct map struct identifier ignored_any
+    }
+}
