@@ -23,6 +23,7 @@ const RESTS: Duration = Duration::from_millis(200);
 pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
     let making = async {
         server.cache.filled().await;
+        let failures = failures::FailureLog::default();
         for name in NAMESPACES {
             while let Err(error) = make(
                 &server,
@@ -31,7 +32,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             )
             .await
             {
-                tracing::warn!(name, %error, "failed to create a system namespace, retrying");
+                failures.warn("create a namespace", name, error);
                 tokio::time::sleep(RESTS).await;
             }
         }
@@ -46,7 +47,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             .await
             {
                 let name = object::name(&wanted);
-                tracing::warn!(name, %error, "failed to create a system PriorityClass, retrying");
+                failures.warn("create a PriorityClass", name, error);
                 tokio::time::sleep(RESTS).await;
             }
         }
@@ -54,7 +55,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             for wanted in bootstrap::objects() {
                 while let Err(error) = role(&server, &wanted).await {
                     let name = object::name(&wanted);
-                    tracing::warn!(name, %error, "failed to reconcile a bootstrap role or binding, retrying");
+                    failures.warn("reconcile a bootstrap role", name, error);
                     tokio::time::sleep(RESTS).await;
                 }
             }

@@ -20,6 +20,7 @@ mod papers;
 mod python;
 mod races;
 mod refusals;
+mod resume;
 mod rust;
 mod up;
 mod versions;

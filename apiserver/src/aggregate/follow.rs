@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api::discovery::Extension;
 use api::status::Reason;
+use failures::FailureLog;
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -46,6 +47,7 @@ pub(super) async fn follow(server: &Arc<Server>) {
     let mut found = findings.subscribe();
     let mut watched: HashMap<String, Watched> = HashMap::new();
     let mut is_start = true;
+    let failures = FailureLog::default();
     loop {
         let registry = served.borrow_and_update().registry.clone();
         let inner_now = inner.borrow_and_update().clone();
@@ -57,12 +59,12 @@ pub(super) async fn follow(server: &Arc<Server>) {
         wanted.extend(inner_now.iter().map(wanted_of));
         let mut is_done = true;
         for step in own::steps(&wanted, &objects, is_start) {
-            is_done &= is_taken(take(server, step).await);
+            is_done &= is_taken(take(server, step).await, &failures);
         }
         is_start &= !is_done;
         for object in &objects {
             if object["spec"]["service"].is_null() && !available::says(object, &Verdict::local()) {
-                is_done &= is_taken(localize(server, object::name(object)).await);
+                is_done &= is_taken(localize(server, object::name(object)).await, &failures);
             }
         }
         look_after(server, &mut watched, &objects, &findings);
@@ -97,13 +99,13 @@ fn wanted_of(inner: &Inner) -> Wanted {
 }
 
 /// Whether the store has taken something; if not, that is told.
-fn is_taken(written: Result<()>) -> bool {
+fn is_taken(written: Result<()>, failures: &FailureLog) -> bool {
     let failed = written.err().filter(|error| {
         // Somebody else was faster.
         !matches!(error.reason, Reason::AlreadyExists | Reason::NotFound)
     });
     if let Some(error) = &failed {
-        tracing::warn!(%error, "failed to write an APIService, retrying");
+        failures.warn("write an APIService", FOLDER, error);
     }
     failed.is_none()
 }

@@ -179,6 +179,32 @@ impl Bucket {
         self.tell();
     }
 
+    /// Whether a list can follow from the state that the bucket had at revision `known`: each object that differs
+    /// was written after it. Otherwise the store has another history.
+    pub(super) fn is_continued_by(&self, objects: &[Entry], known: i64) -> bool {
+        let state = self.state.lock();
+        objects.iter().all(|entry| {
+            let cached = state.objects.get(&entry.key);
+            entry.revision > known || cached.is_some_and(|cached| cached.revision == entry.revision)
+        })
+    }
+
+    /// Takes in a list of a store with another history. No events lead there, so all cursors expire.
+    pub(super) fn reset(&self, objects: Vec<Entry>, revision: i64) {
+        let objects = objects.into_iter();
+        let objects = objects.map(|entry| (entry.key.clone(), Arc::new(entry)));
+        let objects = objects.collect();
+        let mut state = self.state.lock();
+        *state = State {
+            objects,
+            gone: state.gone + state.ring.len() as u64 + 1,
+            floor: revision,
+            ..State::default()
+        };
+        drop(state);
+        self.tell();
+    }
+
     /// Makes the objects that are there look otherwise. That is no event: nothing was written.
     pub(super) fn remake(&self, look: &Look) {
         let mut state = self.state.lock();

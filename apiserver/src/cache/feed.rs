@@ -1,10 +1,14 @@
 //! Keeps the cache up: one list of the whole store, then one watch, for as long as the server runs.
+//!
+//! A watch that broke is resumed only if the store still has the history that the cache was built from. etcd
+//! accepts a watch from a future revision, so a store restored from a snapshot would otherwise go unnoticed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use failures::FailureLog;
 use tokio::sync::watch;
 
 use super::look::Held;
@@ -26,28 +30,64 @@ pub async fn run(cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
     }
 }
 
+/// Where in the store's history the cache is.
+#[derive(Default)]
+struct Position {
+    /// The latest write taken in. A store with another history does not have it.
+    last_put: Option<Stored>,
+    /// The revision at which the cache could not go on, until the next list is taken in.
+    lost: i64,
+    /// The store is known to have another history.
+    is_restored: bool,
+}
+
 async fn keep(cache: &Cache) {
+    let (mut position, failures) = (Position::default(), FailureLog::default());
     loop {
-        let error = match follow(cache).await {
+        match follow(cache, &mut position).await {
             StoreError::Compacted => {
                 tracing::warn!("the watch cache lags behind the store's history, listing again");
-                cache.revision.send_replace(0);
+            }
+            StoreError::Future => {
+                tracing::warn!("the store was restored or replaced, listing again");
+                position.is_restored = true;
+            }
+            error => {
+                failures.warn("watch the store", &cache.prefix, error);
+                tokio::time::sleep(RESTS).await;
                 continue;
             }
-            error => error,
-        };
-        tracing::warn!(%error, "failed to watch the store, retrying");
-        tokio::time::sleep(RESTS).await;
+        }
+        position.lost = position.lost.max(cache.revision.send_replace(0));
+    }
+}
+
+/// Fails with [`StoreError::Future`] if the store has not been through what the cache has taken in.
+async fn check_history(cache: &Cache, position: &Position) -> Result<(), StoreError> {
+    if cache.store.revision(cache.prefix.as_bytes()).await? < cache.revision() {
+        return Err(StoreError::Future);
+    }
+    let Some(put) = &position.last_put else {
+        return Ok(());
+    };
+    let end = [&put.key[..], &[0]].concat();
+    let found = cache.store.list(&put.key, &end, 1, put.revision).await?;
+    if found.items.first() == Some(put) {
+        Ok(())
+    } else {
+        Err(StoreError::Future)
     }
 }
 
 /// Lists if need be, then watches until that fails.
-async fn follow(cache: &Cache) -> StoreError {
+async fn follow(cache: &Cache, position: &mut Position) -> StoreError {
     if !cache.is_filled() {
-        match fill(cache).await {
+        match fill(cache, position).await {
             Ok(revision) => cache.revision.send_replace(revision),
             Err(error) => return error,
         };
+    } else if let Err(error) = check_history(cache, position).await {
+        return error;
     }
     let prefix = cache.prefix.as_bytes();
     let end = after_prefix(prefix);
@@ -59,17 +99,25 @@ async fn follow(cache: &Cache) -> StoreError {
     cache.fresh.set_nudge(watching.nudge());
     loop {
         match watching.next().await {
-            Ok(told) => take_in(cache, told),
+            Ok(told) => {
+                let mut changes = told.changes.iter().rev();
+                if let Some(Change::Put(put)) = changes.find(|it| matches!(it, Change::Put(_))) {
+                    position.last_put = Some(put.clone());
+                }
+                take_in(cache, told);
+            }
             Err(error) => return error,
         }
     }
 }
 
-async fn fill(cache: &Cache) -> Result<i64, StoreError> {
+/// Lists the store into the cache, which was at revision `position.lost` before.
+async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError> {
     let prefix = cache.prefix.as_bytes();
     let end = after_prefix(prefix);
     let mut start = prefix.to_vec();
     let mut revision = 0;
+    let mut newest: Option<Stored> = None;
     let mut found: HashMap<String, Vec<Entry>> = HashMap::new();
     loop {
         let page = cache.store.list(&start, &end, PAGE, revision).await?;
@@ -84,6 +132,12 @@ async fn fill(cache: &Cache) -> Result<i64, StoreError> {
             start.push(0);
             if let Some((folder, entry)) = entry(cache, &looks, &stored) {
                 found.entry(folder).or_default().push(entry);
+            }
+            if newest
+                .as_ref()
+                .is_none_or(|it| it.revision < stored.revision)
+            {
+                newest = Some(stored);
             }
         }
         if is_last {
@@ -103,8 +157,20 @@ async fn fill(cache: &Cache) -> Result<i64, StoreError> {
             // It may have come to be known between two pages.
             entries = entries.iter().map(|entry| entry.remade(&look)).collect();
         }
-        cache.bucket(&folder).replace(entries, revision);
+        let bucket = cache.bucket(&folder);
+        let is_continued = !position.is_restored
+            && revision >= position.lost
+            && bucket.is_continued_by(&entries, position.lost);
+        if is_continued {
+            bucket.replace(entries, revision);
+        } else {
+            bucket.reset(entries, revision);
+        }
     }
+    *position = Position {
+        last_put: newest,
+        ..Position::default()
+    };
     Ok(revision)
 }
 

@@ -41,11 +41,12 @@ pub(super) fn is_due(definition: &Value) -> bool {
 /// Deletes the objects of a definition and lets it go; again and again until that is done.
 pub(super) async fn run(server: Arc<Server>, definition: Arc<Value>) {
     let name = object::name(&definition);
+    let failures = failures::FailureLog::default();
     while let Err(error) = finish(&server, &definition).await {
         if error.reason == Reason::NotFound {
             return;
         }
-        tracing::warn!(name, %error, "failed to delete the objects of a CRD, retrying");
+        failures.warn("delete the objects of a CRD", name, error);
         tokio::time::sleep(RESTS).await;
     }
 }

@@ -57,6 +57,7 @@ async fn follow(server: &Arc<Server>) {
     let cache = &server.cache;
     let mut state = State::default();
     let mut cleaning = JoinSet::new();
+    let failures = failures::FailureLog::default();
     cache.filled().await;
     loop {
         let snapshot = cache.snapshot(FOLDER);
@@ -69,7 +70,7 @@ async fn follow(server: &Arc<Server>) {
         for one in judged.iter().filter(|one| one.is_changed) {
             if let Err(error) = write_status(server, &one.definition).await {
                 let name = object::name(&one.definition);
-                tracing::warn!(name, %error, "failed to update the status of a CRD, retrying");
+                failures.warn("update the status of a CRD", name, error);
                 is_done = false;
             }
         }

@@ -16,6 +16,8 @@ use super::{Lost, Route};
 /// Pings, so that a store that is gone without a word is found out.
 const PING_EVERY: Duration = Duration::from_secs(30);
 const PING_ANSWER: Duration = Duration::from_secs(10);
+/// The time limit for connecting to one server, including the TLS handshake.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// What the store may send before it was read.
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
@@ -51,12 +53,13 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
         async move {
             let mut last = io::Error::other("no server");
             for _ in 0..targets.len() {
-                let target = &targets[next.load(Ordering::Relaxed) % targets.len()];
-                match target.stream(tls.as_ref()).await {
-                    Ok(stream) => return Ok(TokioIo::new(stream)),
-                    Err(why) => last = io::Error::other(why),
+                // Also after a success: a server that hangs still accepts connections.
+                let target = &targets[next.fetch_add(1, Ordering::Relaxed) % targets.len()];
+                match tokio::time::timeout(DIAL_TIMEOUT, target.stream(tls.as_ref())).await {
+                    Ok(Ok(stream)) => return Ok(TokioIo::new(stream)),
+                    Ok(Err(why)) => last = io::Error::other(why),
+                    Err(elapsed) => last = elapsed.into(),
                 }
-                next.fetch_add(1, Ordering::Relaxed);
             }
             Err(last)
         }

@@ -21,6 +21,8 @@ use crate::fault::{Result, Status};
 const BATCH: usize = 64;
 /// How often a watcher that has nothing to see hears how far the server is.
 const BOOKMARKS_EVERY: Duration = Duration::from_secs(60);
+/// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
+const LASTS_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// What an event tells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,13 +91,15 @@ struct Watch<F> {
     next_bookmark: Instant,
     end: Instant,
     stop: signal::Receiver<bool>,
+    /// The requested version is too old, which is the only event of this watch.
+    too_old: Option<Expired>,
     is_over: bool,
 }
 
 /// Begins to watch a collection.
 ///
 /// # Errors
-/// The version asked for is too old or lies ahead.
+/// The version asked for lies ahead; the store cannot be reached.
 pub async fn watch<F: Framer>(
     cache: &Arc<Cache>,
     call: &Call,
@@ -114,6 +118,7 @@ pub async fn watch<F: Framer>(
     };
     let mut initial = VecDeque::new();
     let mut initial_end = None;
+    let mut too_old = None;
     let cursor = if wants_initial {
         freshen(cache, options.version).await?;
         let snapshot = cache.snapshot(&call.endpoint.folder);
@@ -134,9 +139,11 @@ pub async fn watch<F: Framer>(
             }
         };
         cache.filled().await;
-        bucket
-            .follow(from)
-            .map_err(|expired| Status::expired(expired.to_string()))?
+        // An ERROR event and not an HTTP status, as in Kubernetes: some clients list again only after the event.
+        bucket.follow(from).unwrap_or_else(|expired| {
+            too_old = Some(expired);
+            bucket.follow_on(&cache.snapshot(&call.endpoint.folder))
+        })
     };
     let watch = Watch {
         cache: cache.clone(),
@@ -148,8 +155,9 @@ pub async fn watch<F: Framer>(
         bookmarks: options.bookmarks,
         told: 0,
         next_bookmark: Instant::now() + BOOKMARKS_EVERY,
-        end: Instant::now() + lasts,
+        end: Instant::now() + lasts.min(LASTS_MAX),
         stop,
+        too_old,
         is_over: false,
     };
     Ok(futures::stream::unfold(watch, |mut watch| async {
@@ -168,7 +176,7 @@ impl<F: Framer> Watch<F> {
             if let Some(frames) = self.initial_frames() {
                 return Some(frames);
             }
-            match self.cursor.take(BATCH) {
+            match self.too_old.map_or_else(|| self.cursor.take(BATCH), Err) {
                 Err(expired) => {
                     self.is_over = true;
                     return Some(self.expired(expired));

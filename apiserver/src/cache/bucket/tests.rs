@@ -201,3 +201,18 @@ fn who_is_ahead_is_told_nothing_of_the_past() {
     assert_eq!((seen.len(), seen[0].revision), (1, 19));
     assert_eq!(late.reached(0), 19);
 }
+
+#[test]
+fn another_history_expires_all_cursors() {
+    let bucket = filled();
+    bucket.put(entry("a/x", 11));
+    let mut cursor = bucket.follow(11).unwrap();
+    assert!(bucket.is_continued_by(&[entry("a/x", 11), entry("n/x", 12)], 11));
+    assert!(!bucket.is_continued_by(&[entry("a/x", 4)], 11));
+    bucket.reset(vec![entry("a/x", 4)], 5);
+    assert!(cursor.take(9).is_err());
+    assert_eq!((bucket.len(), bucket.snapshot(5).revision), (1, 5));
+    let mut cursor = bucket.follow(5).unwrap();
+    bucket.put(entry("a/x", 6));
+    assert_eq!(cursor.take(9).unwrap()[0].revision, 6);
+}
