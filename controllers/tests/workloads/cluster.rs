@@ -1,7 +1,7 @@
 //! A whole cluster in a process, but for its nodes.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -17,45 +17,60 @@ use crate::machines;
 /// How long anything may take; far longer than it does.
 pub(crate) const LIMIT: Duration = Duration::from_secs(40);
 
-/// See the module.
-pub(crate) struct Cluster {
-    child: Child,
+/// The processes of a cluster and their folder. They are killed when this is dropped.
+pub(crate) struct Processes {
+    children: Vec<(&'static str, Child)>,
     folder: tempfile::TempDir,
-    machines: AbortHandle,
-    /// Who may everything.
-    pub(crate) client: Client,
 }
 
-impl Drop for Cluster {
+impl Drop for Processes {
     fn drop(&mut self) {
-        self.machines.abort();
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        if std::thread::panicking() {
-            let log = std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default();
-            let lines: Vec<_> = log.lines().collect();
-            let last = lines.len().saturating_sub(60);
-            println!("the log ends so:\n{}", lines[last..].join("\n"));
+        for (name, mut child) in std::mem::take(&mut self.children) {
+            let _ = child.kill();
+            let _ = child.wait();
+            if std::thread::panicking() {
+                let log = self.log(name);
+                let lines: Vec<_> = log
+                    .lines()
+                    .filter(|line| !line.contains(" DEBUG "))
+                    .collect();
+                let last = lines.len().saturating_sub(30);
+                println!("the log of {name} ends so:\n{}", lines[last..].join("\n"));
+            }
         }
     }
 }
 
-impl Cluster {
-    /// Starts one with the nodes `a` and `b`.
-    pub(crate) async fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
-        let [api, store] = [(); 2].map(|()| harness::free_port().unwrap());
-        let child = Command::new(harness::binary("pintle").unwrap())
-            .args(["up", "--no-node"])
-            .arg(format!("--data-dir={}", data.display()))
-            .arg(format!("--api-port={api}"))
-            .arg(format!("--store-port={store}"))
-            .stdout(Stdio::null())
-            .stderr(File::create(folder.path().join("log")).unwrap())
-            .spawn()
-            .unwrap();
-        let path = data.join("admin.kubeconfig");
+impl Processes {
+    pub(crate) fn new() -> Self {
+        Self {
+            children: Vec::new(),
+            folder: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(crate) fn spawn(&mut self, name: &'static str, command: &mut Command) {
+        let log = File::create(self.folder().join(name)).unwrap();
+        let child = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
+        self.children.push((name, child));
+    }
+
+    pub(crate) fn log(&self, name: &str) -> String {
+        String::from_utf8_lossy(&std::fs::read(self.folder().join(name)).unwrap()).into_owned()
+    }
+
+    /// The file by which clients find the cluster.
+    fn kubeconfig(&self) -> PathBuf {
+        self.folder().join("data/admin.kubeconfig")
+    }
+
+    /// A client of the administrator.
+    pub(crate) async fn admin(&self) -> Client {
+        let path = self.kubeconfig();
         assert!(
             eventually_async(LIMIT, async || path.is_file()).await,
             "it does not come up"
@@ -65,7 +80,42 @@ impl Cluster {
         let mut config = config.unwrap();
         // An eviction that a budget forbids is refused like a request too many, and would be tried for long.
         config.default_retry = false;
-        let client = Client::try_from(config).unwrap();
+        Client::try_from(config).unwrap()
+    }
+}
+
+/// See the module.
+pub(crate) struct Cluster {
+    pub(crate) processes: Processes,
+    machines: AbortHandle,
+    /// Who may everything.
+    pub(crate) client: Client,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.machines.abort();
+    }
+}
+
+impl Cluster {
+    /// Starts one with the nodes `a` and `b`.
+    pub(crate) async fn start() -> Self {
+        let mut processes = Processes::new();
+        let data = processes.folder().join("data");
+        let [api, store] = [(); 2].map(|()| harness::free_port().unwrap());
+        let mut up = Command::new(harness::binary("pintle").unwrap());
+        up.args(["up", "--no-node"])
+            .arg(format!("--data-dir={}", data.display()))
+            .arg(format!("--api-port={api}"))
+            .arg(format!("--store-port={store}"));
+        processes.spawn("up", &mut up);
+        Self::attach(processes).await
+    }
+
+    /// Adds the nodes `a` and `b` to a control plane.
+    pub(crate) async fn attach(processes: Processes) -> Self {
+        let client = processes.admin().await;
         // Pods need it.
         let account = "/api/v1/namespaces/default/serviceaccounts/default";
         let is_there = async || call::get(&client, account).await.is_ok();
@@ -75,16 +125,10 @@ impl Cluster {
         );
         let machines = tokio::spawn(machines::run(client.clone(), &["a", "b"]));
         Self {
-            child,
-            folder,
+            processes,
             machines: machines.abort_handle(),
             client,
         }
-    }
-
-    /// The file by which clients find it.
-    fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().join("data/admin.kubeconfig")
     }
 
     /// What kubectl prints.
@@ -93,8 +137,8 @@ impl Cluster {
         let mut command = Command::new(kubectl);
         command
             .args(line.split(' '))
-            .env("KUBECONFIG", self.kubeconfig())
-            .env("HOME", self.folder.path());
+            .env("KUBECONFIG", self.processes.kubeconfig())
+            .env("HOME", self.processes.folder());
         let output = harness::output(&mut command, LIMIT).unwrap();
         let told = [output.stdout, output.stderr].concat();
         String::from_utf8_lossy(&told).trim().to_owned()

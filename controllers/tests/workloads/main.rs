@@ -1,7 +1,7 @@
 //! The controllers as `pintle up` runs them: each as its own account, with the roles that every cluster has. A
 //! task of the test is the kubelet of a few nodes that do not exist.
 //!
-//! Needs the binary: `cargo build -p pintle`, and kubectl on the path.
+//! Needs the binary: `cargo build -p pintle`, and kubectl on the path. `roles` needs root.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 #![allow(
@@ -11,9 +11,11 @@
 
 mod budgets;
 mod cluster;
+mod extremes;
 mod jobs;
 mod machines;
 mod nodes;
+mod roles;
 mod rollout;
 mod services;
 mod sets;
@@ -24,16 +26,24 @@ use cluster::Cluster;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn workloads_are_brought_to_what_is_wanted() {
     let cluster = Cluster::start().await;
-    sets::replicas(&cluster).await;
-    sets::one_on_each_node(&cluster).await;
-    sets::one_after_the_other(&cluster).await;
-    rollout::by_kubectl(&cluster).await;
-    jobs::run_to_their_end(&cluster).await;
-    jobs::come_at_their_times(&cluster).await;
-    services::lead_to_pods(&cluster).await;
-    budgets::keep_pods(&cluster).await;
-    volumes::serve_claims(&cluster).await;
-    nodes::certificates(&cluster).await;
-    nodes::have_ranges(&cluster).await;
-    nodes::are_told_to_be_lost(&cluster).await;
+    extremes::far_dates(&cluster).await;
+    extremes::long_deadlines(&cluster).await;
+    scenarios(&cluster).await;
+    // A debug build restarts a controller that panics; a release build aborts.
+    assert!(!cluster.processes.log("up").contains("panicked"));
+}
+
+async fn scenarios(cluster: &Cluster) {
+    sets::replicas(cluster).await;
+    sets::one_on_each_node(cluster).await;
+    sets::one_after_the_other(cluster).await;
+    rollout::by_kubectl(cluster).await;
+    jobs::run_to_their_end(cluster).await;
+    jobs::come_at_their_times(cluster).await;
+    services::lead_to_pods(cluster).await;
+    budgets::keep_pods(cluster).await;
+    volumes::serve_claims(cluster).await;
+    nodes::certificates(cluster).await;
+    nodes::have_ranges(cluster).await;
+    nodes::are_told_to_be_lost(cluster).await;
 }

@@ -36,7 +36,10 @@ pub(crate) async fn replicas(cluster: &Cluster) {
         .await;
     assert_eq!(set["status"]["replicas"], 5);
     assert_eq!(set["status"]["fullyLabeledReplicas"], 5);
-    assert_eq!(set["status"]["terminatingReplicas"], 0);
+    // Kubernetes before 1.35 drops the field.
+    if std::env::var_os("PINTLE_KUBE_APISERVER").is_none() {
+        assert_eq!(set["status"]["terminatingReplicas"], 0);
+    }
     cluster
         .comes(&format!("{controllers}/rc"), |it| {
             it["status"]["readyReplicas"] == 2
