@@ -7,6 +7,7 @@ use serde_json::{Number, Value};
 
 use super::value;
 use crate::go::{self, Num};
+use crate::wire::json;
 
 /// One step of a path through an object.
 #[derive(Clone, Debug)]
@@ -55,10 +56,10 @@ impl PathElement {
             b'f' => Ok(Self::Field(rest.into())),
             b'v' => {
                 let value: Value =
-                    serde_json::from_str(rest).map_err(|error| malformed(error.to_string()))?;
+                    json::parse(rest.as_bytes()).map_err(|error| malformed(error.to_string()))?;
                 Ok(Self::Value(floating(value)))
             }
-            b'k' => match serde_json::from_str(rest) {
+            b'k' => match json::parse(rest.as_bytes()) {
                 Ok(Value::Object(fields)) => {
                     // The map is in order already.
                     let fields = fields

@@ -20,4 +20,4 @@ pub use self::manager::{
 };
 
 /// The deepest nesting of objects that are stored: managed fields are as deep as the object, and lie within it.
-const STORED_DEPTH: usize = crate::patch::MAX_DEPTH + 16;
+const STORED_DEPTH: usize = crate::wire::nesting::MANAGED_NESTING;

@@ -6,6 +6,7 @@ mod tests;
 use serde_json::{Map, Value, json};
 
 use super::get::text;
+use crate::wire::nesting::STORED_NESTING;
 
 /// What upstream puts where no replicas were given, to see whether a client put some.
 const UNSET: i64 = i32::MIN as i64;
@@ -142,7 +143,8 @@ impl ScalePaths {
             return Err(ScaleError::Empty(self.shown.clone()));
         }
         let mut at = &mut *object;
-        for (depth, step) in self.spec.iter().enumerate() {
+        // A longer path makes an object that is refused for its depth anyway, and could overflow the stack before.
+        for (depth, step) in self.spec.iter().enumerate().take(STORED_NESTING + 1) {
             let Value::Object(map) = at else {
                 return Err(mismatch(&self.spec[..depth], at, "map[string]interface {}"));
             };

@@ -2,22 +2,22 @@
 
 use serde_json::Value;
 
-/// The deepest nesting of objects and lists that patches and server-side apply work on; what they
-/// make is not deeper either. Go's JSON decoder stops at 10,000, serde's at 128 unless told otherwise.
-pub const MAX_DEPTH: usize = 256;
+use crate::wire::{MOST_NESTING, nesting};
+
+/// The deepest nesting of objects and lists in a patch or an applied configuration, apart from managed fields. The
+/// object that is patched may be as deep as [`nesting::STORED_NESTING`].
+pub const MAX_DEPTH: usize = MOST_NESTING;
 
 /// Whether a tree is nested deeper than `limit`: a scalar is 0 deep, an empty list 1.
 #[must_use]
 pub fn is_deep(value: &Value, limit: usize) -> bool {
-    let mut open = vec![(value, 0)];
-    while let Some((value, above)) = open.pop() {
-        let level = above + 1;
-        match value {
-            Value::Array(_) | Value::Object(_) if level > limit => return true,
-            Value::Array(items) => open.extend(items.iter().map(|item| (item, level))),
-            Value::Object(map) => open.extend(map.values().map(|item| (item, level))),
-            _ => {}
-        }
+    nesting::exceeds(value, limit)
+}
+
+/// Whether a merge patch is too deep. It may be a whole object with its managed fields.
+pub(super) fn is_deep_patch(patch: &Value) -> bool {
+    match patch {
+        Value::Object(_) => nesting::is_too_deep(patch),
+        other => is_deep(other, MAX_DEPTH),
     }
-    false
 }

@@ -12,6 +12,7 @@ use self::container::{Path, add, get, remove, replace};
 use self::operation::Operation;
 use super::{MAX_DEPTH, PatchError, is_deep};
 use crate::go;
+use crate::wire::nesting::STORED_NESTING;
 
 /// The most operations of one patch.
 pub const MAX_OPERATIONS: usize = 10_000;
@@ -34,7 +35,7 @@ pub fn apply(doc: &Value, patch: &[u8]) -> Result<Value, PatchError> {
             operations.len()
         )));
     }
-    if is_deep(doc, MAX_DEPTH) {
+    if is_deep(doc, STORED_NESTING) {
         return Err(PatchError::too_deep());
     }
     let mut state = State {

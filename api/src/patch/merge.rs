@@ -2,7 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use super::{MAX_DEPTH, PatchError, is_deep};
+use super::depth::is_deep_patch;
+use super::{PatchError, is_deep};
+use crate::wire::nesting::STORED_NESTING;
 
 /// The document with the patch merged into it.
 ///
@@ -13,7 +15,7 @@ use super::{MAX_DEPTH, PatchError, is_deep};
 /// # Errors
 /// [`PatchError::Malformed`] for a patch that is neither an object nor a list, or is too deep.
 pub fn apply(doc: Value, patch: Value) -> Result<Value, PatchError> {
-    if is_deep(&doc, MAX_DEPTH) || is_deep(&patch, MAX_DEPTH) {
+    if is_deep(&doc, STORED_NESTING) || is_deep_patch(&patch) {
         return Err(PatchError::too_deep());
     }
     match (doc, patch) {

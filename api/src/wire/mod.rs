@@ -13,7 +13,8 @@
 //!                    any tree ┘ normalize
 //! ```
 //!
-//! Nesting is bounded by [`MOST_NESTING`] in all of them.
+//! Nesting is bounded in all of them: by [`MOST_NESTING`] where a type describes the values, and by
+//! [`nesting::STORED_NESTING`] where none does.
 
 mod bytes;
 mod canon;
@@ -22,6 +23,7 @@ mod error;
 pub mod json;
 mod leaf;
 mod names;
+pub mod nesting;
 mod normal;
 pub mod protobuf;
 mod time;
@@ -33,8 +35,8 @@ pub use error::{DecodeError, EncodeError};
 pub use normal::normalize;
 pub use time::duration::{parse as parse_duration, print as print_duration};
 
-/// An object nests at most so deep. Go's bound for JSON is 10,000; no kind comes near this one, and a
-/// thread's stack holds it.
+/// An object that is written nests at most so deep, apart from its managed fields. Go's bound for JSON is
+/// 10,000; no kind comes near this one, and a thread's stack holds it.
 pub const MOST_NESTING: usize = 256;
 
 /// An object that was read.

@@ -135,7 +135,7 @@ impl Entry {
     /// It cannot be decoded.
     pub fn tree(&self) -> Result<Value, String> {
         let bare = self.bare.as_ref().map_err(Clone::clone)?;
-        serde_json::from_slice(bare).map_err(|error| error.to_string())
+        api::wire::json::parse(bare).map_err(|error| error.to_string())
     }
 
     /// Appends the JSON of the object with what comes before it: `{"kind":…,"apiVersion":…,`.

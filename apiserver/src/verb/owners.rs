@@ -6,6 +6,8 @@ use api::apply::{self, ApplyError, FieldSet, Request, SameSchema, Versions};
 use api::schema::{Gvk, TypeId};
 use api::status::Cause;
 use api::versions;
+use api::wire::MOST_NESTING;
+use api::wire::nesting::is_too_deep;
 use serde_json::Value;
 
 use super::deletion::time;
@@ -79,8 +81,14 @@ fn with<T>(call: &Call, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
 /// An object after a write that is no apply; of nothing, if it is being created.
 ///
 /// # Errors
-/// The resource holds no objects of its own.
+/// The resource holds no objects of its own; the object nests too deeply.
 pub fn written(call: &Call, live: Option<&Value>, new: Value) -> Result<Value> {
+    // An object that is stored too deep can still be changed, or its finalizers could never be removed.
+    if is_too_deep(&new) && !live.is_some_and(is_too_deep) {
+        return Err(Status::bad_request(format!(
+            "the object is nested deeper than {MOST_NESTING} levels"
+        )));
+    }
     with(call, |request| match live {
         Some(live) => apply::update(request, live, new),
         None => apply::update(request, &apply::empty(request), new),

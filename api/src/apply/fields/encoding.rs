@@ -24,8 +24,8 @@ impl FieldSet {
     /// # Errors
     /// If it is no JSON, or if a key of it is no step.
     pub fn from_json(json: &str) -> Result<Self, FieldsError> {
-        let value: Value =
-            serde_json::from_str(json).map_err(|error| FieldsError(error.to_string()))?;
+        let value = crate::wire::json::parse(json.as_bytes());
+        let value = value.map_err(|error| FieldsError(error.to_string()))?;
         Self::from_value(&value)
     }
 

@@ -39,7 +39,7 @@ pub(super) fn has(object: &Value) -> bool {
 
 /// The fields that the annotation says were applied and that are still as they were; none if it says nothing.
 pub(super) fn allowed(request: &Request<'_>, live: &Value) -> Option<FieldSet> {
-    let last: Value = serde_json::from_str(last_applied(live)?).ok()?;
+    let last = crate::wire::json::parse(last_applied(live)?.as_bytes()).ok()?;
     let text = |name: &str| last.get(name).and_then(Value::as_str);
     if text("apiVersion") != Some(request.api_version)
         || text("kind") != Some(request.kind)

@@ -3,14 +3,14 @@
 use serde_json::{Map, Value};
 
 use crate::patch::PatchError;
+use crate::wire::json;
 
 /// One operation; its fields are looked at when it is run, and only those that it needs.
 pub(super) struct Operation(Map<String, Value>);
 
 /// The operations of a patch.
 pub(super) fn parse(patch: &[u8]) -> Result<Vec<Operation>, PatchError> {
-    let patch: Value =
-        serde_json::from_slice(patch).map_err(|error| PatchError::Malformed(error.to_string()))?;
+    let patch = json::parse(patch).map_err(|error| PatchError::Malformed(error.to_string()))?;
     let items = match patch {
         Value::Array(items) => items,
         Value::Null => Vec::new(),

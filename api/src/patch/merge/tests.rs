@@ -69,7 +69,7 @@ fn what_is_no_patch() {
         assert_eq!(error, PatchError::Malformed("Invalid JSON Patch".into()));
     }
     let mut deep = json!({});
-    for _ in 0..MAX_DEPTH {
+    for _ in 0..crate::patch::MAX_DEPTH {
         deep = json!({ "a": deep });
     }
     assert_eq!(apply(json!({}), deep).unwrap_err().status(), 400);

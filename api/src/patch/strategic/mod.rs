@@ -22,9 +22,11 @@ use serde_json::{Map, Value};
 use self::directive::{DELETE_FROM, DIRECTIVE, clean, retain_keys};
 use self::list::{Merging, merge_list};
 use self::lookup::{Place, Strategy};
-use super::{MAX_DEPTH, PatchError, is_deep};
+use super::depth::is_deep_patch;
+use super::{PatchError, is_deep};
 use crate::go;
 use crate::schema::{Schema, TypeId};
+use crate::wire::nesting::STORED_NESTING;
 
 /// The object of this type with the patch merged into it.
 ///
@@ -38,7 +40,7 @@ pub fn apply(
     original: &Value,
     patch: &Value,
 ) -> Result<Value, PatchError> {
-    if is_deep(original, MAX_DEPTH) || is_deep(patch, MAX_DEPTH) {
+    if is_deep(original, STORED_NESTING) || is_deep_patch(patch) {
         return Err(PatchError::too_deep());
     }
     let object = |value: &Value| match value {

@@ -1,7 +1,8 @@
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::{MAX_DEPTH, PatchError, apply};
+use super::{PatchError, apply};
+use crate::patch::MAX_DEPTH;
 use crate::schema::{Gvk, builtin};
 
 fn run(kind: &Gvk, original: &Value, patch: &Value) -> Result<Value, PatchError> {

@@ -6,6 +6,7 @@ use super::decode::{Decoder, Fail};
 use super::scan::Start;
 use crate::wire::canon;
 use crate::wire::names::Step;
+use crate::wire::nesting::STORED_NESTING;
 
 impl<'a> Decoder<'_, 'a> {
     /// Any value, as it is. Numbers are whole if their literal is, or if nothing stands after their
@@ -40,7 +41,7 @@ impl<'a> Decoder<'_, 'a> {
     }
 
     fn any_list(&mut self) -> Result<Value, Fail> {
-        self.deeper()?;
+        self.deeper_within(STORED_NESTING)?;
         let mut items = Vec::new();
         let mut more = self.scan.enter()?;
         while more {
@@ -55,7 +56,7 @@ impl<'a> Decoder<'_, 'a> {
     }
 
     fn any_object(&mut self) -> Result<Value, Fail> {
-        self.deeper()?;
+        self.deeper_within(STORED_NESTING)?;
         let mut map = Map::new();
         let mut more = self.scan.enter()?;
         while more {

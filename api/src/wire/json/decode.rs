@@ -106,8 +106,12 @@ impl<'s, 'a> Decoder<'s, 'a> {
         self.saved.get_or_insert(text);
     }
 
-    pub(super) fn deeper(&mut self) -> Result<(), Fail> {
-        if self.depth >= MOST_NESTING {
+    fn deeper(&mut self) -> Result<(), Fail> {
+        self.deeper_within(MOST_NESTING)
+    }
+
+    pub(super) fn deeper_within(&mut self, limit: usize) -> Result<(), Fail> {
+        if self.depth >= limit {
             return Err(self.scan.too_deep().into());
         }
         self.depth += 1;

@@ -35,5 +35,17 @@ pub fn read_any(bytes: &[u8]) -> Result<Read, DecodeError> {
     decode::read_any(bytes)
 }
 
+/// Parses JSON that is part of an object, as deep as objects are stored; `serde_json` alone stops at 128 levels.
+///
+/// # Errors
+///
+/// If the text is no JSON, or nests deeper than [`super::nesting::STORED_NESTING`].
+pub fn parse(bytes: &[u8]) -> serde_json::Result<serde_json::Value> {
+    serde_json::from_slice(bytes).or_else(|error| match read_any(bytes) {
+        Ok(read) => Ok(read.value),
+        Err(_) => Err(error),
+    })
+}
+
 #[cfg(test)]
 mod tests;

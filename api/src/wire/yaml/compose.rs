@@ -6,7 +6,8 @@ use std::collections::HashMap;
 use saphyr_parser::{Event, Parser, ScalarStyle, Span, Tag};
 
 use super::fault::{fault, parsing, unknown_anchor};
-use crate::wire::{DecodeError, MOST_NESTING};
+use crate::wire::DecodeError;
+use crate::wire::nesting::STORED_NESTING;
 
 /// A node of a document.
 pub(super) struct Node<'t> {
@@ -114,7 +115,7 @@ impl<'t> Composer<'t> {
             self.anchors.insert(anchor, at);
         }
         if holds {
-            if self.open.len() >= MOST_NESTING {
+            if self.open.len() >= STORED_NESTING {
                 return Err(fault("exceeded max depth"));
             }
             self.open.push(at);

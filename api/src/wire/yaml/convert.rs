@@ -9,7 +9,8 @@ use super::fault::{endless, fault};
 use super::float;
 use super::resolve::{self, Scalar};
 use crate::status::text::quote;
-use crate::wire::{DecodeError, MOST_NESTING, canon};
+use crate::wire::nesting::STORED_NESTING;
+use crate::wire::{DecodeError, canon};
 
 /// The value of a document, and messages about keys that are there twice.
 pub(super) fn convert(document: &Document<'_>) -> Result<(Value, Vec<String>), DecodeError> {
@@ -124,7 +125,7 @@ impl<'d> Converter<'d> {
         &mut self,
         run: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<T, DecodeError> {
-        if self.depth >= MOST_NESTING {
+        if self.depth >= STORED_NESTING {
             return Err(fault("exceeded max depth"));
         }
         self.depth += 1;
