@@ -181,6 +181,32 @@ impl Printer {
         })
     }
 
+    /// What a row depends on besides its own object: among the storage classes of a list, the name of the default.
+    /// For other kinds the items are not looked at.
+    #[must_use]
+    pub fn default_of(
+        &self,
+        items: impl Iterator<Item = Value>,
+        options: Options,
+    ) -> Option<String> {
+        if !self.has_default(options.list) {
+            return None;
+        }
+        let is_marked = |item: &Value| storage::default_class(std::slice::from_ref(item)).is_some();
+        let marked: Vec<Value> = items.filter(is_marked).collect();
+        storage::default_class(&marked).map(str::to_owned)
+    }
+
+    /// One row of [`Self::table`], for tables that are written row by row. `default` is [`Self::default_of`] all items.
+    #[must_use]
+    pub fn single_row(&self, item: &Value, default: Option<&str>, options: Options) -> Value {
+        let moment = Moment {
+            now: options.now,
+            default_class: default,
+        };
+        self.row(item, &moment, options)
+    }
+
     fn row(&self, item: &Value, moment: &Moment<'_>, options: Options) -> Value {
         let (cells, conditions) = match &self.0 {
             Kind::Builtin(kind) => {
@@ -206,12 +232,12 @@ impl Printer {
     }
 
     fn default_class<'a>(&self, items: &'a [Value], list: bool) -> Option<&'a str> {
-        match self.0 {
-            Kind::Builtin(kind) if list && std::ptr::eq(kind, &raw const storage::CLASS) => {
-                storage::default_class(items)
-            }
-            _ => None,
-        }
+        self.has_default(list)
+            .then(|| storage::default_class(items))?
+    }
+
+    fn has_default(&self, list: bool) -> bool {
+        list && matches!(self.0, Kind::Builtin(kind) if std::ptr::eq(kind, &raw const storage::CLASS))
     }
 }
 

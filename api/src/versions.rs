@@ -8,6 +8,7 @@ mod autoscaling;
 mod behavior;
 mod event;
 mod metric;
+pub mod stored;
 
 use serde_json::Value;
 

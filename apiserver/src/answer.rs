@@ -1,13 +1,15 @@
 //! What clients get: objects, lists and refusals in the form and encoding that they accept.
 
-mod spliced;
+mod items;
+mod layout;
+mod list;
 
 use api::columns::{self, Include};
 use api::wire::yaml;
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Response, StatusCode};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 use crate::cache::Entry;
 use crate::call::Call;
@@ -115,6 +117,7 @@ pub fn object(call: &Call, code: u16, object: &Value) -> Result<Response<Body>> 
 /// # Errors
 /// It cannot be decoded, or has no such form.
 pub fn entry(call: &Call, entry: &Entry) -> Result<Response<Body>> {
+    check(call, entry)?;
     let is_plain = (call.accepted.encoding, call.accepted.form) == (Encoding::Json, Form::Plain);
     if is_plain && call.endpoint.shows_bytes() {
         let mut out = Vec::with_capacity(call.endpoint.head.len() + 1024);
@@ -137,82 +140,24 @@ pub fn tree(endpoint: &Endpoint, entry: &Entry) -> Result<Value> {
     Ok(object)
 }
 
-/// The metadata of a list.
-fn list_metadata(listed: &Listed) -> Map<String, Value> {
-    let mut metadata = Map::new();
-    metadata.insert(
-        "resourceVersion".to_owned(),
-        listed.revision.to_string().into(),
-    );
-    if !listed.next.is_empty() {
-        metadata.insert("continue".to_owned(), listed.next.clone().into());
+/// Checks that an object of the cache can be shown in the version and form that a request asks for.
+pub(crate) fn check(call: &Call, entry: &Entry) -> Result<()> {
+    entry.bare.as_ref().map_err(Status::internal)?;
+    match (&call.endpoint.custom, call.accepted.form) {
+        // Metadata is the same in every version.
+        (None, _) | (_, Form::Metadata(_)) => Ok(()),
+        (Some(custom), _) => custom
+            .check_conversion(&entry.version)
+            .map_err(Status::internal),
     }
-    if let Some(remaining) = listed.remaining {
-        metadata.insert("remainingItemCount".to_owned(), remaining.into());
-    }
-    metadata
 }
 
-/// A list.
+/// A list, encoded item by item while the client reads it.
 ///
 /// # Errors
 /// An object cannot be decoded, or has no such form.
 pub fn list(call: &Call, listed: &Listed) -> Result<Response<Body>> {
-    let Accepted { encoding, form, .. } = call.accepted;
-    let endpoint = &call.endpoint;
-    let metadata = list_metadata(listed);
-    match (encoding, form) {
-        (Encoding::Json, Form::Plain) if endpoint.shows_bytes() => {
-            spliced::spliced(endpoint, listed, &metadata)
-        }
-        (_, Form::Plain) => {
-            let mut items = trees(endpoint, listed)?;
-            if endpoint.custom.is_none() {
-                for item in items.iter_mut().filter_map(Value::as_object_mut) {
-                    item.remove("apiVersion");
-                    item.remove("kind");
-                }
-            }
-            let value = json!({
-                "kind": endpoint.list_kind(),
-                "apiVersion": endpoint.api_version(),
-                "metadata": metadata,
-                "items": items,
-            });
-            Ok(encoded(200, encoding, &value))
-        }
-        (_, Form::Metadata(version)) => {
-            let items: Vec<Value> = trees(endpoint, listed)?
-                .iter()
-                .map(|item| partial(item, version))
-                .collect();
-            let value = json!({
-                "kind": "PartialObjectMetadataList",
-                "apiVersion": format!("meta.k8s.io/{version}"),
-                "metadata": metadata,
-                "items": items,
-            });
-            Ok(encoded(200, encoding, &value))
-        }
-        (_, Form::Table(version)) => {
-            let table = table(
-                call,
-                &trees(endpoint, listed)?,
-                version,
-                &metadata.into(),
-                true,
-            )?;
-            Ok(encoded(200, encoding, &table))
-        }
-    }
-}
-
-fn trees(endpoint: &Endpoint, listed: &Listed) -> Result<Vec<Value>> {
-    listed
-        .items
-        .iter()
-        .map(|entry| tree(endpoint, entry))
-        .collect()
+    list::respond(call, listed)
 }
 
 /// The metadata of an object alone.
@@ -232,8 +177,13 @@ pub fn table(
     metadata: &Value,
     headers: bool,
 ) -> Result<Value> {
+    let options = table_options(call, version, headers)?;
+    Ok(call.endpoint.printer.table(objects, metadata, options))
+}
+
+fn table_options(call: &Call, version: &str, headers: bool) -> Result<columns::Options> {
     let include = call.query.text("includeObject");
-    let options = columns::Options {
+    Ok(columns::Options {
         include: Include::parse(include).ok_or_else(|| {
             Status::bad_request(format!("unrecognized includeObject value: {include:?}"))
         })?,
@@ -241,6 +191,5 @@ pub fn table(
         beta: version == "v1beta1",
         list: call.info.name.is_empty(),
         now: call.now,
-    };
-    Ok(call.endpoint.printer.table(objects, metadata, options))
+    })
 }

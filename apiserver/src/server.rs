@@ -363,6 +363,7 @@ impl Server {
             |verb| verbs.has(verb) || (is_custom && matches!(verb, Verb::Update | Verb::Patch));
         write_options::validate(call)?;
         let cache = &*self.cache;
+        crate::custom::check_write_conversion(cache, call)?;
         let is_create = call.info.verb == "create" && has(Verb::Create);
         // To the end of the request.
         let mut held = self.bodies.held();

@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use crate::admission::Chain;
 use crate::aggregate::{Aggregation, Route};
 use crate::authn::User;
+use crate::chain::budget::Budget;
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
 use crate::gate::Gate;
@@ -33,6 +34,8 @@ pub struct Shared {
     pub metrics: Metrics,
     /// What was made at the start.
     pub made: Made,
+    /// What list responses hold until they are sent.
+    pub(crate) lists: Budget,
     served: watch::Sender<Arc<Served>>,
 }
 
@@ -63,6 +66,7 @@ impl Shared {
             limits,
             metrics,
             made: Made::default(),
+            lists: Budget::default(),
             served: watch::Sender::new(Arc::new(Served::builtin())),
         }
     }

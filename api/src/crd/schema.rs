@@ -47,14 +47,13 @@ pub fn schema(definition: &Value, version: &str) -> Result<(Schema, TypeId), Sch
     let mut builder = Builder {
         schema: Schema::new(),
         depth: 0,
+        preserve: spec["preserveUnknownFields"] == true,
     };
     builder.meta();
     let mut of = builder
         .object(&name, open_api, true)
         .ok_or_else(|| SchemaError::TooDeep(version.into()))?;
-    of.preserve |= !open_api.is_object()
-        || spec["preserveUnknownFields"] == true
-        || open_api["x-kubernetes-preserve-unknown-fields"] == true;
+    of.preserve |= !open_api.is_object();
     of.kinds = vec![Gvk::new(&group, version, &kind)];
     let id = builder.schema.add(of);
     Ok((builder.schema, id))
@@ -70,6 +69,8 @@ pub fn type_name(group: &str, version: &str, kind: &str) -> String {
 struct Builder {
     schema: Schema,
     depth: usize,
+    /// Nothing is pruned at any level, which was the default for CRDs of `v1beta1`.
+    preserve: bool,
 }
 
 impl Builder {
@@ -134,7 +135,7 @@ impl Builder {
         let mut of = Type::new(name, fields);
         of.loose = true;
         of.embedded = embedded && !root;
-        of.preserve = schema["x-kubernetes-preserve-unknown-fields"] == true;
+        of.preserve = self.preserve || schema["x-kubernetes-preserve-unknown-fields"] == true;
         of.atomic = schema["x-kubernetes-map-type"] == "atomic";
         Some(of)
     }

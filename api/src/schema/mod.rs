@@ -399,10 +399,16 @@ impl Schema {
 /// If the table within this binary is damaged, which its test rules out.
 #[must_use]
 pub fn builtin() -> &'static Schema {
-    static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
-        table::read(include_str!("v1_37.txt")).expect("the table of built-in kinds is whole")
-    });
+    static SCHEMA: LazyLock<Schema> =
+        LazyLock::new(|| table::read(TABLE).expect("the table of built-in kinds is whole"));
     &SCHEMA
+}
+
+const TABLE: &str = include_str!("v1_37.txt");
+
+/// The schema of the built-in kinds, with the types of another table added or put in their place.
+pub(crate) fn builtin_with(overlay: &str) -> Result<Schema, TableError> {
+    table::read(&format!("{TABLE}{overlay}"))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::protobuf::{Buffer, Input, Wire};
 use super::{DecodeError, EncodeError, protobuf};
-use crate::schema::{Gvk, Schema, TypeId};
+use crate::schema::{Gvk, Schema, Shape, TypeId};
 
 /// What an object in protobuf begins with.
 pub const MAGIC: &[u8] = b"k8s\0";
@@ -112,6 +112,61 @@ pub fn write(schema: &Schema, id: TypeId, value: &Value) -> Result<Vec<u8>, Enco
     let named = |key| value.get(key).and_then(Value::as_str).unwrap_or_default();
     head(&mut buffer, named("apiVersion"), named("kind"));
     Ok(buffer.into_bytes())
+}
+
+/// Appends an item of a list of this type, as its message holds it.
+///
+/// # Errors
+///
+/// If a value is not of its field's type, or the type is no list.
+pub fn list_item(
+    schema: &Schema,
+    list: TypeId,
+    item: &Value,
+    out: &mut Vec<u8>,
+) -> Result<(), EncodeError> {
+    let items = schema.get(list).field("items");
+    let (number, id) = items
+        .and_then(|field| match &field.slot.shape {
+            Shape::List(of) => match of.item.shape {
+                Shape::Object(id) => Some((field.number, id)),
+                _ => None,
+            },
+            _ => None,
+        })
+        .ok_or_else(|| EncodeError::Mismatch {
+            field: "items".into(),
+            found: "array",
+            wanted: "a field of a list",
+        })?;
+    let mut buffer = Buffer::new();
+    protobuf::write_to(schema, id, item, &mut buffer)?;
+    buffer.close(number, 0);
+    out.extend_from_slice(&buffer.into_bytes());
+    Ok(())
+}
+
+/// What [`write()`] puts before and after the items of a list, if they take `items` bytes. `empty` is the list without
+/// them; they are the last field of every list.
+///
+/// # Errors
+///
+/// If a value is not of its field's type.
+pub fn around_items(
+    schema: &Schema,
+    list: TypeId,
+    empty: &Value,
+    items: usize,
+) -> Result<(Vec<u8>, Vec<u8>), EncodeError> {
+    let mut before = Buffer::new();
+    protobuf::write_to(schema, list, empty, &mut before)?;
+    before.varint((before.len() + items) as u64);
+    before.tag(2, Wire::Bytes);
+    let named = |key| empty.get(key).and_then(Value::as_str).unwrap_or_default();
+    head(&mut before, named("apiVersion"), named("kind"));
+    let mut after = Buffer::new();
+    tail(&mut after);
+    Ok((before.into_bytes(), after.into_bytes()))
 }
 
 /// Reads an object in its envelope into a canonical tree, `apiVersion` and `kind` included. The schema

@@ -205,9 +205,9 @@ fn place<'a>(cache: &Cache, key: &'a [u8]) -> Option<(&'a str, &'a str)> {
 
 fn entry(cache: &Cache, looks: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
     let (folder, rest) = place(cache, &stored.key)?;
-    let object = encoding::decode(&stored.value).map_err(|error| error.to_string());
+    let object = encoding::decode_stored(folder, stored);
     if let Err(error) = &object {
-        tracing::warn!(key = %String::from_utf8_lossy(&stored.key), error, "an object cannot be decoded");
+        tracing::warn!("{error}");
     }
     let look = looks.of(folder, object.as_ref().ok());
     let entry = Entry::new(rest, stored.revision, stored.lease, object, &look);

@@ -1,5 +1,5 @@
 //! What the bodies of all requests may hold together, so that many large ones that come slowly do not take all
-//! memory there is.
+//! memory there is. List responses have a second budget of the same size, so that slow readers do not block writes.
 
 #[cfg(test)]
 mod tests;
@@ -44,14 +44,33 @@ impl Held {
     /// # Errors
     /// All together are too much: 429.
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.grow_if(bytes, |others| others.saturating_add(bytes) <= ALL)
+    }
+
+    /// The same for what is only kept to save work, which may use half of the budget. Returns whether there was room.
+    pub(crate) fn grow_optional(&mut self, bytes: usize) -> bool {
+        let fits = |others: usize| others.saturating_add(bytes) <= ALL / 2;
+        self.grow_if(bytes, fits).is_ok()
+    }
+
+    /// The same for what may be larger than the whole budget and still has to succeed some time: it may exceed the
+    /// budget while all others together hold at most half, so only one does at a time.
+    pub(crate) fn grow_required(&mut self, bytes: usize) -> Result<()> {
+        self.grow_if(bytes, |others| {
+            others <= ALL / 2 || others.saturating_add(bytes) <= ALL
+        })
+    }
+
+    /// `fits` is asked with what all others hold.
+    fn grow_if(&mut self, bytes: usize, fits: impl Fn(usize) -> bool) -> Result<()> {
         if bytes <= FREE || bytes <= self.own {
             return Ok(());
         }
-        let more = bytes - self.own;
         let taken = self
             .all
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |all| {
-                all.checked_add(more).filter(|sum| *sum <= ALL)
+                let others = all - self.own;
+                others.checked_add(bytes).filter(|_| fits(others))
             });
         if taken.is_err() {
             let why = "Too many requests, please try again later.";

@@ -11,6 +11,7 @@
 
 mod checks;
 mod cleanup;
+mod conversion;
 mod follow;
 mod scale;
 mod shapes;
@@ -18,6 +19,7 @@ mod version;
 
 pub use checks::{check, check_definition};
 pub use cleanup::marked;
+pub(crate) use conversion::check_write_conversion;
 pub use follow::run;
 pub use scale::{scale_of, set_scale};
 pub use shapes::Shapes;

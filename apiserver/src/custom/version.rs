@@ -29,6 +29,8 @@ pub struct Custom {
     pub shapes: Arc<Shapes>,
     /// Objects of this version look as those that are stored, but for `apiVersion`.
     is_stored_form: bool,
+    /// The versions, with their group, whose objects only the CRD's conversion webhook could convert to this one.
+    webhook_versions: Vec<String>,
 }
 
 impl Custom {
@@ -50,6 +52,7 @@ impl Custom {
         Ok(Self {
             validator: Validator::of_version(definition, name)?,
             is_stored_form: stored.is_some_and(|it| it["schema"] == declared["schema"]),
+            webhook_versions: webhook_versions(&definition["spec"], &declared),
             scale: ScalePaths::of_version(&declared),
             definition: definition.clone(),
             list_kind: list_kind.unwrap_or_default().to_owned(),
@@ -64,6 +67,27 @@ impl Custom {
     #[must_use]
     pub fn is_stored_form(&self) -> bool {
         self.is_stored_form
+    }
+
+    /// Checks that objects can be converted between this version and the one they are stored in.
+    ///
+    /// # Errors
+    /// That takes a conversion webhook. Changing only `apiVersion` would serve the wrong fields and prune the right ones.
+    pub fn check_conversion(&self, stored: &str) -> Result<(), String> {
+        if !self
+            .webhook_versions
+            .iter()
+            .any(|version| version == stored)
+        {
+            return Ok(());
+        }
+        Err(format!(
+            "conversion webhook for {stored}, Kind={} failed: conversion webhooks are not supported; use the stored \
+             version, {stored}",
+            self.definition["spec"]["names"]["kind"]
+                .as_str()
+                .unwrap_or_default()
+        ))
     }
 
     /// Makes an object as the cache has it one of this version. Its `apiVersion` is not touched.
@@ -89,4 +113,17 @@ impl Custom {
     pub fn has_status(&self) -> bool {
         self.declared["subresources"]["status"].is_object()
     }
+}
+
+/// The versions of a CRD with a conversion webhook whose schema differs from that of `declared`.
+fn webhook_versions(spec: &Value, declared: &Value) -> Vec<String> {
+    if spec["conversion"]["strategy"] != "Webhook" {
+        return Vec::new();
+    }
+    let group = spec["group"].as_str().unwrap_or_default();
+    let versions = spec["versions"].as_array().into_iter().flatten();
+    versions
+        .filter(|version| version["schema"] != declared["schema"])
+        .map(|version| format!("{group}/{}", version["name"].as_str().unwrap_or_default()))
+        .collect()
 }

@@ -1,10 +1,23 @@
 //! Objects as the store keeps them: built-in kinds as `k8s\0` protobuf, custom ones and the two kinds of
 //! the API itself as JSON, as upstream does.
 
-use api::schema::{Gvk, builtin};
-use api::wire::{DecodeError, envelope, json};
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock};
+
+use api::resources::{Registry, Resource};
+use api::schema::{Gvk, TypeId, builtin};
+use api::versions::stored;
+use api::wire::nesting::{STORED_NESTING, exceeds};
+use api::wire::{DecodeError, envelope, json, yaml};
 use bytes::Bytes;
 use serde_json::Value;
+
+use super::{Stored, keys};
+
+/// The prefix of values that a kube-apiserver has encrypted.
+const ENCRYPTED: &[u8] = b"k8s:enc:";
+/// The tag that self-described CBOR begins with.
+const CBOR: &[u8] = b"\xd9\xd9\xf7";
 
 /// An object that cannot be kept.
 #[derive(Debug, thiserror::Error)]
@@ -16,6 +29,12 @@ pub struct EncodeError(String);
 /// # Errors
 /// Its kind is none of the built-in ones, or it is not canonical.
 pub fn seal(object: &Value) -> Result<Vec<u8>, EncodeError> {
+    let id = protobuf_type(object)?;
+    envelope::write(builtin(), id, object).map_err(|error| EncodeError(error.to_string()))
+}
+
+/// The built-in type that an object says it is of.
+pub(crate) fn protobuf_type(object: &Value) -> Result<TypeId, EncodeError> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
     let kind = Gvk::parse(text("apiVersion"), text("kind"));
     let id = match &*kind.group {
@@ -26,8 +45,7 @@ pub fn seal(object: &Value) -> Result<Vec<u8>, EncodeError> {
         )),
         _ => builtin().kind(&kind),
     };
-    let id = id.ok_or_else(|| EncodeError(format!("{} has no protobuf form", kind.kind)))?;
-    envelope::write(builtin(), id, object).map_err(|error| EncodeError(error.to_string()))
+    id.ok_or_else(|| EncodeError(format!("{} has no protobuf form", kind.kind)))
 }
 
 /// Whether the built-in kinds of a group are kept as protobuf.
@@ -39,10 +57,14 @@ pub fn is_protobuf(group: &str) -> bool {
 /// What is kept of an object: all but its resource version, which the store knows and which the object loses.
 ///
 /// # Errors
-/// It has no such form, which means that it is not canonical.
+/// It has no such form, which means that it is not canonical; it nests too deeply to be read back.
 pub fn encode(object: &mut Value, as_protobuf: bool) -> Result<Bytes, EncodeError> {
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("resourceVersion");
+    }
+    if exceeds(object, STORED_NESTING) {
+        let why = format!("the object is nested deeper than {STORED_NESTING} levels");
+        return Err(EncodeError(why));
     }
     if as_protobuf {
         return seal(object).map(Bytes::from);
@@ -51,26 +73,75 @@ pub fn encode(object: &mut Value, as_protobuf: bool) -> Result<Bytes, EncodeErro
     Ok(bytes.into())
 }
 
-/// An object that was kept, with `apiVersion` and `kind`, without a resource version. Where a kind has two
-/// versions it is of the one that is kept now, whichever it was of.
+/// An object that was kept, with `apiVersion` and `kind`, without a resource version. An object of a built-in kind
+/// is of the version that is kept now, whichever it was stored in, and has its defaults.
 ///
 /// # Errors
-/// The bytes are none.
+/// The bytes are damaged, or in an encoding or version that cannot be read.
 pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
+    decode_with(bytes, |kind| stored::is_builtin(&kind.group, &kind.kind))
+}
+
+/// The same for a key in a folder (see [`keys::folder`]), which decides whether the object is of a built-in kind.
+///
+/// # Errors
+/// As [`decode`], or the object is not of the folder's kind. The message names the key.
+pub fn decode_stored(folder: &str, stored: &Stored) -> Result<Value, String> {
+    decode_in(folder, &stored.value).map_err(|error| {
+        let key = String::from_utf8_lossy(&stored.key);
+        format!("failed to decode {key}: {error}")
+    })
+}
+
+fn decode_in(folder: &str, bytes: &[u8]) -> Result<Value, DecodeError> {
+    static KINDS: LazyLock<HashMap<String, Box<str>>> = LazyLock::new(|| {
+        let kind = |it: &Arc<Resource>| (keys::folder(&it.group, &it.plural), it.kind.clone());
+        Registry::builtin().resources().map(kind).collect()
+    });
+    let expected = KINDS.get(folder);
+    let object = decode_with(bytes, |_| expected.is_some())?;
+    match expected {
+        Some(kind) if object["kind"] != **kind => Err(DecodeError::Value(format!(
+            "the stored object is of kind {}, not {kind:?}",
+            object["kind"]
+        ))),
+        _ => Ok(object),
+    }
+}
+
+fn decode_with(bytes: &[u8], is_builtin: impl FnOnce(&Gvk) -> bool) -> Result<Value, DecodeError> {
+    let unreadable = |why: &str| Err(DecodeError::Value(format!("the stored value {why}")));
     if bytes.starts_with(envelope::MAGIC) {
-        let mut object = envelope::read(builtin(), bytes)?;
-        api::versions::to_kept(&mut object)?;
-        if object["kind"] == "StatefulSet" {
-            crate::kind::stateful_set::set_claim_kinds(&mut object);
+        let object = stored::from_protobuf(bytes)?;
+        // Embedded JSON is parsed by itself, so its nesting adds to that of its place.
+        if exceeds(&object, STORED_NESTING) {
+            return unreadable(&format!("is nested deeper than {STORED_NESTING} levels"));
         }
-        return Ok(object);
+        return Ok(with_claim_kinds(object));
     }
-    let object = json::read_any(bytes)?.value;
-    if object.is_object() {
-        Ok(object)
-    } else {
-        Err(DecodeError::Value(
-            "the stored value is no object".to_owned(),
-        ))
+    if bytes.starts_with(ENCRYPTED) {
+        return unreadable("is encrypted, and encryption at rest is not supported");
     }
+    if bytes.starts_with(CBOR) {
+        return unreadable("is CBOR, which is not supported");
+    }
+    let object = match bytes.trim_ascii_start().first() {
+        Some(b'{') => json::read_any(bytes)?.value,
+        _ => yaml::read_any(bytes)?.value,
+    };
+    if !object["metadata"].is_object() {
+        return unreadable("is not an object with metadata");
+    }
+    let text = |key: &str| object[key].as_str().unwrap_or_default();
+    if is_builtin(&Gvk::parse(text("apiVersion"), text("kind"))) {
+        return stored::from_tree(object).map(with_claim_kinds);
+    }
+    Ok(object)
+}
+
+fn with_claim_kinds(mut object: Value) -> Value {
+    if object["kind"] == "StatefulSet" {
+        crate::kind::stateful_set::set_claim_kinds(&mut object);
+    }
+    object
 }

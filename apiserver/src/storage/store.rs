@@ -205,6 +205,25 @@ impl Store {
         self.timed(Operation::List, start, page).await
     }
 
+    /// The same without the values.
+    pub(crate) async fn list_keys(
+        &self,
+        start: &[u8],
+        end: &[u8],
+        limit: i64,
+        revision: i64,
+    ) -> Result<Page, StoreError> {
+        let page = self.range(RangeRequest {
+            key: Bytes::copy_from_slice(start),
+            range_end: Bytes::copy_from_slice(end),
+            limit,
+            revision,
+            keys_only: true,
+            ..RangeRequest::default()
+        });
+        self.timed(Operation::List, start, page).await
+    }
+
     /// The store's revision now (linearizable).
     ///
     /// # Errors

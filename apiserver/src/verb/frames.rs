@@ -79,11 +79,8 @@ impl Frames {
         }
         object
     }
-}
 
-impl Framer for Frames {
-    fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
-        self.count.inc();
+    fn encode(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         let accepted = self.call.accepted;
         if let (Encoding::Json, Form::Plain, Content::Object(entry)) =
             (accepted.encoding, accepted.form, content)
@@ -113,5 +110,17 @@ impl Framer for Frames {
                 event.into()
             }
         }
+    }
+}
+
+impl Framer for Frames {
+    fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
+        self.count.inc();
+        if let Content::Object(entry) = content
+            && let Err(status) = answer::check(&self.call, entry)
+        {
+            return self.encode(Kind::Error, &Content::Fault(&status));
+        }
+        self.encode(kind, content)
     }
 }

@@ -1,5 +1,7 @@
 //! LIST: the objects of a collection, from the cache, or from the store where a past state is asked for.
 
+mod past;
+
 use std::sync::Arc;
 
 use api::selector::{FieldSelector, LabelSelector};
@@ -7,15 +9,11 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
+use self::past::past;
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Entry, Snapshot};
 use crate::call::Call;
 use crate::fault::{Result, Status};
-use crate::storage::keys::after_prefix;
-use crate::storage::{Stored, encoding};
-
-/// Keys that are read of the store at once.
-const PAGE: i64 = 500;
 
 /// The objects of a collection at one revision.
 #[derive(Debug)]
@@ -93,9 +91,15 @@ impl Selector {
         }
     }
 
-    /// Whether an object is meant.
+    /// Whether an object is meant. One that cannot be decoded may be, unless its name rules it out: the client gets an
+    /// error instead of a list that silently lacks it.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
+        if entry.bare.is_err() {
+            let name = self.fields.exact("metadata.name");
+            return entry.key.starts_with(&self.prefix)
+                && name.is_none_or(|name| name == entry.name());
+        }
         entry.key.starts_with(&self.prefix)
             && self.labels.matches(|key| entry.label(key))
             && self.fields.matches(&entry.fields)
@@ -286,75 +290,4 @@ async fn still_there(cache: &Cache, revision: i64) -> Result<()> {
     let prefix = cache.prefix().as_bytes();
     cache.store().list(prefix, &[], 1, revision).await?;
     Ok(())
-}
-
-/// A page of a past state, read from the store.
-async fn past(
-    cache: &Cache,
-    call: &Call,
-    options: &ListOptions,
-    selector: &Selector,
-    revision: i64,
-    start: &str,
-) -> Result<Listed> {
-    let folder = format!("{}{}/", cache.prefix(), call.endpoint.folder);
-    let prefix = format!("{folder}{}", selector.prefix);
-    let end = after_prefix(prefix.as_bytes());
-    let mut from = if start.is_empty() {
-        prefix.clone().into_bytes()
-    } else {
-        format!("{folder}{start}").into_bytes()
-    };
-    let limit = if options.limit == 0 {
-        usize::MAX
-    } else {
-        options.limit
-    };
-    let mut listed = Listed {
-        items: Vec::new(),
-        revision,
-        next: String::new(),
-        remaining: None,
-    };
-    loop {
-        let page = cache.store().list(&from, &end, PAGE, revision).await;
-        let page = page?;
-        let (total, count) = (page.total, page.items.len());
-        for (at, stored) in page.items.iter().enumerate() {
-            let entry = entry(call, &folder, stored);
-            if !selector.matches(&entry) {
-                continue;
-            }
-            if listed.items.len() == limit {
-                listed.next = Token::write(revision, &entry.key[selector.prefix.len()..]);
-                if selector.is_everything() {
-                    let seen = i64::try_from(at).unwrap_or(0);
-                    listed.remaining = usize::try_from(total - seen).ok();
-                }
-                return Ok(listed);
-            }
-            listed.items.push(Arc::new(entry));
-        }
-        match page.items.last() {
-            Some(last) if count == PAGE as usize => {
-                from.clear();
-                from.extend_from_slice(&last.key);
-                from.push(0);
-            }
-            _ => return Ok(listed),
-        }
-    }
-}
-
-fn entry(call: &Call, folder: &str, stored: &Stored) -> Entry {
-    let key = String::from_utf8_lossy(&stored.key);
-    let rest = key.strip_prefix(folder).unwrap_or(&key);
-    let object = encoding::decode(&stored.value).map_err(|error| error.to_string());
-    Entry::new(
-        rest,
-        stored.revision,
-        stored.lease,
-        object,
-        &call.endpoint.look(),
-    )
 }

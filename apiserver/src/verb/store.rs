@@ -270,7 +270,7 @@ async fn read(cache: &Cache, call: &Call, key: &str) -> Result<Option<Found>> {
 
 fn decode(call: &Call, stored: &Stored) -> Result<Found> {
     let mut object =
-        encoding::decode(&stored.value).map_err(|error| Status::internal(error.to_string()))?;
+        encoding::decode_stored(&call.endpoint.folder, stored).map_err(Status::internal)?;
     call.endpoint.shape(&mut object);
     set_revision(&mut object, stored.revision);
     call.endpoint.present(&mut object);

@@ -17,3 +17,17 @@ fn large_bodies_wait_for_one_another_and_small_ones_for_nobody() {
     drop((late, all));
     assert_eq!(budget.0.load(Ordering::Relaxed), 0);
 }
+
+#[test]
+fn one_list_at_a_time_may_exceed_the_budget() {
+    let budget = Budget::default();
+    let (mut kept, mut first, mut second) = (budget.held(), budget.held(), budget.held());
+    assert!(kept.grow_optional(ALL / 2));
+    assert!(!kept.grow_optional(ALL / 2 + 1));
+    first.grow_required(3 * ALL).unwrap();
+    assert_eq!(second.grow_required(FREE + 1).unwrap_err().code, 429);
+    drop(first);
+    second.grow_required(3 * ALL).unwrap();
+    drop((kept, second));
+    assert_eq!(budget.0.load(Ordering::Relaxed), 0);
+}

@@ -1,0 +1,217 @@
+//! List responses, encoded piece by piece as the client reads them. In any encoding and form a response holds one
+//! decoded object at a time, so a client that asks for much and reads nothing costs one piece.
+//!
+//! Protobuf states the length of a list before its items, so they are first encoded to be measured. Those pieces are
+//! kept while the memory budget of lists has room; the rest is encoded a second time when it is sent.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use api::schema::{Gvk, TypeId, builtin};
+use api::wire::envelope;
+use bytes::Bytes;
+use http::Response;
+use serde_json::{Map, Value};
+
+use super::items::Items;
+use super::layout::{self, Around};
+use super::{bytes, check, with};
+use crate::cache::Entry;
+use crate::call::Call;
+use crate::chain::body;
+use crate::chain::budget::Held;
+use crate::chain::media::{Encoding, Form};
+use crate::fault::{Result, Status};
+use crate::serve::Body;
+use crate::storage::encoding::protobuf_type;
+use crate::verb::list::Listed;
+
+/// Bytes of a list that are sent at once.
+const PIECE: usize = 256 * 1024;
+
+/// How an item is written.
+#[derive(Clone, Copy)]
+enum Format {
+    /// JSON, copied from the cache.
+    Cached,
+    Json,
+    Yaml,
+    /// Within a list of this type.
+    Protobuf(TypeId),
+}
+
+pub(super) fn respond(call: &Call, listed: &Listed) -> Result<Response<Body>> {
+    // Once the response has begun, its status cannot change.
+    listed
+        .items
+        .iter()
+        .try_for_each(|entry| check(call, entry))?;
+    let items = Items::new(call, listed)?;
+    let (empty, key) = items.empty_list(metadata(listed));
+    let mut pieces = Pieces {
+        items,
+        format: Format::Json,
+        entries: listed.items.clone(),
+        next: 0,
+        ready: VecDeque::new(),
+        held: call.shared.lists.held(),
+        after: Vec::new(),
+    };
+    let list_type = protobuf_type(&empty).ok();
+    let (encoding, format, around) = match (call.accepted.encoding, call.accepted.form, list_type) {
+        (Encoding::Json, Form::Plain, _) if call.endpoint.shows_bytes() => {
+            (Encoding::Json, Format::Cached, cached_around(call, &empty))
+        }
+        (Encoding::Yaml, ..) => {
+            let around = layout::yaml_around(&empty, key, !listed.items.is_empty());
+            (Encoding::Yaml, Format::Yaml, around)
+        }
+        (Encoding::Protobuf, _, Some(id)) => {
+            let length = pieces.measure(id)?;
+            let around = envelope::around_items(builtin(), id, &empty, length);
+            let (before, after) = around.map_err(Status::internal)?;
+            (
+                Encoding::Protobuf,
+                Format::Protobuf(id),
+                Around { before, after },
+            )
+        }
+        _ => (
+            Encoding::Json,
+            Format::Json,
+            layout::json_around(&empty, key),
+        ),
+    };
+    (pieces.format, pieces.after) = (format, around.after);
+    let mut first = around.before;
+    pieces.append(&mut first)?;
+    if pieces.is_done() {
+        return Ok(bytes(200, encoding.media_type(), first));
+    }
+    let stream = futures::stream::iter(std::iter::once(first.into()).chain(pieces));
+    Ok(with(200, encoding.media_type(), body::stream(stream)))
+}
+
+fn metadata(listed: &Listed) -> Map<String, Value> {
+    let mut metadata = Map::new();
+    let revision = listed.revision.to_string();
+    metadata.insert("resourceVersion".to_owned(), revision.into());
+    if !listed.next.is_empty() {
+        metadata.insert("continue".to_owned(), listed.next.clone().into());
+    }
+    if let Some(remaining) = listed.remaining {
+        metadata.insert("remainingItemCount".to_owned(), remaining.into());
+    }
+    metadata
+}
+
+/// A list of cached bytes has its fields in the order of Kubernetes' types.
+fn cached_around(call: &Call, empty: &Value) -> Around {
+    let endpoint = &call.endpoint;
+    let kind = Gvk::new(&endpoint.group, &endpoint.version, &endpoint.list_kind());
+    let mut before = crate::registry::head(&kind);
+    before.extend(format!("\"metadata\":{},\"items\":[", empty["metadata"]).bytes());
+    Around {
+        before,
+        after: b"]}\n".to_vec(),
+    }
+}
+
+/// What has not been sent yet.
+struct Pieces {
+    items: Items,
+    format: Format,
+    entries: Vec<Arc<Entry>>,
+    /// The first entry that is neither sent nor in `ready`.
+    next: usize,
+    /// Pieces that were kept when the list was measured, and their share of the budget.
+    ready: VecDeque<Box<[u8]>>,
+    held: Held,
+    /// What ends the list; empty once it is sent.
+    after: Vec<u8>,
+}
+
+impl Pieces {
+    /// The length of all items in protobuf.
+    fn measure(&mut self, list: TypeId) -> Result<usize> {
+        self.format = Format::Protobuf(list);
+        let (mut length, mut at, mut piece) = (0, 0, Vec::new());
+        while at < self.entries.len() {
+            let is_keeping = self.next == at;
+            piece.clear();
+            at = self.encode(at, &mut piece)?;
+            length += piece.len();
+            if is_keeping && self.held.grow_optional(length) {
+                self.ready.push_back(piece.as_slice().into());
+                self.next = at;
+            }
+        }
+        Ok(length)
+    }
+
+    /// Appends the next piece.
+    fn append(&mut self, out: &mut Vec<u8>) -> Result<()> {
+        match self.ready.pop_front() {
+            Some(piece) => out.extend_from_slice(&piece),
+            None => self.next = self.encode(self.next, out)?,
+        }
+        if self.ready.is_empty() && self.next == self.entries.len() {
+            out.append(&mut self.after);
+        }
+        Ok(())
+    }
+
+    fn is_done(&self) -> bool {
+        self.ready.is_empty() && self.next == self.entries.len()
+    }
+
+    /// Appends the items from `from` on until they fill a piece; returns where the next piece begins.
+    fn encode(&self, from: usize, out: &mut Vec<u8>) -> Result<usize> {
+        let endpoint = &self.items.endpoint;
+        for (at, entry) in self.entries.iter().enumerate().skip(from) {
+            if at > 0 && matches!(self.format, Format::Cached | Format::Json) {
+                out.push(b',');
+            }
+            let item = || self.items.item(entry);
+            match self.format {
+                Format::Cached => {
+                    // Built-in objects do not repeat their kind within a list, custom ones do.
+                    let head: &[u8] = match endpoint.custom {
+                        Some(_) => &endpoint.head,
+                        None => b"{",
+                    };
+                    entry.shown(head, out).map_err(Status::internal)?;
+                }
+                Format::Json => {
+                    serde_json::to_writer(&mut *out, &item()?).map_err(Status::internal)?
+                }
+                Format::Yaml => out.extend_from_slice(layout::yaml_item(item()?).as_bytes()),
+                Format::Protobuf(list) => {
+                    envelope::list_item(builtin(), list, &item()?, out)
+                        .map_err(Status::internal)?;
+                }
+            }
+            if out.len() >= PIECE {
+                return Ok(at + 1);
+            }
+        }
+        Ok(self.entries.len())
+    }
+}
+
+impl Iterator for Pieces {
+    type Item = Bytes;
+
+    fn next(&mut self) -> Option<Bytes> {
+        if self.is_done() {
+            return None;
+        }
+        let mut piece = Vec::with_capacity(PIECE + PIECE / 4);
+        if let Err(error) = self.append(&mut piece) {
+            tracing::error!(resource = %self.items.endpoint.plural, %error, "failed to encode a list, ending the response early");
+            self.next = self.entries.len();
+            return None;
+        }
+        Some(piece.into())
+    }
+}

@@ -1,0 +1,134 @@
+//! Lists of a past revision. The store says which keys there were; an object that has not changed since is shared with
+//! the cache, and only the others are read, a few at a time and under the memory budget of lists.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::{Listed, Selector, Token};
+use crate::cache::{Cache, Entry};
+use crate::call::Call;
+use crate::chain::budget::Held;
+use crate::fault::{Result, Status};
+use crate::storage::keys::after_prefix;
+use crate::storage::{Stored, encoding};
+use crate::verb::options::ListOptions;
+
+/// Keys that are read from the store at once.
+const KEYS: i64 = 1000;
+/// Values that are read from the store at once; each may take more than a megabyte.
+const VALUES: i64 = 16;
+
+/// A page of a past state, from the key `start` within the folder on.
+pub(super) async fn past(
+    cache: &Cache,
+    call: &Call,
+    options: &ListOptions,
+    selector: &Selector,
+    revision: i64,
+    start: &str,
+) -> Result<Listed> {
+    let folder = format!("{}{}/", cache.prefix(), call.endpoint.folder);
+    let end = after_prefix(format!("{folder}{}", selector.prefix).as_bytes());
+    let start = if start.is_empty() {
+        &selector.prefix
+    } else {
+        start
+    };
+    let mut from = format!("{folder}{start}").into_bytes();
+    let now = cache.snapshot(&call.endpoint.folder);
+    let mut changed = Changed {
+        end: &end,
+        revision,
+        read_ahead: Vec::new(),
+        held: Arc::new(Mutex::new(call.shared.lists.held())),
+        bytes: 0,
+    };
+    let mut listed = Listed {
+        items: Vec::new(),
+        revision,
+        next: String::new(),
+        remaining: None,
+    };
+    loop {
+        let page = cache.store().list_keys(&from, &end, KEYS, revision).await?;
+        for (at, key) in page.items.iter().enumerate() {
+            let rest = String::from_utf8_lossy(key.key.get(folder.len()..).unwrap_or_default());
+            let entry = match now.get(&rest).filter(|it| it.revision == key.revision) {
+                Some(same) if selector.matches(same) => same.clone(),
+                Some(_) => continue,
+                None => {
+                    let stored = changed.read(cache, &key.key).await?;
+                    let object = encoding::decode_stored(&call.endpoint.folder, stored);
+                    let look = call.endpoint.look();
+                    let entry = Entry::new(&rest, stored.revision, stored.lease, object, &look);
+                    if !selector.matches(&entry) {
+                        continue;
+                    }
+                    Arc::new(changed.charge(entry)?)
+                }
+            };
+            if options.limit != 0 && listed.items.len() == options.limit {
+                listed.next = Token::write(revision, &entry.key[selector.prefix.len()..]);
+                if selector.is_everything() {
+                    let total = usize::try_from(page.total).ok();
+                    listed.remaining = total.and_then(|total| total.checked_sub(at));
+                }
+                return Ok(listed);
+            }
+            listed.items.push(entry);
+        }
+        match page.items.last() {
+            Some(last) if page.items.len() == KEYS as usize => {
+                from = [&last.key[..], &[0]].concat()
+            }
+            _ => return Ok(listed),
+        }
+    }
+}
+
+/// Reads the objects that have changed since the revision of a list, by ascending key.
+struct Changed<'a> {
+    end: &'a [u8],
+    revision: i64,
+    read_ahead: Vec<Stored>,
+    /// The list's share of the budget, returned when the last of its objects is dropped.
+    held: Arc<Mutex<Held>>,
+    bytes: usize,
+}
+
+impl Changed<'_> {
+    async fn read(&mut self, cache: &Cache, key: &[u8]) -> Result<&Stored> {
+        if !self.read_ahead.iter().any(|stored| stored.key == key) {
+            let page = cache.store().list(key, self.end, VALUES, self.revision);
+            self.read_ahead = page.await?.items;
+        }
+        let found = self.read_ahead.iter().find(|stored| stored.key == key);
+        found.ok_or_else(|| Status::internal("the store lists a key that it has no value for"))
+    }
+
+    /// Counts an object against the budget for as long as it lives; 429 if there is no room.
+    fn charge(&mut self, mut entry: Entry) -> Result<Entry> {
+        self.bytes += entry.size();
+        self.held.lock().grow_required(self.bytes)?;
+        entry.bare = entry.bare.map(|bytes| {
+            Bytes::from_owner(Charged {
+                bytes,
+                _held: self.held.clone(),
+            })
+        });
+        Ok(entry)
+    }
+}
+
+struct Charged {
+    bytes: Bytes,
+    _held: Arc<Mutex<Held>>,
+}
+
+impl AsRef<[u8]> for Charged {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
