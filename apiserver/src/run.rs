@@ -37,6 +37,10 @@ pub struct Ready {
     pub server: Arc<Server>,
 }
 
+/// The stack size of threads that serve requests. The deepest CRD schemas overflow the default of 2 MiB in a debug
+/// build; pages that are never touched cost no memory.
+pub const THREAD_STACK: usize = 16 * 1024 * 1024;
+
 /// Why the server does not run.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -60,6 +64,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
     log(options.flags.v.max(1));
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(THREAD_STACK)
         .enable_all()
         .build();
     let outcome = match runtime {

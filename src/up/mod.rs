@@ -108,6 +108,7 @@ impl Up {
             false => Some(self.node.place(&self.data_dir)?),
         };
         let runtime = tokio::runtime::Builder::new_multi_thread()
+            .thread_stack_size(apiserver::run::THREAD_STACK)
             .enable_all()
             .build()
             .context("start the runtime")?;

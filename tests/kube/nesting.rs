@@ -41,7 +41,13 @@ fn definition(schema: &Value) -> Value {
 
 fn define(admin: &Client, schema: &Value) {
     succeeds(&send(admin, "POST", CRDS, JSON, &definition(schema)));
-    assert!(eventually(LIMIT, || admin.get(NOTES).code == 200));
+    // The resource is served before the CRD's status is written, which an update would conflict with.
+    let is_established = || {
+        let status = read(admin, &format!("{CRDS}/notes.example.com"), JSON)["status"].take();
+        let mut conditions = status["conditions"].as_array().into_iter().flatten();
+        conditions.any(|it| it["type"] == "Established" && it["status"] == "True")
+    };
+    assert!(eventually(LIMIT, is_established));
 }
 
 fn anything() -> Value {
