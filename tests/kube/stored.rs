@@ -17,8 +17,10 @@ use crate::wire::Client;
 
 const RECORDED: &str = include_str!("stored/recorded.jsonl");
 
-/// Defaults that came after the recorded release.
-const NEWER_DEFAULTS: [(&str, &str, &str); 2] = [
+/// Defaults and fields that came after the recorded release.
+const NEWER_DEFAULTS: [(&str, &str, &str); 4] = [
+    ("CSINode", "", "status"),
+    ("DeviceTaintRule", "", "status"),
     ("CSIDriver", "/spec", "preventPodSchedulingIfMissing"),
     (
         "StatefulSet",
@@ -307,11 +309,19 @@ fn a_version_that_needs_a_conversion_webhook_is_refused() {
             "schema": {"openAPIV3Schema": {"type": "object", "properties": {field: {"type": "integer"}}}}})
     };
     let webhook = json!({"conversionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
-    admin.make(
-        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-        &json!({"metadata": {"name": "pins.example.com"}, "spec": {"group": "example.com", "scope": "Cluster",
-            "names": {"plural": "pins", "kind": "Pin"}, "conversion": {"strategy": "Webhook", "webhook": webhook},
-            "versions": [version("v1", "inches"), version("v2", "meters")]}}),
+    // Only a real kube-apiserver accepts such a CRD.
+    let crd = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "pins.example.com", "uid": "1"}, "status": {"storedVersions": ["v1"]},
+        "spec": {"group": "example.com", "scope": "Cluster", "conversion": {"strategy": "Webhook", "webhook": webhook},
+            "names": {"plural": "pins", "singular": "pin", "kind": "Pin", "listKind": "PinList"},
+            "versions": [version("v1", "inches"), version("v2", "meters")]}});
+    let name = "customresourcedefinitions/pins.example.com";
+    put(
+        &cluster.store,
+        [(
+            format!("/registry/apiextensions.k8s.io/{name}"),
+            crd.to_string().into(),
+        )],
     );
     let (v1, v2) = ("/apis/example.com/v1/pins", "/apis/example.com/v2/pins");
     assert!(eventually(LIMIT, || admin.get(v1).code == 200));
@@ -338,4 +348,7 @@ fn a_version_that_needs_a_conversion_webhook_is_refused() {
         "a"
     );
     assert_eq!(admin.send("DELETE", &format!("{v2}/a"), &[], b"").code, 200);
+    let path = format!("/apis/apiextensions.k8s.io/v1/{name}");
+    assert_eq!(admin.send("DELETE", &path, &[], b"").code, 200);
+    assert!(eventually(LIMIT, || admin.get(&path).code == 404));
 }

@@ -24,7 +24,8 @@ const APPROVAL: &str = "api-approved.kubernetes.io";
 
 /// What is wrong with a definition that was prepared, new or in place of another one. Not validated: the
 /// parts of `metadata` that all kinds share, and rules in CEL. Conversion webhooks are refused, which
-/// upstream allows.
+/// upstream allows. A kube-apiserver may have stored such a CRD, or one whose schema is not structural: versions and
+/// conversion are checked only where they change, or it could not even be deleted.
 #[must_use]
 pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -34,9 +35,14 @@ pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
     let spec = &new["spec"];
     let path = Path::new("spec");
     group_and_scope(spec, &path, &mut errors);
-    version::all(spec, &path, &mut errors);
+    let is_changed = |field: &str| old.is_none_or(|old| old["spec"][field] != spec[field]);
+    if is_changed("versions") || is_changed("preserveUnknownFields") {
+        version::all(spec, &path, &mut errors);
+    }
     names::check(&spec["names"], &path.child("names"), &mut errors);
-    conversion(&spec["conversion"], &path.child("conversion"), &mut errors);
+    if is_changed("conversion") {
+        conversion(&spec["conversion"], &path.child("conversion"), &mut errors);
+    }
     if let Some(old) = old {
         immutable(new, old, &path, &mut errors);
     }
