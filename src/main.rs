@@ -49,6 +49,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    osutil::open_files::raise_limit();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments
         .first()

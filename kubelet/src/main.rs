@@ -3,5 +3,6 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    osutil::open_files::raise_limit();
     kubelet::run::run(std::env::args_os().collect())
 }

@@ -112,6 +112,22 @@ impl Health {
     }
 }
 
+/// A listener that logs failures to accept; axum's own retries silently.
+struct Retrying(TcpListener);
+
+impl axum::serve::Listener for Retrying {
+    type Io = tokio::net::TcpStream;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Self::Io, Self::Addr) {
+        osutil::open_files::accept("health check node port", || self.0.accept()).await
+    }
+
+    fn local_addr(&self) -> std::io::Result<Self::Addr> {
+        self.0.local_addr()
+    }
+}
+
 async fn listen(port: u16, answer: Arc<Answer>) {
     let service = answer.service.clone();
     let router = Router::new().fallback(respond).with_state(answer);
@@ -122,7 +138,7 @@ async fn listen(port: u16, answer: Arc<Answer>) {
         Err(_) => TcpListener::bind(SocketAddr::from(([0; 4], port))).await,
     };
     let served = match listener {
-        Ok(listener) => axum::serve(listener, router).await,
+        Ok(listener) => axum::serve(Retrying(listener), router).await,
         Err(error) => Err(error),
     };
     if let Err(error) = served {

@@ -41,7 +41,6 @@ use proto::archives::archives_server::ArchivesServer;
 use proto::cri::image_service_server::ImageServiceServer;
 use proto::cri::runtime_service_server::RuntimeServiceServer;
 use tokio::net::UnixListener;
-use tokio_stream::wrappers::UnixListenerStream;
 use tokio_util::sync::CancellationToken;
 
 /// What can be chosen about the runtime.
@@ -131,6 +130,10 @@ pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Er
     })?;
     tracing::info!(listen = %settings.listen.display(), "serving CRI");
     let images = image::Service::new(images);
+    let incoming = futures::stream::unfold(listener, |listener| async {
+        let (connection, _) = osutil::open_files::accept("CRI", || listener.accept()).await;
+        Some((Ok::<_, io::Error>(connection), listener))
+    });
     tonic::transport::Server::builder()
         .add_service(RuntimeServiceServer::new(server::Service(
             runtime,
@@ -138,7 +141,7 @@ pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Er
         )))
         .add_service(ImageServiceServer::new(images.clone()))
         .add_service(ArchivesServer::new(images))
-        .serve_with_incoming_shutdown(UnixListenerStream::new(listener), stop.cancelled_owned())
+        .serve_with_incoming_shutdown(Box::pin(incoming), stop.cancelled_owned())
         .await?;
     Ok(())
 }

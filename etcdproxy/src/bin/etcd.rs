@@ -7,6 +7,7 @@ use std::process::ExitCode;
 static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 
 fn main() -> ExitCode {
+    osutil::open_files::raise_limit();
     allocator::give_back();
     let text = |text: OsString| text.to_string_lossy().into_owned();
     let arguments: Vec<String> = std::env::args_os().map(text).collect();

@@ -102,7 +102,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
     tracing::info!(address = flags.listen_addr, "started gRPC proxy");
     // Without an init daemon there is nobody to tell.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    let _ = osutil::systemd::notify_ready();
     let mut serving = std::pin::pin!(serve::run(listeners, services, options, stopped));
     tokio::select! {
         () = serving.as_mut() => return Ok(()),

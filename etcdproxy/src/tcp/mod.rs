@@ -66,7 +66,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
         format!("listen tcp {listened}: bind: {why}")
     })?;
     // Without an init daemon there is nobody to tell.
-    let _ = sd_notify::notify(&[sd_notify::NotifyState::Ready]);
+    let _ = osutil::systemd::notify_ready();
     let remotes = Arc::new(Remotes::new(servers));
     tracing::info!(endpoints = ?Json(&remotes.addresses()), "ready to proxy client requests");
     let delay = match flags.retry_delay {

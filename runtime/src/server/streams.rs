@@ -77,17 +77,12 @@ impl Runtime {
         let runtime = Arc::downgrade(self);
         tokio::spawn(async move {
             loop {
-                let accepted = listener.accept().await;
+                let (connection, _) =
+                    osutil::open_files::accept("streams", || listener.accept()).await;
                 let Some(runtime) = runtime.upgrade() else {
                     return;
                 };
-                match accepted {
-                    Ok((connection, _)) => {
-                        tokio::spawn(serve(runtime, connection));
-                    }
-                    // A lack of descriptors passes.
-                    Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
-                }
+                tokio::spawn(serve(runtime, connection));
             }
         });
         Ok(())

@@ -82,12 +82,9 @@ async fn serve(shim: Rc<Shim>, listener: OwnedFd) -> io::Result<()> {
     loop {
         tokio::select! {
             _ = children.recv() => shim.children.reap(),
-            connection = listener.accept() => {
-                // What fails here is a lack of descriptors, which passes.
-                if let Ok((connection, _)) = connection {
-                    let connection = Channel::new(connection);
-                    tokio::task::spawn_local(requests::serve(shim.clone(), connection));
-                }
+            (connection, _) = osutil::open_files::accept("shim", || listener.accept()) => {
+                let connection = Channel::new(connection);
+                tokio::task::spawn_local(requests::serve(shim.clone(), connection));
             }
             () = shim.stop.notified() => return Ok(()),
         }

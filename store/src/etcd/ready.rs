@@ -39,7 +39,7 @@ impl Ready {
             }
         }
         tracing::info!("notifying init daemon");
-        match sd_notify::notify(&[sd_notify::NotifyState::Ready]) {
+        match osutil::systemd::notify_ready() {
             Ok(()) => tracing::info!("successfully notified init daemon"),
             Err(error) => tracing::error!(%error, "failed to notify systemd for readiness"),
         }

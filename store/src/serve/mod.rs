@@ -63,6 +63,8 @@ const PEER_STREAMS_MAX: u32 = 1024;
 const STOP_WITHIN: Duration = Duration::from_secs(4);
 /// How long an accept that failed (no files left) waits for better times.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// How often a listener warns that the limit on open files is reached.
+const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How connections are treated.
 #[derive(Debug, Clone)]
@@ -203,7 +205,15 @@ async fn accept(
         front.checks_address(),
     ));
     let mut connections = JoinSet::new();
+    let mut warned: Option<std::time::Instant> = None;
     loop {
+        if room.available_permits() == 0 && warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL) {
+            warned = Some(std::time::Instant::now());
+            tracing::warn!(
+                address = listener.address(),
+                "connections have reached the limit on open files; new ones wait until others close"
+            );
+        }
         let next = async {
             // The semaphore is never closed, so a permit always comes.
             let permit = Arc::clone(&room).acquire_owned().await;

@@ -1,0 +1,98 @@
+//! Private files and directories that survive a power cut.
+//!
+//! `fsync` of a file covers its content, not its name: a created, renamed or removed name is durable only
+//! after `fsync` of the directory that holds it.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+/// The directory that holds `path`; `.` for a relative path of one component.
+#[must_use]
+pub fn parent(path: &Path) -> &Path {
+    match path.parent() {
+        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
+        Some(parent) => parent,
+        None => path,
+    }
+}
+
+/// Makes the content of a file, or the names in a directory, durable.
+///
+/// # Errors
+/// It cannot be opened or synced.
+pub fn sync(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+/// Makes the name of `path` durable. Does nothing where that is impossible: in a directory that this user
+/// may not read, or on a file system that does not sync directories.
+///
+/// # Errors
+/// The sync fails.
+pub fn sync_name(path: &Path) -> io::Result<()> {
+    use ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
+    sync(parent(path)).or_else(|error| match error.kind() {
+        PermissionDenied | InvalidInput | Unsupported | ReadOnlyFilesystem => Ok(()),
+        _ => Err(error),
+    })
+}
+
+/// Makes the names of `path` and of all its ancestors on the same file system durable. For directories
+/// that another program may have just created.
+///
+/// # Errors
+/// The path does not exist, or a sync fails.
+pub fn sync_ancestors(path: &Path) -> io::Result<()> {
+    let path = path.canonicalize()?;
+    let device = fs::metadata(&path)?.dev();
+    for (name, parent) in path.ancestors().zip(path.ancestors().skip(1)) {
+        if fs::metadata(parent)?.dev() != device {
+            break;
+        }
+        sync_name(name)?;
+    }
+    Ok(())
+}
+
+/// Creates a directory and its missing ancestors with mode 0700, durably. Existing ones are left as they are.
+///
+/// # Errors
+/// One cannot be created or synced.
+pub fn create_private_dir(path: &Path) -> io::Result<()> {
+    let missing = missing_ancestors(path);
+    DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+    missing.into_iter().try_for_each(sync_name)
+}
+
+/// `path` and those of its ancestors that do not exist, innermost first.
+#[must_use]
+pub fn missing_ancestors(path: &Path) -> Vec<&Path> {
+    let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
+    path.ancestors().take_while(is_missing).collect()
+}
+
+/// Creates or replaces a file with mode 0600, atomically and durably, by way of `<path>.new`.
+///
+/// # Errors
+/// It cannot be written; the old content stays then.
+pub fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(".new");
+    // A leftover of a crash may have a wider mode than a new file.
+    match fs::remove_file(&temporary) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let mut options = File::options();
+    options.write(true).create_new(true).mode(0o600);
+    let mut file = options.open(&temporary)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(&temporary, path)?;
+    sync_name(path)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,9 @@
+//! What all roles need of the operating system.
+//!
+//! - [`fs`]: private files and directories that survive a power cut.
+//! - [`open_files`]: the limit on open files, and accepting connections when it is reached.
+//! - [`systemd`]: readiness notification.
+
+pub mod fs;
+pub mod open_files;
+pub mod systemd;
