@@ -13,9 +13,10 @@
 //! anything in it is touched. The lock is one of the kernel's, so it never outlives the process.
 
 use rustix::fs::{FlockOperation, flock};
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 /// A file that tells that the log lies apart, and where: a member without its log is not a new one.
@@ -130,6 +131,17 @@ impl DataDir {
                 wal,
             });
         }
+        if !initialized {
+            // Acknowledged writes will depend on these names, which may be seconds old.
+            let log = wal_lock.is_some().then_some(&wal);
+            for dir in log.into_iter().chain([&member]) {
+                osutil::fs::sync_ancestors(dir).map_err(|why| Error::Access {
+                    step: "fsync",
+                    path: dir.clone(),
+                    why,
+                })?;
+            }
+        }
         Ok(Self {
             path: path.into(),
             wal,
@@ -185,13 +197,21 @@ pub fn strangers(path: &Path) -> Result<Vec<String>, Error> {
 /// The note cannot be written.
 pub fn note_log(member: &Path, wal: Option<&Path>) -> io::Result<()> {
     let place = member.join(LOG_PLACE);
-    match wal {
-        Some(wal) => fs::write(place, wal.as_os_str().as_encoded_bytes()),
-        None => match fs::remove_file(place) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
+    match wal.map(std::path::absolute).transpose()? {
+        Some(wal) if noted_log(member).as_ref() == Some(&wal) => Ok(()),
+        Some(wal) => osutil::fs::write_private(&place, wal.as_os_str().as_encoded_bytes()),
+        None => match fs::remove_file(&place) {
+            Ok(()) => osutil::fs::sync_name(&place),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(error),
         },
     }
+}
+
+/// The log directory that [`note_log`] has recorded for the member in `member`.
+pub(crate) fn noted_log(member: &Path) -> Option<PathBuf> {
+    let bytes = fs::read(member.join(LOG_PLACE)).ok()?;
+    Some(std::ffi::OsString::from_vec(bytes).into())
 }
 
 /// What is wrong with the mode of the directory, for a warning; nothing if it is right or new.
@@ -208,8 +228,7 @@ pub fn loose_mode(path: &Path) -> Option<String> {
 
 /// Makes a directory for the owner alone, and its parents.
 fn make(path: &Path) -> Result<(), Error> {
-    let made = DirBuilder::new().recursive(true).mode(MODE).create(path);
-    made.map_err(|why| Error::Access {
+    osutil::fs::create_private_dir(path).map_err(|why| Error::Access {
         step: "mkdir",
         path: path.into(),
         why,

@@ -2,9 +2,7 @@
 //! said from who listens, and say nothing about who speaks.
 
 use std::fs;
-use std::io::Write as _;
 use std::net::IpAddr;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -28,7 +26,9 @@ pub fn in_directory(dir: &Path, hosts: &[String], years: u64) -> Result<Settings
         return Err(Error::Validity);
     }
     let (cert, key) = (dir.join("cert.pem"), dir.join("key.pem"));
-    if !cert.exists() || !key.exists() {
+    // Earlier releases did not sync these files, so a power cut may have left them empty.
+    let is_written = |path: &Path| fs::metadata(path).is_ok_and(|file| file.len() > 0);
+    if !is_written(&cert) || !is_written(&key) {
         make(dir, &cert, &key, hosts, years)?;
     }
     Ok(Settings {
@@ -43,12 +43,7 @@ pub fn in_directory(dir: &Path, hosts: &[String], years: u64) -> Result<Settings
 
 fn make(dir: &Path, cert: &Path, key: &Path, hosts: &[String], years: u64) -> Result<(), Error> {
     // As private as the data directory that it lies in.
-    let mut directories = fs::DirBuilder::new();
-    directories
-        .recursive(true)
-        .mode(0o700)
-        .create(dir)
-        .map_err(Error::write(dir))?;
+    osutil::fs::create_private_dir(dir).map_err(Error::write(dir))?;
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params
@@ -83,17 +78,12 @@ fn make(dir: &Path, cert: &Path, key: &Path, hosts: &[String], years: u64) -> Re
     let pair = KeyPair::generate()?;
     let made = params.self_signed(&pair)?;
     // The key first: a certificate that is there means that both are.
-    let mut file = fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(key)
-        .map_err(Error::write(key))?;
-    file.write_all(pair.serialize_pem().as_bytes())
-        .map_err(Error::write(key))?;
+    if fs::remove_file(cert).is_ok() {
+        osutil::fs::sync_name(cert).map_err(Error::write(cert))?;
+    }
+    osutil::fs::write_private(key, pair.serialize_pem().as_bytes()).map_err(Error::write(key))?;
     tracing::info!(path = %key.display(), "created key file");
-    fs::write(cert, made.pem()).map_err(Error::write(cert))?;
+    osutil::fs::write_private(cert, made.pem().as_bytes()).map_err(Error::write(cert))?;
     tracing::info!(path = %cert.display(), "created cert file");
     Ok(())
 }

@@ -71,6 +71,10 @@ fn save(session: &mut Session<'_>, mut flags: Parsed) -> Done {
             let why = dial::os_error(&why);
             interrupted(format!("could not rename {part} to {path} ({why})"))
         })?;
+        osutil::fs::sync_name(&path).map_err(|why| {
+            let why = dial::os_error(&why);
+            interrupted(format!("could not fsync snapshot: {why}"))
+        })?;
         Ok(version)
     });
     let version = match outcome {

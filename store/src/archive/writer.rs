@@ -1,8 +1,8 @@
 //! The thread that writes the archive of a member.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{File, OpenOptions};
 use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
@@ -42,10 +42,8 @@ impl Archive {
     /// # Errors
     /// It cannot be read or written, or reaches beyond the member's log.
     pub fn start(directory: &Path, identity: Identity, own: u64) -> Result<Self, Error> {
-        fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(directory)
+        osutil::fs::create_private_dir(directory)
+            .and_then(|()| osutil::fs::sync_ancestors(directory))
             .map_err(Error::io("create", directory))?;
         let last = last_index(directory, identity.member_id)?;
         if last > own {
@@ -127,6 +125,8 @@ fn last_index(directory: &Path, member: u64) -> Result<u64, Error> {
             last = Some(entry.index);
         }
         if let Some(last) = last {
+            // These entries are not archived again, but a killed process may not have synced them.
+            osutil::fs::sync(path).map_err(Error::io("sync", path))?;
             return Ok(last);
         }
     }

@@ -11,6 +11,7 @@
 //!
 //! Only `sled.rs` names sled, so that another engine is a day's work.
 
+mod barrier;
 mod extents;
 mod lazy;
 mod memory;

@@ -7,7 +7,8 @@
 //!   keep their place on disk. Every whole write also moves one page out of a segment that is half
 //!   empty; nothing else does, as the background flusher is off;
 //! - the cache looks at accesses only after 64 of them in one of its 256 shards, so a few hundred
-//!   large pages are never evicted.
+//!   large pages are never evicted;
+//! - its flush does not survive a power cut: see [`super::barrier`].
 //!
 //! So each blob has a leaf of its own: beside the blob's key stand fillers that never hold
 //! anything. Before the blob is written the fillers are touched nine times, so that the blob's own
@@ -33,6 +34,7 @@ use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
+use super::barrier::{self, Barrier};
 use super::extents::{Extent, Extents};
 use super::reserve::Reserve;
 use super::{Backend, Batch, Blob, Error, within};
@@ -68,8 +70,12 @@ pub struct SledBackend {
     places: sled::Tree,
     extents: Extents,
     reserve: Reserve,
+    barrier: Barrier,
     piled_bytes: AtomicU64,
 }
+
+/// Called with the size of each page that was written.
+type Wrote<'a> = &'a dyn Fn(usize) -> sled::Result<()>;
 
 /// The tree of one family.
 struct Slots {
@@ -85,7 +91,9 @@ impl SledBackend {
             path: path.to_owned(),
             source: Box::new(source),
         };
-        std::fs::create_dir_all(path).map_err(|error| refused(sled::Error::from(error)))?;
+        let refused_io = |error: std::io::Error| refused(sled::Error::from(error));
+        osutil::fs::create_private_dir(path).map_err(refused_io)?;
+        barrier::before_open(path).map_err(refused_io)?;
         let reserve = Reserve::of(path);
         reserve.take(0);
         reserve.give_if_needed();
@@ -96,6 +104,7 @@ impl SledBackend {
             .mode(sled::Mode::HighThroughput)
             .open()
             .map_err(refused)?;
+        let barrier = Barrier::new(path).map_err(refused_io)?;
         let ballast = db.open_tree("ballast").map_err(refused)?;
         fill_ballast(&ballast).map_err(refused)?;
         let places = db.open_tree("places").map_err(refused)?;
@@ -103,6 +112,7 @@ impl SledBackend {
             extents: open_extents(path, &places).map_err(refused)?,
             places,
             reserve,
+            barrier,
             headers: Slots::open(&db, "headers").map_err(refused)?,
             values: Slots::open(&db, "values").map_err(refused)?,
             ballast,
@@ -124,10 +134,25 @@ impl SledBackend {
                 }
             }
             self.places.apply_batch(batch)?;
-            self.db.flush()?;
-            Ok(())
+            self.sync()
         });
         flushed.map_err(failed("flush"))
+    }
+
+    /// Makes everything that was given to sled durable.
+    fn sync(&self) -> std::io::Result<()> {
+        self.barrier.sync(|| {
+            self.db.flush()?;
+            Ok(())
+        })
+    }
+
+    /// Accounts for a page that was written, and syncs if that is due.
+    fn wrote(&self, bytes: usize) -> sled::Result<()> {
+        if self.barrier.wrote(bytes) {
+            self.sync()?;
+        }
+        Ok(())
     }
 
     fn slots(&self, family: Blob) -> &Slots {
@@ -191,7 +216,7 @@ impl Slots {
         })
     }
 
-    fn make(&self, slot: u32) -> sled::Result<()> {
+    fn make(&self, slot: u32, wrote: Wrote<'_>) -> sled::Result<()> {
         let mut made = self.made.lock();
         while *made <= slot {
             let end = *made + MAKE;
@@ -203,6 +228,7 @@ impl Slots {
                         self.tree.insert(key, &[])?;
                     }
                 }
+                wrote(0)?;
             }
             *made = end;
         }
@@ -210,22 +236,22 @@ impl Slots {
     }
 
     /// Clears a slot; one that is clear, or was never made, stays as it is.
-    fn clear(&self, slot: u32) -> sled::Result<()> {
+    fn clear(&self, slot: u32, wrote: Wrote<'_>) -> sled::Result<()> {
         let held = self.tree.get(slot_key(slot, 0))?;
         match held.is_some_and(|data| !data.is_empty()) {
-            true => self.put(slot, &[]),
+            true => self.put(slot, &[], wrote),
             false => Ok(()),
         }
     }
 
-    fn put(&self, slot: u32, data: &[u8]) -> sled::Result<()> {
-        self.make(slot)?;
+    fn put(&self, slot: u32, data: &[u8], wrote: Wrote<'_>) -> sled::Result<()> {
+        self.make(slot, wrote)?;
         for touch in 0..TOUCHES {
             let filler = 1 + touch % (KEYS_PER_SLOT - 1);
             self.tree.insert(slot_key(slot, filler), &[])?;
         }
         self.tree.insert(slot_key(slot, 0), data)?;
-        Ok(())
+        wrote(data.len())
     }
 }
 
@@ -301,7 +327,7 @@ impl Backend for SledBackend {
 
     fn flush(&self) -> Result<(), Error> {
         self.flush_extents()?;
-        self.db.flush().map_err(failed("flush"))?;
+        self.sync().map_err(failed("flush"))?;
         self.reserve.take(self.slots_end(Blob::Headers));
         Ok(())
     }
@@ -330,16 +356,17 @@ impl Backend for SledBackend {
 
     fn put_blob(&self, family: Blob, slot: u32, data: Bytes) -> Result<(), Error> {
         let slots = self.slots(family);
+        let wrote = &|bytes| self.wrote(bytes);
         if family == Blob::Values {
             if data.len() >= EXTENT_BYTES_MIN {
                 self.extents.put(slot, &data).map_err(failed("write"))?;
-                return slots.clear(slot).map_err(failed("write"));
+                return slots.clear(slot, wrote).map_err(failed("write"));
             }
             self.extents.clear(slot);
         }
         match data.is_empty() {
-            true => slots.clear(slot),
-            false => slots.put(slot, &data),
+            true => slots.clear(slot, wrote),
+            false => slots.put(slot, &data, wrote),
         }
         .map_err(failed("write"))?;
         self.count(data.len())
@@ -363,6 +390,7 @@ impl Backend for SledBackend {
         let Some(data) = tree.get(slot_key(slot, 0)).map_err(failed("read"))? else {
             return Ok(None);
         };
+        self.barrier.observe(data.len());
         self.count(data.len())?;
         let part = within(part, data.len());
         Ok((!data.is_empty()).then(|| to_bytes(data).slice(part)))

@@ -59,7 +59,7 @@ impl Site for Folder {
             return Err(Error::Exists(to));
         }
         await_closed(&from, CLOSES_WITHIN)?;
-        // The engine synced its data, but nobody its directories.
+        // Closing the engine may have written after its last flush.
         sync_tree(&from)?;
         fs::rename(&from, &to).map_err(Error::io("rename", &from))?;
         sync(&self.member)?;

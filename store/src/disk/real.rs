@@ -44,7 +44,7 @@ impl Default for Real {
 
 impl Disk for Real {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        std::fs::create_dir_all(dir)
+        osutil::fs::create_private_dir(dir)
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {

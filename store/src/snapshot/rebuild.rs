@@ -9,6 +9,7 @@
 
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -154,12 +155,16 @@ fn write(state: State, target: &Path) -> Result<(), Error> {
     let place = target.parent().unwrap_or(Path::new("."));
     let shared = Arc::new(RwLock::new(state));
     let mut spool = take(&shared, place)?;
-    let mut file = File::create(target).map_err(Error::io("create", target))?;
+    let mut options = File::options();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(target).map_err(Error::io("create", target))?;
     while let Some(chunk) = spool.next_chunk().map_err(Error::io("read", target))? {
         file.write_all(&chunk.blob)
             .map_err(Error::io("write", target))?;
     }
-    fs::File::sync_all(&file).map_err(Error::io("sync", target))
+    fs::File::sync_all(&file)
+        .and_then(|()| osutil::fs::sync_name(target))
+        .map_err(Error::io("sync", target))
 }
 
 impl From<archive::Error> for Error {
