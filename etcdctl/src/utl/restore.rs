@@ -1,13 +1,15 @@
-//! `etcdutl snapshot restore`: makes a data directory from a backup.
+//! `etcdutl snapshot restore`: makes a data directory from a backup, or from the data directory of a dead member.
 
 use std::ffi::OsStr;
 use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use store::cluster::Initial;
 use store::config::Url;
-use store::snapshot::{Digest, Restore};
+use store::member;
+use store::snapshot::{self, Digest, Restore};
 
 use super::command::Command;
 use super::{status, text};
@@ -137,8 +139,18 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
         data_dir.display().to_string()
     );
     writeln!(err, "info\trestoring snapshot\t{places}")?;
-    let _lock = status::lock(restore.file, parsed.duration("timeout"))?;
-    restore.run().map_err(|error| status::failure(&error))?;
+    match member::data_dir_of(file) {
+        Some(_) if matches!(digest, Digest::Required) => {
+            return Err(status::failure(&snapshot::Error::NoDigest));
+        }
+        Some(source) => member::restore_from(source, &restore)
+            .map_err(|error| Failure::new(exit::ERROR, error.to_string()))?,
+        None => {
+            let _lock = status::lock(restore.file, parsed.duration("timeout"))?;
+            restore.run().map_err(|error| status::failure(&error))?
+        }
+    };
+    warn_of_other_owner(&data_dir, err)?;
     for member in &initial.members {
         writeln!(
             err,
@@ -147,6 +159,24 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
         )?;
     }
     writeln!(err, "info\trestored snapshot\t{places}")?;
+    Ok(())
+}
+
+/// As with etcd, restored files belong to the user who restores. The owner of the directory, who probably
+/// runs the member, cannot read them.
+fn warn_of_other_owner(data_dir: &Path, err: &mut dyn Write) -> Done {
+    let owner = |path: &Path| path.metadata().map(|found| found.uid()).ok();
+    let member = data_dir.join("member");
+    if let (Some(outer), Some(inner)) = (owner(data_dir), owner(&member))
+        && outer != inner
+        && outer != 0
+    {
+        let path = member.display().to_string();
+        writeln!(
+            err,
+            "warn\tthe owner of the data directory cannot read the restored files; chown them if the member runs as that user\t{{\"path\": {path:?}, \"uid\": {outer}}}"
+        )?;
+    }
     Ok(())
 }
 

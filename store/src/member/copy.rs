@@ -1,5 +1,5 @@
 //! A copy of a member's data directory, as one of a cluster of its own: what `etcdctl backup` of API 2
-//! makes.
+//! makes, and what `etcdutl snapshot restore` makes of the directory of a dead member.
 //!
 //! The files are copied first, and the copy is opened as a member opens its own: what it holds is
 //! whole whether or not the member runs. What comes of it is restored like a backup that a member sent.
@@ -16,11 +16,11 @@ use crate::apply::{AuthMeta, Effects, Meta, Shared, machine};
 use crate::backend::MemoryBackend;
 use crate::cluster::{Initial, InitialError};
 use crate::config::{self, Config};
-use crate::datadir::DataDir;
+use crate::datadir::{self, DataDir};
 use crate::disk::Real;
 use crate::mvcc::{self, Store};
 use crate::raft::Committed;
-use crate::snapshot::{self, Digest, Restore, Spool};
+use crate::snapshot::{self, Digest, Restore, Restored, Spool, Target};
 
 /// How often files are copied again that changed while they were copied: a member that takes a
 /// checkpoint lets go of parts of its log.
@@ -80,18 +80,61 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> CopyError {
     move |why| CopyError::Io { path, why }
 }
 
+/// The data directory of a member of ours that `path` stands for: the directory itself, its `member`, or
+/// `member/snap/db`, where Go's etcd has its database and ours has nothing.
+#[must_use]
+pub fn data_dir_of(path: &Path) -> Option<&Path> {
+    let data_dir = if path.ends_with("member/snap/db") && !path.exists() {
+        osutil::fs::parent(path.parent()?.parent()?)
+    } else if path.ends_with("member") && !path.join("member").exists() {
+        osutil::fs::parent(path)
+    } else {
+        path
+    };
+    let has_log =
+        DataDir::is_ours(data_dir) || datadir::noted_log(&data_dir.join("member")).is_some();
+    has_log.then_some(data_dir)
+}
+
+/// Restores the checkpoint and the whole log of the member in `data_dir`, in place of `restore`'s backup.
+/// `data_dir` is only read.
+///
+/// # Errors
+/// See [`CopyError`].
+pub fn restore_from(data_dir: &Path, restore: &Restore<'_>) -> Result<Restored, CopyError> {
+    // A log that was moved back inside wins over the record of where it used to be.
+    let log = datadir::noted_log(&data_dir.join("member")).filter(|_| !DataDir::is_ours(data_dir));
+    if let Some(log) = &log {
+        fs::read_dir(log).map_err(failed(log))?;
+    }
+    let copy = Copy {
+        data_dir,
+        wal_dir: log.as_deref(),
+        backup_dir: restore.data_dir,
+        backup_wal_dir: restore.wal_dir,
+        with_v3: true,
+    };
+    let target = Target::claim(restore.data_dir)?;
+    let staging = target.staging()?;
+    let state = copy.state(copy.open_copy(staging.path())?)?;
+    let file = staging.path().join("backup.db");
+    write(snapshot::take(&state, staging.path())?, &file)?;
+    let restore = Restore {
+        file: &file,
+        digest: Digest::Ignored,
+        ..*restore
+    };
+    Ok(restore.run_in(&target)?)
+}
+
 impl Copy<'_> {
     /// Makes the copy. What is copied is only read; what fails leaves nothing behind.
     ///
     /// # Errors
     /// See [`CopyError`].
     pub fn run(&self) -> Result<(), CopyError> {
-        let parent = self.backup_dir.parent().filter(|dir| dir.is_dir());
-        let place = parent.map_or_else(std::env::temp_dir, Path::to_owned);
-        let staging = tempfile::Builder::new()
-            .prefix(".backup-")
-            .tempdir_in(&place)
-            .map_err(failed(&place))?;
+        let target = Target::claim(self.backup_dir)?;
+        let staging = target.staging()?;
         let opened = self.open_copy(staging.path())?;
         let own = opened.identity.member_id;
         let state = self.state(opened)?;
@@ -112,7 +155,7 @@ impl Copy<'_> {
             initial: &initial,
             bump_revision: 0,
         };
-        restore.run()?;
+        restore.run_in(&target)?;
         Ok(())
     }
 

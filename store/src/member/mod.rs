@@ -17,7 +17,7 @@ mod serve;
 mod versions;
 
 pub use bootstrap::Ask;
-pub use copy::{Copy, CopyError};
+pub use copy::{Copy, CopyError, data_dir_of, restore_from};
 pub use open::{Opened, open};
 pub use run::{Running, start};
 pub use serve::serve;

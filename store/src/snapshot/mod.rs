@@ -43,6 +43,7 @@ mod spool;
 mod state;
 mod status;
 mod taken;
+mod target;
 mod values;
 
 pub use description::{Auth, ConfState, Description, Downgrade, Lease};
@@ -57,6 +58,7 @@ pub use restore::{Restore, Restored};
 pub use spool::{Chunk, Spool};
 pub use state::take;
 pub use status::{Status, status};
+pub(crate) use target::Target;
 
 /// Names of buckets and of the keys in them.
 mod names {

@@ -1,7 +1,7 @@
 //! From a backup to a data directory.
 //!
-//! The directory is made beside its place under a temporary name and moved there when it is whole
-//! and durable; whatever fails before leaves nothing behind.
+//! `member` is built inside the data directory under a temporary name, and renamed when it is complete and
+//! durable. It is private to its owner. A failed restore leaves nothing behind.
 //!
 //! ```text
 //! <data-dir>/member/sled/   a checkpoint: every record, leases, alarms, the new membership
@@ -12,18 +12,21 @@
 //! at index = number of members, term 1, as if the members had just been configured. Revisions,
 //! leases, alarms, users and roles go on as they were.
 
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use osutil::fs::{parent, sync_ancestors};
 use prost::Message;
 use proto::etcdserverpb as pb;
 
+use super::target::{Created, Target, staging_in};
 use super::{Description, Digest, Error, Import, taken};
 use crate::apply::{Identity, META_KEY, Meta};
 use crate::backend::{Backend, SledBackend};
 use crate::cluster::Initial;
+use crate::datadir;
 use crate::disk::{Disk, Real};
 use crate::lease::TTL_MAX;
 use crate::mvcc;
@@ -62,76 +65,57 @@ pub struct Restored {
 impl Restore<'_> {
     /// Checks that the target is free; etcdutl does so before it looks at the backup.
     pub fn check_target(&self) -> Result<(), Error> {
-        let taken = match fs::read_dir(self.data_dir) {
-            Ok(mut entries) => entries.next().is_some(),
-            Err(error) => error.kind() != std::io::ErrorKind::NotFound,
-        };
-        if taken {
-            return Err(Error::NotEmpty(self.data_dir.to_owned()));
-        }
-        Ok(())
+        Target::check(self.data_dir)
     }
 
     /// Makes the data directory. The backup is only read.
     pub fn run(&self) -> Result<Restored, Error> {
-        self.check_target()?;
+        self.run_in(&Target::claim(self.data_dir)?)
+    }
+
+    /// The same, in the data directory that the caller has claimed.
+    pub(crate) fn run_in(&self, target: &Target) -> Result<Restored, Error> {
         let import = Import::open(self.file, self.digest)?;
-        let place = existing_ancestor(self.data_dir);
-        let staging = tempfile::Builder::new()
-            .prefix(".restore-")
-            .tempdir_in(&place)
-            .map_err(Error::io("create a directory in", &place))?;
-        let log = match self.wal_dir {
-            Some(wal) => {
-                let place = existing_ancestor(wal);
-                let log = tempfile::Builder::new()
-                    .prefix(".restore-")
-                    .tempdir_in(&place);
-                Some((
-                    log.map_err(Error::io("create a directory in", &place))?,
-                    wal,
-                ))
-            }
-            None => None,
+        let staging = target.staging()?;
+        let (revision, compact_revision) = {
+            let sled = staging.path().join("sled");
+            let backend = SledBackend::open(&sled).map_err(mvcc::Error::from)?;
+            self.fill_checkpoint(&import, &backend)?
         };
-        let inside = staging.path().join("member").join("wal");
-        let log_path = log
-            .as_ref()
-            .map_or(inside, |(log, _)| log.path().join("wal"));
-        let (revision, compact_revision) = self.fill(&import, staging.path(), &log_path)?;
-        if let Some((log, wal)) = &log {
-            let parent = parent_of(wal);
-            fs::create_dir_all(&parent).map_err(Error::io("create", &parent))?;
-            fs::rename(log.path().join("wal"), wal)
-                .map_err(Error::io("move the restored log to", *wal))?;
-            sync(&parent)?;
-        }
-        if let Err(error) = self.move_in_place(staging) {
-            if let Some((_, wal)) = log {
-                // A failure leaves nothing behind; this one is told.
+        let _log_parents = match self.wal_dir {
+            Some(wal) => Some(self.fill_log_apart(staging.path(), wal)?),
+            None => {
+                self.fill_log(&staging.path().join("wal"))?;
+                None
+            }
+        };
+        let member = self.data_dir.join("member");
+        if let Err(error) = fs::rename(staging.path(), &member) {
+            if let Some(wal) = self.wal_dir {
+                // The failure of the rename is the one to report.
                 let _ = fs::remove_dir_all(wal);
             }
-            return Err(error);
+            return Err(Error::io("move the restored directory to", member)(error));
         }
+        // It is no longer where the guard would remove it.
+        let _ = staging.keep();
+        sync_ancestors(&member).map_err(Error::io("sync", &member))?;
         Ok(Restored {
             revision,
             compact_revision,
         })
     }
 
-    fn fill(&self, import: &Import, data_dir: &Path, log: &Path) -> Result<(i64, i64), Error> {
-        let member = data_dir.join("member");
-        let sled = member.join("sled");
-        fs::create_dir_all(&sled).map_err(Error::io("create", &sled))?;
-        let revisions = {
-            let backend = SledBackend::open(&sled).map_err(mvcc::Error::from)?;
-            self.fill_checkpoint(import, &backend)?
-        };
-        self.fill_log(log)?;
-        for directory in [&sled, &member, data_dir] {
-            sync(directory)?;
-        }
-        Ok(revisions)
+    /// Writes the log to `wal`, which may be on another file system, and records that in `member`.
+    fn fill_log_apart(&self, member: &Path, wal: &Path) -> Result<Created, Error> {
+        datadir::note_log(member, Some(wal)).map_err(Error::io("write in", member))?;
+        let parents = Created::dir(parent(wal))?;
+        let staging = staging_in(parent(wal))?;
+        let log = staging.path().join("wal");
+        self.fill_log(&log)?;
+        fs::rename(&log, wal).map_err(Error::io("move the restored log to", wal))?;
+        sync_ancestors(wal).map_err(Error::io("sync", wal))?;
+        Ok(parents)
     }
 
     fn fill_checkpoint(&self, import: &Import, backend: &dyn Backend) -> Result<(i64, i64), Error> {
@@ -215,41 +199,6 @@ impl Restore<'_> {
     fn first_index(&self) -> u64 {
         self.initial.members.len() as u64
     }
-
-    /// Gives the finished directory its name.
-    fn move_in_place(&self, staging: tempfile::TempDir) -> Result<(), Error> {
-        let parent = parent_of(self.data_dir);
-        fs::create_dir_all(&parent).map_err(Error::io("create", &parent))?;
-        fs::rename(staging.path(), self.data_dir)
-            .map_err(Error::io("move the restored directory to", self.data_dir))?;
-        // It is no longer where the guard would remove it.
-        let _ = staging.keep();
-        sync(&parent)
-    }
-}
-
-/// The nearest directory at or above the parent of `path` that exists: on the same file system as
-/// `path` will be.
-fn existing_ancestor(path: &Path) -> PathBuf {
-    let mut place = parent_of(path);
-    while !place.is_dir() && place.parent().is_some() {
-        place = parent_of(&place);
-    }
-    place
-}
-
-fn parent_of(path: &Path) -> PathBuf {
-    match path.parent() {
-        Some(parent) if parent.as_os_str().is_empty() => PathBuf::from("."),
-        Some(parent) => parent.to_owned(),
-        None => path.to_owned(),
-    }
-}
-
-fn sync(directory: &Path) -> Result<(), Error> {
-    File::open(directory)
-        .and_then(|file| file.sync_all())
-        .map_err(Error::io("sync", directory))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Output};
 
-use harness::{binary, output, peers};
+use harness::{Options, Server, binary, eventually, output, peers};
 
 use super::model::Model;
 use super::{COMMAND_LIMIT, save};
@@ -187,4 +187,58 @@ fn a_database_in_use_is_not_read() {
             .status
             .success()
     );
+}
+
+#[test]
+fn the_directory_of_a_dead_member_is_restored_from_checkpoint_and_log() {
+    let directory = tempfile::tempdir().unwrap();
+    let place = directory.path();
+    let start = |name: &str, flags: &[String]| {
+        let mut options = Options::new(binary("etcd").unwrap()).flags(flags.iter().cloned());
+        options.dir = Some(place.join(name));
+        fs::create_dir_all(place.join(name)).unwrap();
+        Server::start_with(options).unwrap()
+    };
+    let etcdctl = |server: &Server, arguments: &[&str]| {
+        let endpoint = format!("--endpoints={}", server.endpoint());
+        let arguments = [&[&endpoint, "--command-timeout=50s"], arguments].concat();
+        let output = call(&binary("etcdctl").unwrap(), place, &arguments);
+        assert!(output.status.success(), "{output:?}");
+        text(&output.stdout)
+    };
+    let wal = format!("--wal-dir={}", place.join("wal").display());
+    let mut dead = start("dead", &[wal, "--snapshot-count=10".into()]);
+    for number in 0..12 {
+        etcdctl(&dead, &["put", &format!("key{number}"), "value"]);
+    }
+    assert!(eventually(COMMAND_LIMIT, || dead
+        .log()
+        .contains("saved snapshot")));
+    let expected = etcdctl(&dead, &["get", "key", "--prefix"]);
+    dead.kill();
+
+    let etcdutl = binary("etcdutl").unwrap();
+    let checked = call(&etcdutl, place, &["snapshot", "restore", "dead/data"]);
+    assert!(
+        text(&checked.stderr).contains("--skip-hash-check"),
+        "{checked:?}"
+    );
+    for (name, source) in [
+        ("a", "dead/data"),
+        ("b", "dead/data/member"),
+        ("c", "dead/data/member/snap/db"),
+    ] {
+        let target = format!("--data-dir={name}/data");
+        let arguments = ["snapshot", "restore", source, "--skip-hash-check", &target];
+        let restored = call(&etcdutl, place, &arguments);
+        assert!(restored.status.success(), "{restored:?}");
+        assert_eq!(
+            fs::read_dir(place.join(name).join("data")).unwrap().count(),
+            1
+        );
+        assert_eq!(
+            etcdctl(&start(name, &[]), &["get", "key", "--prefix"]),
+            expected
+        );
+    }
 }

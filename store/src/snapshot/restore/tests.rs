@@ -1,3 +1,4 @@
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -153,6 +154,61 @@ fn a_directory_that_holds_something_is_left_alone() {
     assert!(matches!(error, Error::NotEmpty(_)), "{error}");
     fs::remove_file(data_dir.join("mine")).unwrap();
     restore(&file, &data_dir, 0).unwrap();
+}
+
+#[test]
+fn what_a_restore_creates_is_private() {
+    let (directory, file) = scratch();
+    write(&file, &open_to_all(), &[put(2, 0, "a", b"1")]);
+    let path = |name| directory.path().join(name);
+    let restore = Restore {
+        file: &file,
+        digest: Digest::Ignored,
+        data_dir: &path("new/data"),
+        wal_dir: Some(&path("other/wal")),
+        initial: &initial(),
+        bump_revision: 0,
+    };
+    restore.run().unwrap();
+    for name in ["new", "new/data", "new/data/member", "other", "other/wal"] {
+        let mode = fs::metadata(path(name)).unwrap().mode();
+        assert_eq!(mode & 0o777, 0o700, "{name}");
+    }
+    let without_log = datadir::DataDir::open(&path("new/data"), None);
+    assert!(matches!(
+        without_log,
+        Err(datadir::Error::LogElsewhere { .. })
+    ));
+}
+
+/// Owner, mode and mounts stay because the directory does.
+#[test]
+fn an_existing_directory_is_filled_in_place() {
+    let (directory, file) = scratch();
+    write(&file, &open_to_all(), &[put(2, 0, "a", b"1")]);
+    let (volume, link) = (
+        directory.path().join("volume"),
+        directory.path().join("link"),
+    );
+    fs::create_dir_all(volume.join("lost+found")).unwrap();
+    fs::create_dir_all(volume.join(".restore-interrupted/sled")).unwrap();
+    std::os::unix::fs::symlink(&volume, &link).unwrap();
+    let identity = || {
+        fs::metadata(&volume)
+            .map(|dir| (dir.ino(), dir.mode()))
+            .unwrap()
+    };
+    let before = identity();
+
+    let running = Target::claim(&volume).unwrap();
+    assert!(matches!(restore(&file, &link, 0), Err(Error::NotEmpty(_))));
+    drop(running);
+    restore(&file, &link, u64::MAX).unwrap_err();
+    restore(&file, &link, 0).unwrap();
+    assert_eq!(identity(), before);
+    assert!(link.is_symlink());
+    assert_eq!(datadir::strangers(&volume).unwrap(), ["lost+found"]);
+    assert!(reopen(&volume).get(b"a").unwrap().is_some());
 }
 
 fn any_history() -> impl Strategy<Value = Vec<Record>> {
