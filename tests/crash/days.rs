@@ -5,6 +5,7 @@ mod directories;
 mod disk_full;
 mod signals;
 mod slow_watch;
+mod supervisor;
 
 use harness::{Options, Server};
 

@@ -8,6 +8,8 @@
 mod client;
 mod copy;
 mod days;
+mod durability;
 mod images;
 mod rounds;
 mod start;
+mod wrapped;

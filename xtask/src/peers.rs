@@ -35,7 +35,7 @@ const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensio
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 14] = [
+const PACKAGES: [(&str, &str); 17] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -45,6 +45,9 @@ const PACKAGES: [(&str, &str); 14] = [
     ("/usr/sbin/iptables", "iptables"),
     ("/usr/bin/dig", "bind9-dnsutils"),
     ("/usr/bin/curl", "curl"),
+    ("/usr/bin/openssl", "openssl"),
+    ("/usr/bin/strace", "strace"),
+    ("/usr/bin/xz", "xz-utils"),
     ("/usr/bin/pgrep", "procps"),
     // Other packages have a busybox that needs libraries.
     ("/usr/share/doc/busybox-static", "busybox-static"),
