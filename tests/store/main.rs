@@ -6,4 +6,5 @@
     reason = "in a test an unwrap is an assertion, also outside of the test function"
 )]
 
+mod released;
 mod snapshot;
