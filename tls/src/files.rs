@@ -78,8 +78,9 @@ pub(crate) type Authorities = (RootCertStore, Vec<CertificateDer<'static>>);
 pub(crate) fn roots(path: &Path) -> Result<Authorities, Error> {
     if path.as_os_str().is_empty() {
         let mut store = RootCertStore::empty();
-        store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        return Ok((store, Vec::new()));
+        let found = rustls_native_certs::load_native_certs().certs;
+        store.add_parsable_certificates(found.iter().cloned());
+        return Ok((store, found));
     }
     vouching(certificates(path)?, path)
 }

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::CryptoProvider;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use rustls::{InconsistentKeys, SignatureScheme};
 
-use crate::Error;
 use crate::files::{self, Stamp};
+use crate::{Error, signature};
 
 /// See the module.
 #[derive(Debug)]
@@ -85,10 +85,11 @@ fn stamps(cert: &Path, key: &Path) -> Result<[Stamp; 2], Error> {
 
 fn read(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, Error> {
     let chain = files::chain(cert)?;
-    let key = files::key(key)?;
-    let key = CertifiedKey::from_der(chain, key, provider).map_err(|why| match why {
-        rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => Error::WrongKey,
-        why => Error::Rustls(why),
-    })?;
-    Ok(Arc::new(key))
+    let key = provider.key_provider.load_private_key(files::key(key)?)?;
+    // Not `CertifiedKey::from_der`, which cannot read a certificate of version 1.
+    let certified = chain.first().map(signature::public_key).transpose()?;
+    if key.public_key() != certified {
+        return Err(Error::WrongKey);
+    }
+    Ok(Arc::new(CertifiedKey::new(chain, key)))
 }

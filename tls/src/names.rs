@@ -3,8 +3,7 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::server::ParsedCertificate;
+use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
@@ -28,11 +27,25 @@ pub fn common_name_in(path: &Path) -> Result<Option<String>, Error> {
 
 /// Whether a certificate is valid for a host, be it a name or an address.
 pub(crate) fn is_for_host(der: &CertificateDer<'_>, host: &str) -> bool {
-    let Ok(name) = ServerName::try_from(host) else {
-        return false;
-    };
-    ParsedCertificate::try_from(der)
-        .is_ok_and(|parsed| rustls::client::verify_server_name(&parsed, &name).is_ok())
+    let names = Names::of(der);
+    match host.parse::<IpAddr>() {
+        Ok(address) => {
+            let mut addresses = names.addresses.iter();
+            addresses.any(|known| known.to_canonical() == address.to_canonical())
+        }
+        Err(_) => names.hosts.iter().any(|pattern| matches(pattern, host)),
+    }
+}
+
+/// A wildcard stands for exactly one leftmost label. Unlike webpki, Go allows one such as `*.etcd`.
+fn matches(pattern: &str, host: &str) -> bool {
+    let host = host.strip_suffix('.').unwrap_or(host);
+    match (pattern.strip_prefix("*."), host.split_once('.')) {
+        (Some(domain), Some((label, rest))) => {
+            !label.is_empty() && !domain.is_empty() && domain.eq_ignore_ascii_case(rest)
+        }
+        _ => !host.is_empty() && pattern.eq_ignore_ascii_case(host),
+    }
 }
 
 /// The addresses and hosts that a certificate names.

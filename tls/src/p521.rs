@@ -4,16 +4,16 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use p521::SecretKey;
 use p521::ecdsa::signature::Signer as _;
 use p521::ecdsa::signature::hazmat::PrehashVerifier as _;
 use p521::ecdsa::{DerSignature, Signature, SigningKey, VerifyingKey};
 use p521::pkcs8::DecodePrivateKey as _;
-use rustls::crypto::{CryptoProvider, KeyProvider, WebPkiSupportedAlgorithms, ring};
 use rustls::pki_types::{
-    AlgorithmIdentifier, InvalidSignature, PrivateKeyDer, SignatureVerificationAlgorithm, alg_id,
+    AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer,
+    alg_id,
 };
 use rustls::sign::{self, Signer};
 use rustls::{Error, SignatureAlgorithm, SignatureScheme};
@@ -29,7 +29,7 @@ enum Hash {
 
 /// Checks signatures over one kind of digest.
 #[derive(Debug)]
-struct Verification(Hash);
+pub(crate) struct Verification(Hash);
 
 impl SignatureVerificationAlgorithm for Verification {
     fn verify_signature(
@@ -71,49 +71,15 @@ fn padded(digest: Vec<u8>) -> Vec<u8> {
     padded
 }
 
-static SHA256: Verification = Verification(Hash::Sha256);
-static SHA384: Verification = Verification(Hash::Sha384);
-static SHA512: Verification = Verification(Hash::Sha512);
+pub(crate) static SHA256: Verification = Verification(Hash::Sha256);
+pub(crate) static SHA384: Verification = Verification(Hash::Sha384);
+pub(crate) static SHA512: Verification = Verification(Hash::Sha512);
 
-/// All that signatures are checked by: those of *ring*, and these.
-static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-    let known = ring::default_provider().signature_verification_algorithms;
-    let ours: [&'static dyn SignatureVerificationAlgorithm; 3] = [&SHA512, &SHA384, &SHA256];
-    let all: Vec<_> = known.all.iter().copied().chain(ours).collect();
-    let in_handshakes: &'static [&'static dyn SignatureVerificationAlgorithm] =
-        Box::leak(Box::new([ours[0]]));
-    let mut mapping = known.mapping.to_vec();
-    mapping.push((SignatureScheme::ECDSA_NISTP521_SHA512, in_handshakes));
-    // Made once in a process.
-    WebPkiSupportedAlgorithms {
-        all: Box::leak(all.into()),
-        mapping: Box::leak(mapping.into()),
-    }
-});
-
-/// Reads keys of all kinds.
-#[derive(Debug)]
-struct Keys;
-
-impl KeyProvider for Keys {
-    fn load_private_key(
-        &self,
-        key: PrivateKeyDer<'static>,
-    ) -> Result<Arc<dyn sign::SigningKey>, Error> {
-        let read = match &key {
-            PrivateKeyDer::Pkcs8(der) => SecretKey::from_pkcs8_der(der.secret_pkcs8_der()).ok(),
-            PrivateKeyDer::Sec1(der) => SecretKey::from_sec1_der(der.secret_sec1_der()).ok(),
-            _ => None,
-        };
-        match read {
-            Some(secret) => {
-                let key = SigningKey::from_bytes(&secret.to_bytes());
-                let key = key.map_err(|_| Error::General("the key is none".to_owned()))?;
-                Ok(Arc::new(Key(Arc::new(key))))
-            }
-            None => ring::default_provider().key_provider.load_private_key(key),
-        }
-    }
+/// Loads a key in PKCS #8 or SEC 1; `None` if it is not of this curve.
+pub(crate) fn load(der: &[u8]) -> Option<Arc<dyn sign::SigningKey>> {
+    let secret = SecretKey::from_pkcs8_der(der).or(SecretKey::from_sec1_der(der));
+    let key = SigningKey::from_bytes(&secret.ok()?.to_bytes()).ok()?;
+    Some(Arc::new(Key(Arc::new(key))))
 }
 
 /// A key of this curve.
@@ -129,6 +95,11 @@ impl sign::SigningKey for Key {
     fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
         let is_offered = offered.contains(&SignatureScheme::ECDSA_NISTP521_SHA512);
         is_offered.then(|| Box::new(Self(self.0.clone())) as Box<dyn Signer>)
+    }
+
+    fn public_key(&self) -> Option<SubjectPublicKeyInfoDer<'_>> {
+        let point = VerifyingKey::from(&*self.0).to_encoded_point(false);
+        Some(sign::public_key_to_spki(&alg_id::ECDSA_P521, point))
     }
 
     fn algorithm(&self) -> SignatureAlgorithm {
@@ -149,10 +120,4 @@ impl Signer for Key {
     fn scheme(&self) -> SignatureScheme {
         SignatureScheme::ECDSA_NISTP521_SHA512
     }
-}
-
-/// Adds the curve to what is used.
-pub(crate) fn add_to(provider: &mut CryptoProvider) {
-    provider.signature_verification_algorithms = *ALGORITHMS;
-    provider.key_provider = &Keys;
 }

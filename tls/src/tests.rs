@@ -154,6 +154,37 @@ async fn both_show_who_they_are() {
 }
 
 #[tokio::test]
+async fn a_wildcard_stands_for_one_label_of_any_domain() {
+    let authority = Authority::new();
+    let settings = authority.settings("server", "server", &["*.etcd", "Plain"], 1);
+    let server = Server::new(&settings).unwrap();
+    let client = Client::new(&settings, Trust::Checked).unwrap();
+    for (host, is_valid) in [
+        ("a.etcd", true),
+        ("A.ETCD.", true),
+        ("plain", true),
+        ("etcd", false),
+        ("a.b.etcd", false),
+        ("a.etcd.other", false),
+        ("server", false),
+        ("127.0.0.1", false),
+    ] {
+        let (_, called) = meet_as(&server, &client, host).await;
+        assert_eq!(called.is_none(), is_valid, "{host}: {called:?}");
+    }
+}
+
+#[test]
+fn files_emptied_by_a_power_cut_are_generated_again() {
+    let dir = tempfile::tempdir().unwrap();
+    for file in ["cert.pem", "key.pem"] {
+        self_signed::in_directory(dir.path(), &[], 1).unwrap();
+        fs::write(dir.path().join(file), "").unwrap();
+        Server::new(&self_signed::in_directory(dir.path(), &[], 1).unwrap()).unwrap();
+    }
+}
+
+#[tokio::test]
 async fn versions_and_suites_are_those_asked_for() {
     let authority = Authority::new();
     let settings = authority.settings("server", "server", &["localhost"], 1);

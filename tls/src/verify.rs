@@ -2,6 +2,7 @@
 //!
 //! rustls checks chains; here stand Go's rules beyond that: the names that flags allow, and that a
 //! certificate which is itself among the authorities counts, whether it is an authority or not.
+//! A chain that rustls rejects gets a second check in [`chain`].
 
 use std::sync::Arc;
 
@@ -14,9 +15,10 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
+use crate::chain::{self, Usage};
 use crate::files::{Authorities, roots};
-use crate::names::{common_name, is_for_host};
-use crate::{Allowed, Settings};
+use crate::names::{Names, common_name, is_for_host};
+use crate::{Allowed, Settings, signature};
 
 /// Clients of a server.
 #[derive(Debug)]
@@ -57,7 +59,9 @@ impl ClientCertVerifier for Clients {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         match self.chains.verify_client_cert(leaf, chain, now) {
-            Err(Error::InvalidCertificate(_)) if is_root(leaf, &self.roots, now, Role::Client) => {}
+            Err(Error::InvalidCertificate(why)) => {
+                second_check(why, &self.roots, leaf, chain, now, Role::Client)?;
+            }
             other => {
                 other?;
             }
@@ -72,7 +76,7 @@ impl ClientCertVerifier for Clients {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls12_signature(message, cert, dss)
+        signature::verify_tls12(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -81,7 +85,7 @@ impl ClientCertVerifier for Clients {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chains.verify_tls13_signature(message, cert, dss)
+        signature::verify_tls13(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -158,7 +162,9 @@ impl ServerCertVerifier for Servers {
             Chains::Checked(chains) => {
                 let role = Role::Server(name);
                 match chains.verify_server_cert(leaf, chain, name, ocsp, now) {
-                    Err(Error::InvalidCertificate(_)) if is_root(leaf, &self.roots, now, role) => {}
+                    Err(Error::InvalidCertificate(why)) => {
+                        second_check(why, &self.roots, leaf, chain, now, role)?;
+                    }
                     other => {
                         other?;
                     }
@@ -175,8 +181,7 @@ impl ServerCertVerifier for Servers {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, cert, dss, algorithms)
+        signature::verify_tls12(message, cert, dss)
     }
 
     fn verify_tls13_signature(
@@ -185,8 +190,7 @@ impl ServerCertVerifier for Servers {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, cert, dss, algorithms)
+        signature::verify_tls13(message, cert, dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -201,6 +205,35 @@ impl ServerCertVerifier for Servers {
 enum Role<'a> {
     Client,
     Server(&'a ServerName<'a>),
+}
+
+/// Applies Go's rules to a chain that rustls has rejected for the reason `first`.
+fn second_check(
+    first: CertificateError,
+    roots: &[CertificateDer<'static>],
+    leaf: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+    now: UnixTime,
+    role: Role<'_>,
+) -> Result<(), CertificateError> {
+    if is_root(leaf, roots, now, role) {
+        return Ok(());
+    }
+    let second = match role {
+        Role::Client => chain::verify(roots, leaf, intermediates, now, Usage::Client),
+        Role::Server(name) if is_for_host(leaf, &name.to_str()) => {
+            chain::verify(roots, leaf, intermediates, now, Usage::Server)
+        }
+        Role::Server(name) => Err(CertificateError::NotValidForNameContext {
+            expected: name.to_owned(),
+            presented: Names::of(leaf).hosts,
+        }),
+    };
+    second.map_err(|second| match first {
+        // rustls stopped at the form of a certificate, which is not what is wrong.
+        CertificateError::Other(_) => second,
+        first => first,
+    })
 }
 
 /// Whether a certificate is one of the authorities, valid now and made for this.

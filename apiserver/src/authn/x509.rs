@@ -20,6 +20,7 @@ const UID: &str = "1.3.6.1.4.1.57683.2";
 #[derive(Clone, Debug)]
 pub struct ClientRoots {
     anchors: Vec<TrustAnchor<'static>>,
+    certificates: Vec<CertificateDer<'static>>,
     verified: Arc<Verified>,
 }
 
@@ -30,17 +31,19 @@ impl ClientRoots {
     /// There is none, or one cannot be read.
     pub fn parse(pem: &str) -> Result<Self, AuthnError> {
         let config = |why: String| AuthnError::Config(why);
-        let mut anchors = Vec::new();
+        let (mut anchors, mut certificates) = (Vec::new(), Vec::new());
         for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
             let certificate = certificate.map_err(|why| config(why.to_string()))?;
             let anchor = webpki::anchor_from_trusted_cert(&certificate);
             let anchor = anchor.map_err(|why| config(why.to_string()))?;
             anchors.push(anchor.to_owned());
+            certificates.push(certificate);
         }
         match anchors.is_empty() {
             true => Err(config("no authorities found".into())),
             false => Ok(Self {
                 anchors,
+                certificates,
                 verified: Arc::default(),
             }),
         }
@@ -67,6 +70,10 @@ impl ClientRoots {
             let path =
                 parsed.verify_for_usage(algorithms, anchors, between, now, usage, None, None);
             path.map(drop)
+        });
+        let checked = checked.or_else(|why| {
+            let is_valid_in_go = tls::is_client_of(&self.certificates, leaf, between, now);
+            is_valid_in_go.then_some(()).ok_or(why)
         });
         checked.map_err(|why| {
             AuthnError::Rejected(format!(

@@ -14,7 +14,10 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use super::User;
 
 /// Those whose certificates count.
-pub(super) struct Authorities(Arc<dyn ClientCertVerifier>);
+pub(super) struct Authorities {
+    verifier: Arc<dyn ClientCertVerifier>,
+    certificates: Vec<CertificateDer<'static>>,
+}
 
 fn invalid(why: impl Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why.to_string())
@@ -24,12 +27,17 @@ impl Authorities {
     /// Reads them from a PEM text.
     pub(super) fn parse(pem: &str) -> io::Result<Self> {
         let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-            roots.add(certificate.map_err(invalid)?).map_err(invalid)?;
+        let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
+        let certificates: Vec<_> = certificates.collect::<Result<_, _>>().map_err(invalid)?;
+        for certificate in &certificates {
+            roots.add(certificate.clone()).map_err(invalid)?;
         }
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
-        verifier.build().map(Self).map_err(invalid)
+        Ok(Self {
+            verifier: verifier.build().map_err(invalid)?,
+            certificates,
+        })
     }
 
     /// Who has shown a chain, their own certificate first: its common name, and its organisations as groups.
@@ -37,8 +45,12 @@ impl Authorities {
         let Some((own, between)) = shown.split_first() else {
             return Err(invalid("there is none"));
         };
-        let checked = self.0.verify_client_cert(own, between, UnixTime::now());
-        checked.map_err(invalid)?;
+        let now = UnixTime::now();
+        if let Err(why) = self.verifier.verify_client_cert(own, between, now)
+            && !tls::is_client_of(&self.certificates, own, between, now)
+        {
+            return Err(invalid(why));
+        }
         let (_, parsed) = X509Certificate::from_der(own).map_err(invalid)?;
         let subject = parsed.subject();
         // Of several common names the last counts, as in Go.
