@@ -13,12 +13,15 @@
 //! are not those of Go's library.
 //!
 //! Metadata of a call comes from the headers `Grpc-Metadata-…`, `Authorization` and `Grpc-Timeout`.
+//!
+//! Every path also takes its call over a WebSocket: see [`websocket`].
 
 mod call;
 mod error;
 mod json;
 mod requests;
 mod routes;
+pub(crate) mod websocket;
 
 use std::sync::{Arc, OnceLock};
 
@@ -29,6 +32,7 @@ use axum::http::header::{CONTENT_TYPE, LOCATION};
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use prost_reflect::MethodDescriptor;
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
@@ -59,16 +63,28 @@ pub fn router(services: Routes, message_max: usize) -> Router {
         .route("/v3", any(moved))
 }
 
-async fn answer(State(gateway): State<Arc<Gateway>>, request: Request<Body>) -> Response {
-    let calls = gateway.calls.get_or_init(routes::Calls::new);
-    let Some(call) = calls.find(request.uri().path()) else {
-        return error::answer(&Status::new(Code::NotFound, "Not Found"));
-    };
-    if request.method() != Method::POST {
-        return error::answer(&Status::new(Code::Unimplemented, "Method Not Allowed"));
+async fn answer(State(gateway): State<Arc<Gateway>>, mut request: Request<Body>) -> Response {
+    match request.extensions_mut().remove::<websocket::Handover>() {
+        Some(handover) => websocket::upgrade(gateway, request, &handover),
+        None => gateway.respond(request).await,
     }
-    let outcome = call::carry_out(gateway.grpc.clone(), call, request, gateway.bytes_max).await;
-    outcome.unwrap_or_else(|status| error::answer(&status))
+}
+
+impl Gateway {
+    fn find(&self, path: &str) -> Option<&MethodDescriptor> {
+        self.calls.get_or_init(routes::Calls::new).find(path)
+    }
+
+    async fn respond(&self, request: Request<Body>) -> Response {
+        let Some(call) = self.find(request.uri().path()) else {
+            return error::answer(&Status::new(Code::NotFound, "Not Found"));
+        };
+        if request.method() != Method::POST {
+            return error::answer(&Status::new(Code::Unimplemented, "Method Not Allowed"));
+        }
+        let outcome = call::carry_out(self.grpc.clone(), call, request, self.bytes_max).await;
+        outcome.unwrap_or_else(|status| error::answer(&status))
+    }
 }
 
 /// Go's server adds the stroke that is missing.

@@ -13,6 +13,7 @@ use super::slow::Slow;
 use super::sniff::{FIRST_BYTES_WITHIN, Protocol, protocol};
 use super::socket::Socket;
 use super::{ARRIVING_BYTES_MAX, Options, Services, lanes, stopped};
+use crate::gateway::websocket::{self, Handover};
 use crate::metrics::Grpc;
 use crate::peer;
 use crate::rpc::{CommonName, Held};
@@ -274,7 +275,14 @@ pub(super) async fn serve(
     };
     let (remote, lane) = (plain.remote(), plain.lane().clone());
     let (shared, seat) = (front.clone(), lane.clone());
-    let service = service_fn(move |request: Request<Incoming>| {
+    let handover = matches!(protocol, Protocol::Http1).then(Handover::default);
+    let offered = handover.clone();
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        if let Some(handover) = &offered
+            && websocket::is_upgrade(request.headers())
+        {
+            request.extensions_mut().insert(handover.clone());
+        }
         let (front, shown) = (Arc::clone(&shared), shown.clone());
         let under_way = front.under_way.load(Ordering::Relaxed);
         match traffic {
@@ -297,8 +305,14 @@ pub(super) async fn serve(
                 .timer(TokioTimer::new())
                 .header_read_timeout(FIRST_BYTES_WITHIN);
             builder.title_case_headers(true);
-            let connection = builder.serve_connection(io, service);
-            attend(connection, |open| open.graceful_shutdown(), stop).await;
+            let connection = builder.serve_connection(io, service).with_upgrades();
+            attend(connection, |open| open.graceful_shutdown(), stop.clone()).await;
+            if let Some(session) = handover.as_ref().and_then(Handover::take) {
+                tokio::select! {
+                    () = session => {}
+                    () = stopped(&mut stop) => {}
+                }
+            }
         }
         Protocol::Http2 if traffic == Traffic::Peer => {
             let socket = Lenient::untouched(socket, start);
