@@ -17,7 +17,7 @@ const UNUSUAL: &str = r#"
 const REPORT: &str = r#"
     ls /proc/$$/fd; env | sort; cat /proc/$$/limits /proc/$$/personality /proc/$$/oom_score_adj
     cat /proc/self/timerslack_ns /proc/$$/coredump_filter; ionice -p $$; cut -d' ' -f7,19,41 /proc/$$/stat
-    stat -c '%a %n' / /etc/hosts /etc/hostname /etc/resolv.conf /new /sys/fs/cgroup/*/
+    stat -c '%a %n' / /etc/hosts /etc/hostname /etc/resolv.conf /new /sys/fs/cgroup/*
     exec grep -E '^(Umask|Groups|SigBlk|SigIgn|Cap...|Cpus_allowed):' /proc/self/status"#;
 
 /// What the first process of a container and an exec in one report, and the descriptors of the shim.
