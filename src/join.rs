@@ -132,7 +132,7 @@ impl Join {
         .await?;
         signed(shown, "kubelet-server", "kubelet-serving", "server auth").await?;
         let proxy = signed(proxy, "kube-proxy", "kube-apiserver-client", "client auth").await?;
-        data_dir::write_private(&folder.join("ca.crt"), &authority)
+        osutil::fs::write_private(&folder.join("ca.crt"), authority.as_bytes())
             .context("keep the authority")?;
         for (pair, user, name) in [
             (own, &*user, "kubelet"),
@@ -140,7 +140,7 @@ impl Join {
         ] {
             let text = pki::kubeconfig(&server, &authority, &pair.cert_pem, &pair.key_pem, user);
             let path = folder.join(format!("{name}.kubeconfig"));
-            data_dir::write_private(&path, &text)
+            osutil::fs::write_private(&path, text.as_bytes())
                 .with_context(|| format!("write {}", path.display()))?;
         }
         Ok(())

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::identity::NodeId;
 use super::place::Place;
-use super::{data_dir, node, teardown};
+use super::{node, teardown};
 
 const RECORD: &str = "claim.json";
 /// Abstract sockets belong to the network namespace.
@@ -136,7 +136,7 @@ impl Record {
         let path = id.state_dir().join(RECORD);
         let write = || {
             fs::create_dir_all(id.state_dir())?;
-            data_dir::write_private(&path, &serde_json::to_string(self)?)
+            osutil::fs::write_private(&path, &serde_json::to_vec(self)?)
         };
         write().with_context(|| format!("failed to write {}", path.display()))
     }

@@ -1,4 +1,4 @@
-//! The data directory of `pintle up` and `pintle join`: its creation, its durable files, and its removal.
+//! The data directory of `pintle up` and `pintle join`: its creation and its removal.
 //!
 //! The directory may be one that the user also keeps files in. A purge removes only the entries that Pintle creates,
 //! and of those only the ones that were not there before the first start.
@@ -6,12 +6,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
+use std::{fs, io};
 
 use anyhow::Context;
+use osutil::fs::{create_private_dir, write_private};
 
 use super::{holder, identity, lock};
 
@@ -43,11 +42,7 @@ pub(crate) fn exists(path: &Path) -> bool {
 /// Creates the directory for its owner only, or notes what an existing one already holds.
 pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
     let create = || {
-        let path = &std::path::absolute(path)?;
-        let missing = path.ancestors().take_while(|path| !path.exists()).count();
-        let mut builder = fs::DirBuilder::new();
-        builder.recursive(true).mode(0o700).create(path)?;
-        path.ancestors().take(missing).try_for_each(sync_parent)?;
+        create_private_dir(path)?;
         let found = ENTRIES.map(|name| path.join(name).symlink_metadata().is_ok().then_some(name));
         let mut found: Vec<&str> = found.into_iter().flatten().collect();
         // A restored store is the cluster's.
@@ -55,7 +50,7 @@ pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
         if exists(path) || found.is_empty() || found.contains(&PREEXISTING) {
             return Ok(());
         }
-        write_private(&path.join(PREEXISTING), &found.join("\n"))
+        write_private(&path.join(PREEXISTING), found.join("\n").as_bytes())
     };
     create().with_context(|| format!("failed to create {}", path.display()))
 }
@@ -82,25 +77,4 @@ pub(crate) fn purge(path: &Path) -> io::Result<Vec<String>> {
         fs::remove_dir(path)?;
     }
     Ok(kept)
-}
-
-/// Replaces a file atomically and durably; only its owner may read it.
-pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
-    let temporary = path.with_extension("new");
-    let mut options = File::options();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(&temporary)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(temporary, path)?;
-    sync_parent(path)
-}
-
-fn sync_parent(path: &Path) -> io::Result<()> {
-    let absolute = std::path::absolute(path)?;
-    match File::open(absolute.parent().unwrap_or(&absolute)) {
-        // A directory that may be written but not read cannot be opened for an fsync.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
-        parent => parent?.sync_all(),
-    }
 }

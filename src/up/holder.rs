@@ -7,8 +7,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::{Context, bail};
-
-use super::data_dir;
+use osutil::fs::write_private;
 
 pub(super) const NAME: &str = "pintle.runtime";
 /// What stands there for the embedded one.
@@ -56,7 +55,7 @@ impl Holder {
                  or end them by `pintle down`",
                 holder.name()
             ),
-            None => data_dir::write_private(&data_dir.join(NAME), self.name())
+            None => write_private(&data_dir.join(NAME), self.name().as_bytes())
                 .context("note the runtime"),
         }
     }

@@ -13,7 +13,6 @@ use anyhow::Context;
 use siphasher::sip::SipHasher13;
 
 use super::claim::Record;
-use super::data_dir;
 use super::holder::Holder;
 
 pub(super) const NAME: &str = "pintle.id";
@@ -40,7 +39,7 @@ impl NodeId {
         let id = Self::find(data_dir)?.unwrap_or_else(|| Self(rand::random()));
         if Self::recorded(data_dir)? != Some(id) {
             let path = data_dir.join(NAME);
-            data_dir::write_private(&path, &format!("{id}\n"))
+            osutil::fs::write_private(&path, format!("{id}\n").as_bytes())
                 .with_context(|| format!("failed to write {}", path.display()))?;
         }
         Ok(id)

@@ -335,7 +335,7 @@ impl Up {
             "kubernetes-admin",
         );
         let path = self.data_dir.join("admin.kubeconfig");
-        data_dir::write_private(&path, &text)
+        osutil::fs::write_private(&path, text.as_bytes())
             .with_context(|| format!("write {}", path.display()))?;
         let greeting = format!(
             "Kubernetes is ready at {url}\n\n    export KUBECONFIG={}\n",

@@ -35,7 +35,7 @@ const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensio
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 17] = [
+const PACKAGES: [(&str, &str); 18] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -48,6 +48,7 @@ const PACKAGES: [(&str, &str); 17] = [
     ("/usr/bin/openssl", "openssl"),
     ("/usr/bin/strace", "strace"),
     ("/usr/bin/xz", "xz-utils"),
+    ("/usr/bin/jq", "jq"),
     ("/usr/bin/pgrep", "procps"),
     // Other packages have a busybox that needs libraries.
     ("/usr/share/doc/busybox-static", "busybox-static"),

@@ -140,7 +140,10 @@ async fn start() -> (Processes, harness::Server) {
     let proxy = kubeconfig("proxy", &pki.admin, Some("system:kube-proxy"));
     let flags = [proxy.as_str(), "--v=3", "--hostname-override=a"];
     processes.spawn("kube-proxy", role("kube-proxy").args(flags));
-    processes.spawn("impostor", role("kube-scheduler").args([proxy.as_str(), "--v=3"]));
+    processes.spawn(
+        "impostor",
+        role("kube-scheduler").args([proxy.as_str(), "--v=3"]),
+    );
     (processes, store)
 }
 
