@@ -13,6 +13,11 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, LIMIT, Processes};
 
+/// A stalled disk must not cost a role its leadership, which would end it.
+const LONG_LEASE: [&str; 2] = [
+    "--leader-elect-lease-duration=120s",
+    "--leader-elect-renew-deadline=100s",
+];
 /// Refusals by admission, which say nothing about roles.
 const NOT_RBAC: [&str; 2] = [
     "because it is being terminated",
@@ -122,6 +127,7 @@ async fn start() -> (Processes, harness::Server) {
     let mut manager = role("kube-controller-manager");
     manager
         .arg(kubeconfig("manager", &pki.controller_manager, None))
+        .args(LONG_LEASE)
         .args([
             "--v=3",
             "--use-service-account-credentials=true",
@@ -135,7 +141,9 @@ async fn start() -> (Processes, harness::Server) {
     let scheduler = kubeconfig("scheduler", &pki.scheduler, None);
     processes.spawn(
         "kube-scheduler",
-        role("kube-scheduler").args([scheduler.as_str(), "--v=3"]),
+        role("kube-scheduler")
+            .args([scheduler.as_str(), "--v=3"])
+            .args(LONG_LEASE),
     );
     let proxy = kubeconfig("proxy", &pki.admin, Some("system:kube-proxy"));
     let flags = [proxy.as_str(), "--v=3", "--hostname-override=a"];
