@@ -155,6 +155,19 @@ fn servers_agree_by_leases_and_write_nothing_when_idle() {
 }
 
 #[test]
+fn a_server_that_stops_withdraws_its_address() {
+    let store = store();
+    let flags = [MASTER_COUNT, "--apiserver-count=2"];
+    let first = start(&store, "192.0.2.1", &flags);
+    expect(&first, &["192.0.2.1"], &first);
+    let mut second = start(&store, "192.0.2.2", &flags);
+    expect(&first, &["192.0.2.1", "192.0.2.2"], &second);
+    second.signal(Signal::TERM);
+    assert!(eventually(LIMIT, || !second.is_running()));
+    expect(&first, &["192.0.2.1"], &first);
+}
+
+#[test]
 fn a_reconciler_that_keeps_failing_warns() {
     let store = store();
     let api = start(&store, "192.0.2.1", &[]);

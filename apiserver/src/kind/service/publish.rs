@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api::status::Reason;
 use futures::future::select_all;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -175,7 +176,7 @@ impl Publisher<'_> {
     /// One pass; returns whether it wrote. An object that cannot be written does not hold up the others.
     async fn reconcile(&self, is_first: bool, is_stuck: bool) -> Result<bool> {
         self.server.cache.catch_up().await?;
-        let objects = Objects(self.server);
+        let objects = Objects::read(self.server);
         let ip = self.own.ip();
         let (ips, leased_port) = match self.reconciler {
             Reconciler::Lease => {
@@ -189,7 +190,11 @@ impl Publisher<'_> {
         };
         // There is one port for all servers. If theirs differ, that of the last one to start stays.
         let is_alone = matches!(self.reconciler, Reconciler::MasterCount(_)) && ips.len() == 1;
-        let published = objects.target_port().filter(|_| !is_first && !is_alone);
+        let published = match self.reconciler {
+            Reconciler::None => objects.target_port(),
+            _ => objects.port(),
+        };
+        let published = published.filter(|_| !is_first && !is_alone);
         let port = leased_port.or(published).unwrap_or(self.own.port());
         let cidr = objects.ensure_service_cidr().await;
         let service = objects.ensure_service(port, is_stuck).await;
@@ -208,19 +213,25 @@ impl Publisher<'_> {
         {
             return Ok(());
         }
-        let objects = Objects(self.server);
-        let (others, port) = if let Some(lease) = lease {
+        if let Some(lease) = lease {
             lease.revoke().await?;
+        }
+        loop {
             cache.catch_up().await?;
-            lease::list(cache)
-        } else {
-            cache.catch_up().await?;
-            let mut others = objects.addresses();
-            others.remove(&self.own.ip());
-            (others, None)
-        };
-        let port = port.or(objects.target_port()).unwrap_or(self.own.port());
-        objects.ensure_endpoints(&others, port).await.map(|_| ())
+            let objects = Objects::read(self.server);
+            let (others, port) = if self.reconciler == Reconciler::Lease {
+                lease::list(cache)
+            } else {
+                let mut others = objects.addresses();
+                others.remove(&self.own.ip());
+                (others, None)
+            };
+            let port = port.or(objects.port()).unwrap_or(self.own.port());
+            match objects.ensure_endpoints(&others, port).await {
+                Err(status) if status.reason == Reason::Conflict => {}
+                outcome => return outcome.map(|_| ()),
+            }
+        }
     }
 }
 

@@ -30,22 +30,41 @@ pub(super) const WATCHED: [(&str, &str); 4] = [
     ("endpointslices", KEY),
 ];
 
-/// See the module.
-pub(super) struct Objects<'a>(pub(super) &'a Server);
+/// The objects during one pass. Updates are conditional on the version that was read.
+pub(super) struct Objects<'a> {
+    server: &'a Server,
+    /// Read once, so that what is derived from them cannot overwrite a newer version.
+    endpoints: Option<Value>,
+}
 
-impl Objects<'_> {
+impl<'a> Objects<'a> {
+    pub(super) fn read(server: &'a Server) -> Self {
+        let mut objects = Self {
+            server,
+            endpoints: None,
+        };
+        objects.endpoints = objects.get(ENDPOINTS, KEY);
+        objects
+    }
+
     fn get(&self, resource: Gvr<'_>, key: &str) -> Option<Value> {
         let folder = keys::folder(resource.group, resource.plural);
-        self.0.cache.bucket(&folder).get(key)?.tree().ok()
+        self.server.cache.bucket(&folder).get(key)?.tree().ok()
     }
 
     /// The addresses in the Endpoints.
     pub(super) fn addresses(&self) -> BTreeSet<IpAddr> {
-        let endpoints = self.get(ENDPOINTS, KEY).unwrap_or_default();
+        let endpoints = self.endpoints.as_ref().unwrap_or(&Value::Null);
         let addresses = items(&endpoints["subsets"][0]["addresses"]).iter();
         addresses
             .filter_map(|it| text(&it["ip"]).parse().ok())
             .collect()
+    }
+
+    /// The port in the Endpoints.
+    pub(super) fn port(&self) -> Option<u16> {
+        let port = self.endpoints.as_ref()?["subsets"][0]["ports"][0]["port"].as_u64()?;
+        u16::try_from(port).ok()
     }
 
     /// The port that the Service forwards to.
@@ -58,7 +77,7 @@ impl Objects<'_> {
         if self.get(CIDRS, NAME).is_some() {
             return Ok(false);
         }
-        let cidrs = self.0.shared().ranges.cidrs.iter();
+        let cidrs = self.server.shared().ranges.cidrs.iter();
         let cidrs: Vec<String> = cidrs.map(ToString::to_string).collect();
         let object = json!({"metadata": {"name": NAME}, "spec": {"cidrs": cidrs}});
         self.create(CIDRS, object).await
@@ -81,7 +100,7 @@ impl Objects<'_> {
             }
         };
         let found = self.get(SERVICES, KEY);
-        let cidr = self.0.shared().ranges.cidrs.first();
+        let cidr = self.server.shared().ranges.cidrs.first();
         let ip = cidr.map(|cidr| cidr.at(0).to_string()).unwrap_or_default();
         if found.is_none() && is_stuck {
             self.release_leaked(&ip).await?;
@@ -99,7 +118,7 @@ impl Objects<'_> {
         let address = self.get(ADDRESSES, ip).unwrap_or_default();
         let parent = &address["spec"]["parentRef"];
         if parent["namespace"] == NAMESPACE && parent["name"] == NAME {
-            self.0.delete_own(ADDRESSES, "", ip).await?;
+            self.server.delete_own(ADDRESSES, "", ip).await?;
         }
         Ok(())
     }
@@ -118,7 +137,7 @@ impl Objects<'_> {
             set_label(endpoints, "endpointslice.kubernetes.io/skip-mirror", "true");
             endpoints["subsets"] = json!([{"addresses": addresses, "ports": ports}]);
         };
-        let found = self.get(ENDPOINTS, KEY);
+        let found = self.endpoints.clone();
         let endpoints = self.ensure(ENDPOINTS, found, json!({}), repair).await;
 
         let family = if is_v4 { "IPv4" } else { "IPv6" };
@@ -149,7 +168,7 @@ impl Objects<'_> {
         if found.as_ref().is_none_or(is_usable) {
             return Ok(found);
         }
-        self.0.delete_own(resource, NAMESPACE, NAME).await?;
+        self.server.delete_own(resource, NAMESPACE, NAME).await?;
         Ok(None)
     }
 
@@ -171,12 +190,14 @@ impl Objects<'_> {
         if repaired == found {
             return Ok(false);
         }
-        let changed = self.0.change_own(resource, NAMESPACE, NAME, "", repair);
-        changed.await.map(|()| true)
+        self.server
+            .replace_own(resource, repaired)
+            .await
+            .map(|()| true)
     }
 
     async fn create(&self, resource: Gvr<'_>, object: Value) -> Result<bool> {
-        match self.0.create_own(resource, object).await {
+        match self.server.create_own(resource, object).await {
             // After AlreadyExists, the event of the other server's write starts the next pass.
             Err(status) if status.reason != Reason::AlreadyExists => Err(status),
             _ => Ok(true),
