@@ -1,5 +1,7 @@
 //! The flags of `kube-apiserver`: upstream's, as far as what they ask for exists.
 
+pub(crate) mod ignored;
+
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -93,7 +95,7 @@ pub struct Flags {
     /// How often old revisions of the store are compacted; 0 for never
     #[arg(long, default_value = "5m0s")]
     pub etcd_compaction_interval: String,
-    /// The encoding of objects in the store; not yet
+    /// The encoding of objects in the store
     #[arg(long, default_value = "application/vnd.kubernetes.protobuf")]
     pub storage_media_type: String,
     /// How long events are kept
@@ -122,7 +124,7 @@ pub struct Flags {
     /// The audiences that this server is
     #[arg(long, value_delimiter = ',')]
     pub api_audiences: Vec<String>,
-    /// Whether a token's service account has to be there still; not yet
+    /// Whether a token's service account has to be there still
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub service_account_lookup: bool,
     /// Where the keys of tokens are told
@@ -156,14 +158,14 @@ pub struct Flags {
     pub authorization_mode: Vec<String>,
 
     // Admission
-    /// Admission plugins beyond those that are on anyway
+    /// Admission plugins beyond the default ones; one that is not implemented logs a warning
     #[arg(long, value_delimiter = ',')]
     pub enable_admission_plugins: Vec<String>,
     /// Admission plugins that are not asked
     #[arg(long, value_delimiter = ',')]
     pub disable_admission_plugins: Vec<String>,
-    /// Whether pods may be privileged; not yet
-    #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    /// Whether containers may be privileged; Kubernetes' own default is false
+    #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub allow_privileged: bool,
 
     // Services
@@ -193,10 +195,10 @@ pub struct Flags {
     pub kubelet_preferred_address_types: Vec<String>,
 
     // The rest
-    /// Group versions and resources that are switched on or off, key=value; not yet
+    /// Group versions and resources that are switched on or off, key=value
     #[arg(long, value_delimiter = ',')]
     pub runtime_config: Vec<String>,
-    /// Features, key=value; not yet
+    /// Feature gates, name=bool
     #[arg(long, value_delimiter = ',')]
     pub feature_gates: Vec<String>,
     /// Requests that only read, at once; 0 for any number
@@ -217,7 +219,7 @@ pub struct Flags {
     /// The most that a request may take
     #[arg(long, default_value = "1m0s")]
     pub request_timeout: String,
-    /// Whether tokens of nodes that join are taken; not yet
+    /// Whether bootstrap tokens authenticate
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub enable_bootstrap_token_auth: bool,
     /// The certificate that is shown to extension API servers
@@ -229,10 +231,10 @@ pub struct Flags {
     /// Whether extension API servers are reached at their endpoints, instead of at the address of their service
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub enable_aggregator_routing: bool,
-    /// Whether the process can be profiled; not yet
+    /// Whether the process can be profiled
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub profiling: bool,
-    /// Whether reads are answered from memory; they always are
+    /// Whether reads are served from the watch cache
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub watch_cache: bool,
     /// How much is told in the log, from 0 on

@@ -8,7 +8,6 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::Parser as _;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
@@ -19,7 +18,7 @@ use crate::cache::{self, Cache};
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
 use crate::documents::VERSION;
-use crate::flags::{Flags, Options};
+use crate::flags::{Flags, Options, ignored};
 use crate::gate::Gate;
 use crate::kind::service::{self, Ranges};
 use crate::metrics::Metrics;
@@ -47,8 +46,8 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let options = match Options::try_parse_from(arguments) {
-        Ok(options) => options,
+    let (options, mut warnings) = match unenforced::parse::<Options>(arguments, &ignored::RULES) {
+        Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
             // Without a terminal there is nobody to tell.
@@ -63,6 +62,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     log(options.flags.v.max(1));
+    ignored::check(&options, &mut warnings);
+    warnings.log();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
         .enable_all()
@@ -151,6 +152,7 @@ pub async fn serve_on(
         &flags.enable_admission_plugins,
         &flags.disable_admission_plugins,
     )?
+    .with_privileged(flags.allow_privileged)
     .with_tolerations(DefaultTolerationSeconds {
         not_ready: flags.default_not_ready_toleration_seconds,
         unreachable: flags.default_unreachable_toleration_seconds,

@@ -68,6 +68,11 @@ impl Default for Settings {
 /// The loops, by the names of their accounts in `kube-system`.
 #[must_use]
 pub fn all(settings: Settings) -> Vec<(&'static str, Arc<dyn Loop>)> {
+    all_with(settings, true)
+}
+
+/// The same; `approves` says whether the CertificateSigningRequests of kubelets are approved automatically.
+pub(crate) fn all_with(settings: Settings, approves: bool) -> Vec<(&'static str, Arc<dyn Loop>)> {
     let feeds = &Feeds::default();
     let grace = settings.namespace_grace;
     let mut all: Vec<(&'static str, Arc<dyn Loop>)> = vec![
@@ -130,7 +135,7 @@ pub fn all(settings: Settings) -> Vec<(&'static str, Arc<dyn Loop>)> {
         ),
         (
             "certificate-controller",
-            Arc::new(Certificates::new(feeds, settings.signer)),
+            Arc::new(Certificates::new(feeds, settings.signer).with_approval(approves)),
         ),
         (
             "pod-garbage-collector",

@@ -38,6 +38,7 @@ const PENDING: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct Certificates {
     feeds: Feeds,
     signer: Option<Signer>,
+    approves: bool,
 }
 
 impl Certificates {
@@ -45,7 +46,16 @@ impl Certificates {
     #[must_use]
     pub fn new(feeds: &Feeds, signer: Option<Signer>) -> Self {
         let feeds = feeds.clone();
-        Self { feeds, signer }
+        Self {
+            feeds,
+            signer,
+            approves: true,
+        }
+    }
+
+    /// Sets whether the requests of kubelets are approved automatically.
+    pub(crate) fn with_approval(self, approves: bool) -> Self {
+        Self { approves, ..self }
     }
 
     async fn sync(&self, client: &Client, name: String) -> Result<Next, Error> {
@@ -72,7 +82,7 @@ impl Certificates {
         if !is_signed && !is("Denied") && !is("Failed") {
             if is("Approved") {
                 self.sign(client, &request).await?;
-            } else {
+            } else if self.approves {
                 self.approve(client, &request).await?;
             }
         }

@@ -1,5 +1,6 @@
 //! The flags of `kube-controller-manager`: upstream's, as far as what they ask for exists.
 
+pub(crate) mod names;
 #[cfg(test)]
 mod tests;
 
@@ -44,7 +45,7 @@ pub struct Flags {
     pub leader_elect_resource_name: String,
 
     // What runs
-    /// The controllers: * for all, a name for one, -name for all but one
+    /// The controllers: * for all, a name for one, -name to leave one out; an unknown name logs a warning
     #[arg(
         long,
         default_value = "*",
@@ -98,7 +99,7 @@ pub struct Flags {
     /// The certificates by which pods know the server
     #[arg(long)]
     pub root_ca_file: Option<PathBuf>,
-    /// The key of tokens; the API server signs them
+    /// The key that signs legacy service account tokens
     #[arg(long)]
     pub service_account_private_key_file: Option<PathBuf>,
     /// The authority that signs requests for certificates
@@ -128,10 +129,25 @@ fn duration(text: &str) -> Result<Duration, String> {
 }
 
 impl Flags {
-    /// Whether a controller of this name runs.
+    /// Whether a controller of this name runs; `--controllers` may call it by its older name.
     #[must_use]
     pub fn is_enabled(&self, name: &str) -> bool {
-        let has = |wanted: &str| self.controllers.iter().any(|found| found == wanted);
-        !has(&format!("-{name}")) && (has(name) || has("*"))
+        let has = |sign: &str, wanted: &str| {
+            let mut given = self
+                .controllers
+                .iter()
+                .filter_map(|given| given.strip_prefix(sign));
+            given.any(|given| names::canonical(given).unwrap_or(given) == wanted)
+        };
+        if name == names::CSR {
+            return names::CSR_PARTS.iter().any(|part| self.is_enabled(part));
+        }
+        let whole = if names::CSR_PARTS.contains(&name) {
+            names::CSR
+        } else {
+            name
+        };
+        let is_disabled = has("-", name) || has("-", whole);
+        !is_disabled && (has("", name) || has("", whole) || has("", "*"))
     }
 }

@@ -9,7 +9,6 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use clap::Parser as _;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use reconcile::election::Election;
@@ -17,11 +16,12 @@ use reconcile::{Loop, supervise};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
+use crate::Settings;
+use crate::all::all_with;
 use crate::certificates::Signer;
-use crate::flags::Flags;
+use crate::flags::{Flags, names};
 use crate::node_ipam::Range;
 use crate::node_lifecycle::{self, zones::Rates};
-use crate::{Settings, all};
 
 /// Why the process ends.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -29,8 +29,8 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let flags = match Flags::try_parse_from(arguments) {
-        Ok(flags) => flags,
+    let (flags, mut warnings) = match unenforced::parse::<Flags>(arguments, &names::RULES) {
+        Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
             // Without a terminal there is nobody to tell.
@@ -51,6 +51,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     log(flags.v);
+    names::check(&flags, &mut warnings);
+    warnings.log();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build();
@@ -105,7 +107,7 @@ async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
     let (config, client) = (&config, &client);
     let work = |stop: CancellationToken| async move {
         let mut running = tokio::task::JoinSet::new();
-        for (account, one) in all(settings) {
+        for (account, one) in all_with(settings, flags.is_enabled(names::CSR_APPROVING)) {
             if !flags.is_enabled(one.name()) {
                 continue;
             }
@@ -187,7 +189,8 @@ fn settings(flags: &Flags) -> Result<Settings, Failure> {
     let signer = flags
         .cluster_signing_cert_file
         .clone()
-        .zip(flags.cluster_signing_key_file.clone());
+        .zip(flags.cluster_signing_key_file.clone())
+        .filter(|_| flags.is_enabled(names::CSR_SIGNING));
     Ok(Settings {
         root_ca,
         cluster_cidrs,

@@ -7,10 +7,19 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use store::config::{LogConfig, LogLevel};
 use store::logging::{self, Json};
+use unenforced::{Rule, no_effect};
 
 use crate::grpc::Flags as ProxyFlags;
 use crate::tcp::Flags as GatewayFlags;
 use crate::{grpc, tcp};
+
+/// The flags that have no effect.
+#[rustfmt::skip]
+const RULES: [Rule; 3] = [
+    no_effect("permit-without-stream", "members are pinged only while a request is open"),
+    no_effect("enable-pprof", "/debug/pprof is not served"),
+    no_effect("grpc-keepalive-min-time", "a client that pings more often is not disconnected"),
+];
 
 /// etcd server
 #[derive(Parser)]
@@ -47,8 +56,8 @@ enum Start {
 
 /// Runs the command line; what it says is wrong ends with exit code 1, as by Go's library.
 pub(crate) fn run(arguments: &[String]) -> ExitCode {
-    let cli = match Cli::try_parse_from(arguments) {
-        Ok(cli) => cli,
+    let (cli, mut warnings) = match unenforced::parse::<Cli>(arguments, &RULES) {
+        Ok(parsed) => parsed,
         Err(error) if error.use_stderr() => return refuse(error.render()),
         Err(help) => {
             // Nobody is there to read it.
@@ -68,6 +77,21 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
     if let Err(error) = logging::install(&log) {
         return refuse(error);
     }
+    match &cli.command {
+        Command::Gateway { .. } if !warnings.is_given("discovery-srv") => warnings.add_given(
+            "trusted-ca-file",
+            "the gateway does not terminate TLS; the file only verifies members that --discovery-srv finds",
+        ),
+        Command::Gateway { .. } => {}
+        Command::GrpcProxy { flags, .. } => flags.warn_of_unused(&mut warnings),
+    }
+    if !warnings.is_given("discovery-srv") {
+        warnings.add_given(
+            "discovery-srv-name insecure-discovery",
+            "without --discovery-srv the members are those of --endpoints",
+        );
+    }
+    warnings.log();
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

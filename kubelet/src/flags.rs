@@ -3,6 +3,7 @@
 //! Names and defaults are upstream's (`cmd/kubelet/app/options`, `kubelet.config.k8s.io/v1beta1`).
 
 mod file;
+pub(crate) mod ignored;
 #[cfg(test)]
 mod tests;
 

@@ -5,27 +5,27 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
+use unenforced::Warnings;
 
-use crate::flags::{File, Flags};
+use crate::flags::{File, Flags, ignored};
 use crate::settings::Settings;
 
 /// Runs until a signal comes. Containers go on afterwards.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let flags = match Flags::try_parse_from(arguments) {
-        Ok(flags) => flags,
+    let (flags, warnings) = match unenforced::parse::<Flags>(arguments, &[]) {
+        Ok(parsed) => parsed,
         Err(error) => {
             // Without a stderr there is nobody to tell.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(1));
         }
     };
-    match start(&flags) {
+    match start(&flags, warnings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _ = writeln!(std::io::stderr(), "kubelet: {error}");
@@ -34,7 +34,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
 }
 
-fn start(flags: &Flags) -> Result<(), String> {
+fn start(flags: &Flags, mut warnings: Warnings) -> Result<(), String> {
     log(flags.v);
     let file = match &flags.config {
         Some(path) => File::read(path)?,
@@ -42,6 +42,9 @@ fn start(flags: &Flags) -> Result<(), String> {
     };
     let machine = rustix::system::uname();
     let settings = flags.settings(&file, &machine.nodename().to_string_lossy())?;
+    warnings.extend(&file.warnings);
+    ignored::check(&settings, &mut warnings);
+    warnings.log();
     check(&settings)?;
     let kubeconfig = flags.kubeconfig.as_deref();
     let kubeconfig = kubeconfig.ok_or("--kubeconfig is needed: it says where the API server is")?;

@@ -11,8 +11,12 @@ use std::sync::Arc;
 use clap::{ArgAction, Parser};
 use nftables::Prefix;
 use reconcile::{process, supervise};
+use unenforced::{Rule, no_effect};
 
 use crate::Proxy;
+
+/// The flags that have no effect.
+const RULES: [Rule; 1] = [no_effect("proxy-mode", "nftables is the only mode").unless("nftables")];
 
 /// The service proxy carries connections to Services on to their endpoints, on each node.
 #[derive(Debug, Parser)]
@@ -36,7 +40,7 @@ struct Flags {
     /// Masquerade pods, too
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     masquerade_all: bool,
-    /// How packets are changed; there is only nftables
+    /// The proxy mode
     #[arg(long, value_parser = ["nftables"], default_value = "nftables")]
     proxy_mode: String,
     /// Remove the rules of an earlier run, and end
@@ -50,8 +54,8 @@ struct Flags {
 /// Runs the command; the first argument is its name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let flags = match Flags::try_parse_from(arguments) {
-        Ok(flags) => flags,
+    let (flags, warnings) = match unenforced::parse::<Flags>(arguments, &RULES) {
+        Ok(parsed) => parsed,
         Err(error) => {
             // Without a terminal there is nobody to tell.
             let _ = error.print();
@@ -59,6 +63,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         }
     };
     process::log(flags.v);
+    warnings.log();
     process::run(async |stop| {
         if flags.cleanup {
             return Ok(crate::cleanup()?);

@@ -109,6 +109,9 @@ pub enum Error {
 ///
 /// If what is on disk cannot be read, or the socket cannot be listened on.
 pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Error> {
+    if let Some(registries) = &settings.images.registries {
+        image::check_registries(registries).log();
+    }
     let images = settings.root.join("images");
     let images = image::Images::open(&images, settings.images.clone()).await?;
     for archive in &settings.import {

@@ -1,6 +1,7 @@
-//! `KubeSchedulerConfiguration`, as far as what it asks for exists. What does not is refused by name, so that
-//! nobody believes it to be in force.
+//! `KubeSchedulerConfiguration`, as far as what it asks for exists. What does not is refused by name, or
+//! yields a warning.
 
+mod ignored;
 #[cfg(test)]
 mod tests;
 
@@ -9,7 +10,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
+use unenforced::Warnings;
 
 use crate::plugin::{self, Entry};
 use crate::profile::{DEFAULT, Profile};
@@ -90,19 +93,25 @@ struct File {
     extenders: Vec<Value>,
     // Known, and without meaning for a scheduler that is written otherwise.
     #[serde(default, rename = "parallelism")]
-    _parallelism: Value,
+    _parallelism: IgnoredAny,
     #[serde(default, rename = "enableProfiling")]
-    _profiling: Value,
+    _profiling: IgnoredAny,
     #[serde(default, rename = "enableContentionProfiling")]
-    _contention: Value,
+    _contention: IgnoredAny,
     #[serde(default, rename = "delayCacheUntilActive")]
-    _delay: Value,
+    _delay: IgnoredAny,
 }
 
 #[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct LeaderElection {
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct LeaderElection {
     leader_elect: Option<bool>,
+    // Of any type, since an invalid value is only worth a warning.
+    pub(crate) lease_duration: Value,
+    pub(crate) renew_deadline: Value,
+    pub(crate) retry_period: Value,
+    pub(crate) resource_name: Value,
+    pub(crate) resource_namespace: Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -151,11 +160,7 @@ impl Config {
     ///
     /// If it cannot be read, or asks for what is not there.
     pub fn open(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Open {
-            path: path.display().to_string(),
-            source,
-        })?;
-        Self::parse(&text)
+        Loaded::open(path).map(|loaded| loaded.config)
     }
 
     /// Reads the text of a file.
@@ -164,7 +169,30 @@ impl Config {
     ///
     /// As [`Config::open`].
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
+        Loaded::parse(text).map(|loaded| loaded.config)
+    }
+}
+
+/// A configuration, with the parts of its file that only the `kube-scheduler` command needs.
+#[derive(Default)]
+pub(crate) struct Loaded {
+    pub(crate) config: Config,
+    pub(crate) election: LeaderElection,
+    pub(crate) warnings: Warnings,
+}
+
+impl Loaded {
+    pub(crate) fn open(path: &Path) -> Result<Self, ConfigError> {
+        let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Open {
+            path: path.display().to_string(),
+            source,
+        })?;
+        Self::parse(&text)
+    }
+
+    fn parse(text: &str) -> Result<Self, ConfigError> {
         let file: File = serde_norway::from_str(text)?;
+        let warnings = ignored::check(&serde_norway::from_str(text).unwrap_or_default(), &file);
         let (version, kind) = (&file.api_version, &file.kind);
         if version != "kubescheduler.config.k8s.io/v1" || kind != "KubeSchedulerConfiguration" {
             let told = format!("no kind {kind:?} is registered for version {version:?}");
@@ -189,7 +217,7 @@ impl Config {
             });
         }
         let kubeconfig = file.client_connection.kubeconfig;
-        Ok(Self {
+        let config = Config {
             profiles,
             pauses: Pauses {
                 first: pause(file.pod_initial_backoff_seconds, usual.first),
@@ -197,6 +225,11 @@ impl Config {
             },
             kubeconfig: (!kubeconfig.is_empty()).then_some(kubeconfig),
             elects: file.leader_election.leader_elect,
+        };
+        Ok(Self {
+            config,
+            election: file.leader_election,
+            warnings,
         })
     }
 }
@@ -210,7 +243,10 @@ fn profile(written: Written, percentage: usize, is_only: bool) -> Result<Profile
         percentage: written.percentage_of_nodes_to_score.unwrap_or(percentage),
         ..Profile::default()
     };
-    for (point, set) in &written.plugins {
+    // A specific extension point overrides `multiPoint`.
+    let mut points: Vec<_> = written.plugins.iter().collect();
+    points.sort_by_key(|(point, _)| *point != "multiPoint");
+    for (point, set) in points {
         for plugin in &set.disabled {
             disable(&mut profile, point, &plugin.name)?;
         }

@@ -3,6 +3,18 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Parser};
+use unenforced::{Rule, no_effect};
+
+const NO_SERVER: &str = "health checks and metrics are not served";
+
+/// The flags that have no effect.
+pub(crate) const RULES: [Rule; 2] = [
+    no_effect("secure-port", NO_SERVER).unless("0"),
+    no_effect(
+        "bind-address authentication-kubeconfig authorization-kubeconfig",
+        NO_SERVER,
+    ),
+];
 
 /// The Kubernetes scheduler finds nodes for pods.
 #[derive(Clone, Debug, Parser)]
@@ -11,16 +23,16 @@ pub(crate) struct Flags {
     /// The configuration file
     #[arg(long)]
     pub(crate) config: Option<PathBuf>,
-    /// The file that says where the API server is, and who this is; also where it checks who may ask
+    /// The file that says where the API server is, and who this is
     #[arg(long)]
     pub(crate) kubeconfig: Option<PathBuf>,
     /// The address of the API server, instead of the one in that file
     #[arg(long)]
     pub(crate) master: Option<String>,
-    /// Known; nobody is asked for a login here
+    /// The kubeconfig for authenticating clients of the HTTPS port
     #[arg(long)]
     pub(crate) authentication_kubeconfig: Option<PathBuf>,
-    /// The same
+    /// The kubeconfig for authorizing clients of the HTTPS port
     #[arg(long)]
     pub(crate) authorization_kubeconfig: Option<PathBuf>,
 
@@ -46,7 +58,7 @@ pub(crate) struct Flags {
     /// The address for health checks
     #[arg(long, default_value = "0.0.0.0")]
     pub(crate) bind_address: std::net::IpAddr,
-    /// Their port; 0 for none. It is not served yet
+    /// Their port; 0 for none
     #[arg(long, default_value_t = 10259)]
     pub(crate) secure_port: u16,
     /// How much is logged

@@ -1,20 +1,23 @@
 //! `kube-scheduler` as a process: from its flags to its exit code.
 
+#[cfg(test)]
+mod tests;
+
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::Parser as _;
 use reconcile::election::Election;
 use reconcile::process::{self, Failure};
 use reconcile::{Loop, supervise};
 use tokio_util::sync::CancellationToken;
+use unenforced::Warnings;
 
 use crate::Scheduler;
-use crate::config::Config;
-use crate::flags::Flags;
+use crate::config::{LeaderElection, Loaded};
+use crate::flags::{Flags, RULES};
 
 /// The version of Kubernetes whose scheduler this stands for.
 const VERSION: &str = "v1.37.2";
@@ -22,8 +25,8 @@ const VERSION: &str = "v1.37.2";
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let flags = match Flags::try_parse_from(arguments) {
-        Ok(flags) => flags,
+    let (flags, warnings) = match unenforced::parse::<Flags>(arguments, &RULES) {
+        Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
             // Without a terminal there is nobody to tell.
@@ -40,14 +43,28 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     process::log(flags.v.max(1));
-    process::run(|stop| schedule(flags, stop))
+    process::run(|stop| schedule(flags, warnings, stop))
 }
 
-async fn schedule(flags: Flags, stop: CancellationToken) -> Result<(), Failure> {
-    let config = match &flags.config {
-        Some(path) => Config::open(path)?,
-        None => Config::default(),
+async fn schedule(
+    mut flags: Flags,
+    mut warnings: Warnings,
+    stop: CancellationToken,
+) -> Result<(), Failure> {
+    let loaded = match &flags.config {
+        Some(path) => Loaded::open(path)?,
+        None => Loaded::default(),
     };
+    let config = loaded.config;
+    warnings.extend(&loaded.warnings);
+    if config.kubeconfig.is_some() {
+        warnings.add_given(
+            "kubeconfig",
+            "clientConnection.kubeconfig of the config file is used",
+        );
+    }
+    merge_election(&mut flags, loaded.election, &mut warnings);
+    warnings.log();
     let of_file = config.kubeconfig.as_ref().map(Into::into);
     let kubeconfig = of_file.or_else(|| flags.kubeconfig.clone());
     let client = process::client(kubeconfig.as_deref(), flags.master.as_deref()).await?;
@@ -68,6 +85,56 @@ async fn schedule(flags: Flags, stop: CancellationToken) -> Result<(), Failure> 
         Err("leaderelection lost".into())
     } else {
         Ok(())
+    }
+}
+
+/// Takes from the config file the election settings that the command line does not give.
+fn merge_election(flags: &mut Flags, file: LeaderElection, warnings: &mut Warnings) {
+    for (name, field, value, place) in [
+        (
+            "lease-duration",
+            "leaseDuration",
+            file.lease_duration,
+            &mut flags.leader_elect_lease_duration,
+        ),
+        (
+            "renew-deadline",
+            "renewDeadline",
+            file.renew_deadline,
+            &mut flags.leader_elect_renew_deadline,
+        ),
+        (
+            "retry-period",
+            "retryPeriod",
+            file.retry_period,
+            &mut flags.leader_elect_retry_period,
+        ),
+        (
+            "resource-name",
+            "resourceName",
+            file.resource_name,
+            &mut flags.leader_elect_resource_name,
+        ),
+        (
+            "resource-namespace",
+            "resourceNamespace",
+            file.resource_namespace,
+            &mut flags.leader_elect_resource_namespace,
+        ),
+    ] {
+        let is_unset = value.is_null() || value == "" || value == "0s";
+        if is_unset || warnings.is_given(&format!("leader-elect-{name}")) {
+            continue;
+        }
+        match value.as_str() {
+            Some(text) if name.starts_with("resource") || duration(text).is_ok() => {
+                text.clone_into(place)
+            }
+            _ => warnings.add_field(
+                format_args!("leaderElection.{field}"),
+                format_args!("{value} is invalid, so {place} is used"),
+            ),
+        }
     }
 }
 

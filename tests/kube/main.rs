@@ -25,6 +25,7 @@ mod refusals;
 mod resume;
 mod rust;
 mod stored;
+mod unenforced;
 mod up;
 mod versions;
 mod wire;

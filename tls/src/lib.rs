@@ -36,7 +36,7 @@ pub use error::{Error, Rejected, told};
 pub use names::common_name_in;
 pub use server::{Server, ServerStream};
 pub use settings::{Allowed, Settings, Version};
-pub use suites::{Suite, parse_suites};
+pub use suites::{Suite, is_known_but_not_offered, parse_suites};
 
 #[cfg(test)]
 mod tests;

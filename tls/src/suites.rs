@@ -79,6 +79,12 @@ pub fn parse_suites<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Vec<
     names.into_iter().map(parse).collect()
 }
 
+/// Whether a suite may be named in a list, yet is never negotiated.
+#[must_use]
+pub fn is_known_but_not_offered(name: &str) -> bool {
+    NOT_OFFERED.contains(&name)
+}
+
 fn parse(name: &str) -> Result<Suite, Error> {
     // etcd takes the names that Go had for these two once.
     let full = match name {

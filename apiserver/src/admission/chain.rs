@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
+use super::privileged::DenyPrivileged;
 use super::quota::ResourceQuota;
 use super::request::Request;
 use super::{
@@ -214,6 +215,15 @@ impl Chain {
             if plugin.name() == tolerations::NAME {
                 *plugin = Box::new(times);
             }
+        }
+        self
+    }
+
+    /// The same, rejecting privileged containers unless they are allowed (`--allow-privileged`).
+    #[must_use]
+    pub fn with_privileged(mut self, is_allowed: bool) -> Self {
+        if !is_allowed {
+            self.plugins.insert(0, Box::new(DenyPrivileged));
         }
         self
     }

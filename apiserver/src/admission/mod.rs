@@ -24,6 +24,7 @@ pub mod pod_resize;
 pub mod pod_security;
 pub mod pod_topology;
 pub mod priority;
+mod privileged;
 pub mod quota;
 pub mod request;
 pub mod resources;

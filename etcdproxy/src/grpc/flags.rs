@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tls::{Settings, Version};
+use unenforced::Warnings;
 
 use crate::flags::{Members, duration, path};
 
@@ -27,7 +28,7 @@ pub(crate) struct Flags {
     /// keepalive timeout for client(grpc-proxy) connections (default 20s).
     #[arg(long, global = true, value_parser = duration, default_value = "20s")]
     pub(super) dial_keepalive_timeout: Duration,
-    /// Enable client(grpc-proxy) to send keepalive pings even with no active RPCs.
+    /// Ping members on idle connections too
     #[arg(long, global = true)]
     permit_without_stream: bool,
     /// advertise address to register (must be reachable by client)
@@ -42,7 +43,7 @@ pub(crate) struct Flags {
     /// string to prefix to all keys for namespacing requests
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub(super) namespace: String,
-    /// Enable runtime profiling data via HTTP server (there is none of Go's here)
+    /// Serve profiles over HTTP
     #[arg(long, global = true)]
     enable_pprof: bool,
     /// Data directory for persistent data
@@ -54,7 +55,7 @@ pub(crate) struct Flags {
     /// message receive limits in bytes (default value is math.MaxInt32)
     #[arg(long, global = true, default_value_t = i64::from(i32::MAX))]
     max_recv_bytes: i64,
-    /// Minimum interval duration that a client should wait before pinging proxy.
+    /// The shortest time allowed between two pings of a client
     #[arg(long, global = true, value_parser = duration, default_value = "5s")]
     pub(super) grpc_keepalive_min_time: Duration,
     /// Frequency duration of server-to-client ping to check if a connection is alive (0 to disable).
@@ -164,6 +165,25 @@ impl Flags {
             return Err("--experimental-enable-grpc-logging is not supported yet".to_owned());
         }
         Ok(())
+    }
+
+    /// Warns of the TLS flags that have no effect beside the others.
+    pub(crate) fn warn_of_unused(&self, warnings: &mut Warnings) {
+        if matches!(self.listen_tls(), Ok(None)) && !self.auto_tls {
+            warnings.add_given(
+                "client-crl-file listen-cipher-suites tls-min-version tls-max-version",
+                "without --cert-file or --auto-tls clients are served in plain text",
+            );
+            return;
+        }
+        for name in &self.listen_cipher_suites {
+            if tls::is_known_but_not_offered(name) {
+                warnings.add(
+                    format_args!("--listen-cipher-suites={name}"),
+                    "this suite is never offered",
+                );
+            }
+        }
     }
 
     fn names_suites(&self) -> bool {

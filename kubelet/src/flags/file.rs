@@ -1,4 +1,4 @@
-//! A `KubeletConfiguration`. Fields that this kubelet has no use for are passed over.
+//! A `KubeletConfiguration`. Fields that this kubelet has no use for yield warnings.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,7 +8,9 @@ use std::time::Duration;
 use api::quantity::Quantity;
 use k8s_openapi::api::core::v1::Taint;
 use serde::Deserialize;
+use unenforced::Warnings;
 
+use super::ignored;
 use crate::settings::Settings;
 use crate::thresholds::Thresholds;
 
@@ -46,6 +48,9 @@ pub struct File {
     system_reserved: BTreeMap<String, String>,
     kube_reserved: BTreeMap<String, String>,
     crash_loop_back_off: CrashLoopBackOff,
+    /// About the fields that have no effect.
+    #[serde(skip)]
+    pub(crate) warnings: Warnings,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -96,11 +101,64 @@ impl File {
                 )));
             }
         }
-        let file: Self = serde_json::from_value(tree).map_err(|error| fail(error.to_string()))?;
+        let mut file = Self::deserialize(&tree).map_err(|error| fail(error.to_string()))?;
         if let Some(least) = &file.eviction_hard {
             Thresholds::read(least).map_err(fail)?;
         }
+        file.warnings = file.check(&tree);
         Ok(file)
+    }
+
+    /// Finds the fields of `tree` that are not read, and the values that [`Self::apply`] skips.
+    fn check(&self, tree: &serde_json::Value) -> Warnings {
+        let mut warnings = Warnings::default();
+        warnings.add_fields::<Self>("", tree, ignored::FIELDS);
+        let signals = self
+            .eviction_hard
+            .iter()
+            .flat_map(BTreeMap::keys)
+            .map(String::as_str);
+        ignored::signals(
+            signals,
+            |signal| format!("config field evictionHard[{signal}]"),
+            &mut warnings,
+        );
+        for (field, reserved) in [
+            ("systemReserved", &self.system_reserved),
+            ("kubeReserved", &self.kube_reserved),
+        ] {
+            ignored::reservations(
+                reserved,
+                |name| format!("config field {field}.{name}"),
+                &mut warnings,
+            );
+        }
+        for (field, text) in [
+            (
+                "nodeStatusUpdateFrequency",
+                &self.node_status_update_frequency,
+            ),
+            (
+                "nodeStatusReportFrequency",
+                &self.node_status_report_frequency,
+            ),
+            (
+                "crashLoopBackOff.maxContainerRestartPeriod",
+                &self.crash_loop_back_off.max_container_restart_period,
+            ),
+        ] {
+            // `0s` is how Go writes an unset duration.
+            if let Some(Err(error)) = text.as_deref().filter(|text| *text != "0s").map(duration) {
+                warnings.add_field(field, format_args!("{error}; the default is used"));
+            }
+        }
+        let half = match (&self.tls_cert_file, &self.tls_private_key_file) {
+            (Some(_), None) => "tlsCertFile",
+            (None, Some(_)) => "tlsPrivateKeyFile",
+            _ => return warnings,
+        };
+        warnings.add_field(half, "a certificate and its key are both needed");
+        warnings
     }
 
     /// Puts what it says into settings.

@@ -38,6 +38,7 @@ pub use error::Error;
 use layer::Layer;
 use manifest::Platform;
 use reference::{Reference, is_digest};
+pub(crate) use registry::ignored::check as check_registries;
 pub use service::Service;
 use store::Store;
 use table::ImageRecord;

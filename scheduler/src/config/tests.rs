@@ -74,3 +74,17 @@ fn what_is_not_there_is_refused_by_name() {
     }
     assert!(parse("unknown: 1").unwrap_err().contains("unknown"));
 }
+
+#[test]
+fn a_specific_extension_point_overrides_multi_point() {
+    let config = parse(
+        "profiles:
+- plugins:
+    multiPoint: {enabled: [{name: NodePorts}], disabled: [{name: NodeName}]}
+    filter: {disabled: [{name: NodePorts}], enabled: [{name: NodeName}]}
+",
+    )
+    .unwrap();
+    assert!(!entry(&config.profiles[0], "NodePorts").filters);
+    assert!(entry(&config.profiles[0], "NodeName").filters);
+}

@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::{NodeAffinity as Added, TopologySpreadConstraint
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use unenforced::Warnings;
 
 use super::inter_pod_affinity::InterPodAffinity;
 use super::node_affinity::{AddedAffinity, NodeAffinity};
@@ -113,6 +114,19 @@ pub fn configured(name: &str, arguments: &Value) -> Result<Arc<dyn Plugin>, Stri
         }
         _ => return Err(format!("the plugin {name} takes no arguments here")),
     })
+}
+
+/// Warns of the arguments that [`configured`] does not read; `prefix` is their path in the file.
+pub(crate) fn warn_of_unread(name: &str, arguments: &Value, prefix: &str, warnings: &mut Warnings) {
+    let add_fields = match name {
+        "NodeResourcesFit" => Warnings::add_fields::<FitArgs>,
+        "NodeResourcesBalancedAllocation" => Warnings::add_fields::<BalancedArgs>,
+        "PodTopologySpread" => Warnings::add_fields::<SpreadArgs>,
+        "InterPodAffinity" => Warnings::add_fields::<InterPodArgs>,
+        "NodeAffinity" => Warnings::add_fields::<NodeAffinityArgs>,
+        _ => return,
+    };
+    add_fields(warnings, prefix, arguments, &[]);
 }
 
 fn read<T: DeserializeOwned>(name: &str, arguments: &Value) -> Result<T, String> {

@@ -34,6 +34,8 @@ pub(super) fn read(path: &Path) -> Result<Settings, Error> {
             set(&mut settings, at, flag, found)?;
         }
     }
+    let tree = serde_json::to_value(&root).unwrap_or_default();
+    settings.unknown_keys = super::ignored::unknown_keys(&tree);
     Ok(settings)
 }
 

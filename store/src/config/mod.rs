@@ -15,6 +15,7 @@ mod file;
 pub mod flags;
 pub mod gates;
 mod help;
+mod ignored;
 mod parse;
 mod quote;
 mod rotation;

@@ -3,7 +3,7 @@
 use super::settings::Settings;
 use super::typed::{Config, LogConfig};
 use super::value::{is_switch, parse_bool};
-use super::{Error, Loudness, Notice, environment, file, flags, quote, validate};
+use super::{Error, Loudness, Notice, environment, file, flags, ignored, quote, validate};
 
 /// What came of the command line.
 #[derive(Debug)]
@@ -69,6 +69,7 @@ fn steps(
     }
     *log = validate::logging(&settings)?;
     validate::check(&settings, notices)?;
+    ignored::check(&settings, notices);
     Config::new(settings, log.clone(), notices)
 }
 

@@ -10,6 +10,8 @@ use super::value::{self, Value};
 pub(super) struct Settings {
     values: Vec<Value>,
     given: Vec<bool>,
+    /// The keys of the config file that name no setting.
+    pub(super) unknown_keys: Vec<String>,
 }
 
 impl Settings {
@@ -24,6 +26,7 @@ impl Settings {
         Self {
             values,
             given: vec![false; flags::ALL.len()],
+            unknown_keys: Vec::new(),
         }
     }
 

@@ -103,7 +103,11 @@ fn read(text: &str, directory: &Path, host: &str) -> Result<Vec<Endpoint>, Strin
     }
     match file.get("server").and_then(Value::as_str) {
         Some(server) => endpoints.extend(endpoint(server, &file, directory, host)?),
-        None => endpoints.extend(own(host)),
+        None => {
+            for own in own(host) {
+                endpoints.extend(endpoint(&own.url, &file, directory, host)?);
+            }
+        }
     }
     Ok(endpoints)
 }

@@ -6,6 +6,7 @@
 
 mod access;
 mod hosts;
+pub(super) mod ignored;
 mod remote;
 
 use std::sync::Arc;

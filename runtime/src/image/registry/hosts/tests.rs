@@ -90,3 +90,31 @@ fn a_wrong_file_is_told() {
         assert!(read(wrong, Path::new("/"), "x").is_err(), "{wrong}");
     }
 }
+
+#[test]
+fn top_level_options_without_a_server_apply_to_the_registry_itself() {
+    let found = read("ca = \"own.pem\"", Path::new("/certs"), "registry.example").unwrap();
+    assert_eq!(urls(&found), ["https://registry.example/v2"]);
+    assert_eq!(found[0].authorities, [Path::new("/certs/own.pem")]);
+    assert!(!found[0].mirror);
+}
+
+#[test]
+fn what_is_not_read_yields_a_warning() {
+    let root = tempfile::tempdir().unwrap();
+    let text = "server = 'https://a'\nskip_verify = 'yes'\nca = ['a.crt']\n\
+        [host.'https://m']\nclient = 'c.pem'\noverride_path = true\nheader = { x = ['1'] }";
+    for (name, text) in [("a/hosts.toml", text), ("a/a.crt", ""), ("b/ca.crt", "")] {
+        let path = root.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    let warnings = crate::image::check_registries(root.path());
+    let lines = warnings.lines().join("\n");
+    assert_eq!(
+        lines.replace(root.path().to_str().unwrap(), ""),
+        "/a/hosts.toml: host.\"https://m\".client has no effect: no client certificate is sent to the registry\n\
+         /a/hosts.toml: skip_verify has no effect: its value has the wrong type or place\n\
+         /b/ca.crt has no effect: only certificates that a hosts.toml names as ca are read"
+    );
+}

@@ -1,0 +1,91 @@
+//! The flags of `kube-apiserver` that have no effect, always or beside the others that are given.
+
+use unenforced::{Rule, Warnings, no_effect};
+
+use super::Options;
+use crate::admission::Chain;
+
+#[rustfmt::skip]
+pub(crate) const RULES: [Rule; 7] = [
+    no_effect("runtime-config", "the default API groups, versions and resources are served, and no others"),
+    no_effect("feature-gates", "no feature can be switched on or off"),
+    no_effect("enable-bootstrap-token-auth", "bootstrap tokens are rejected").unless("false"),
+    no_effect("service-account-lookup", "the token of a deleted service account is always rejected").unless("true"),
+    no_effect("storage-media-type", "built-in kinds are stored as protobuf, custom resources as JSON").unless("application/vnd.kubernetes.protobuf"),
+    no_effect("profiling", "/debug/pprof is not served").unless("false"),
+    no_effect("watch-cache", "reads are always served from the watch cache").unless("true"),
+];
+
+/// Adds the warnings that depend on values and on other flags.
+pub(crate) fn check(options: &Options, warnings: &mut Warnings) {
+    let flags = &options.flags;
+    // An invalid list stops the server later, with its own error.
+    if let Ok(chain) = Chain::new(
+        &flags.enable_admission_plugins,
+        &flags.disable_admission_plugins,
+    ) {
+        for name in chain.absent() {
+            warnings.add(
+                format_args!("--enable-admission-plugins={name}"),
+                "the plugin is not implemented, so requests are admitted without it",
+            );
+        }
+    }
+    for name in &flags.tls_cipher_suites {
+        if tls::is_known_but_not_offered(name) {
+            warnings.add(
+                format_args!("--tls-cipher-suites={name}"),
+                "this suite is never offered",
+            );
+        }
+    }
+    if let Some(old @ ("VersionTLS10" | "VersionTLS11")) = flags.tls_min_version.as_deref() {
+        warnings.add(
+            format_args!("--tls-min-version={old}"),
+            "the oldest version served is TLS 1.2",
+        );
+    }
+    if flags.tls_cert_file.is_some() != flags.tls_private_key_file.is_some() {
+        warnings.add_given(
+            "tls-cert-file tls-private-key-file",
+            "a certificate and its key are both needed; the one in --cert-dir is served, self-signed if there is none",
+        );
+    }
+    if !flags
+        .etcd_servers
+        .iter()
+        .any(|url| url.starts_with("https:"))
+    {
+        warnings.add_given(
+            "etcd-cafile etcd-certfile etcd-keyfile",
+            "no URL of --etcd-servers is https, so the connection to the store is not encrypted",
+        );
+    }
+    if flags.requestheader_client_ca_file.is_none() {
+        warnings.add_given(
+            "requestheader-allowed-names requestheader-username-headers requestheader-group-headers \
+             requestheader-extra-headers-prefix",
+            "without --requestheader-client-ca-file no front proxy is trusted",
+        );
+    }
+    let issuer = flags.service_account_issuer.first();
+    if issuer.is_none() || flags.service_account_signing_key_file.is_none() {
+        warnings.add_given(
+            "service-account-signing-key-file service-account-max-token-expiration \
+             service-account-extend-token-expiration",
+            "tokens are issued only with both --service-account-issuer and --service-account-signing-key-file",
+        );
+    }
+    if !issuer.is_some_and(|issuer| issuer.starts_with("https://")) {
+        warnings.add_given(
+            "service-account-jwks-uri",
+            "OIDC discovery is served only if --service-account-issuer is an https URL",
+        );
+    }
+    if options.endpoint_reconciler_type != "master-count" {
+        warnings.add_given(
+            "apiserver-count",
+            "only --endpoint-reconciler-type=master-count uses it",
+        );
+    }
+}

@@ -1,0 +1,127 @@
+//! The flags and `KubeletConfiguration` fields that have no effect.
+
+use std::collections::BTreeMap;
+
+use api::quantity::Quantity;
+use unenforced::{Rule, Warnings, no_effect};
+
+use crate::settings::Settings;
+
+/// What happens instead of the fields that [`super::File`] does not read. Any other gets a generic warning.
+#[rustfmt::skip]
+pub(super) const FIELDS: &[Rule] = &[
+    // The HTTPS server.
+    no_effect("authentication.webhook.enabled", "bearer tokens are always checked by a TokenReview").unless("true"),
+    no_effect("authentication.webhook.cacheTTL", "TokenReviews are cached for 2m").unless("2m0s"),
+    no_effect("authorization.mode", "every request is checked by a SubjectAccessReview").unless("Webhook"),
+    no_effect("authorization.webhook.cacheAuthorizedTTL", "an approval is cached for 5m").unless("5m0s"),
+    no_effect("authorization.webhook.cacheUnauthorizedTTL", "a denial is cached for 30s").unless("30s"),
+    no_effect("tlsMinVersion", "TLS 1.2 and 1.3 are served").unless("VersionTLS12"),
+    no_effect("tlsCipherSuites", "the default AEAD cipher suites are offered"),
+    no_effect("rotateCertificates", "the client certificate of the kubeconfig is not renewed").unless("false"),
+    no_effect("serverTLSBootstrap", "the serving certificate is tlsCertFile, or self-signed").unless("false"),
+    no_effect("readOnlyPort", "there is no unauthenticated port").unless("0"),
+    no_effect("healthzBindAddress", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
+    no_effect("enableServer enableDebuggingHandlers enableSystemLogHandler", "logs, exec, attach, port-forward and /logs are always served to authorized clients").unless("true"),
+    no_effect("enableProfilingHandler enableDebugFlagsHandler enableContentionProfiling enableSystemLogQuery", "this handler is not served").unless("false"),
+    no_effect("streamingConnectionIdleTimeout", "the kubelet does not close idle streams"),
+    // Isolation and resources.
+    no_effect("cgroupDriver", "cgroups are managed through cgroupfs").unless("cgroupfs"),
+    no_effect("kubeletCgroups systemCgroups kubeReservedCgroup systemReservedCgroup enforceNodeAllocatable qosReserved", "reservations lower the node's allocatable resources; no cgroup enforces them").unless("none"),
+    no_effect("cpuManagerPolicy cpuManagerPolicyOptions cpuManagerReconcilePeriod reservedSystemCPUs topologyManagerPolicy topologyManagerPolicyOptions topologyManagerScope", "containers are not pinned to CPUs or NUMA nodes").unless("none"),
+    no_effect("memoryManagerPolicy reservedMemory", "memory is not pinned to NUMA nodes").unless("None"),
+    no_effect("cpuCFSQuota", "CPU limits are always enforced").unless("true"),
+    no_effect("cpuCFSQuotaPeriod", "the period is 100ms").unless("100ms"),
+    no_effect("podPidsLimit", "the processes of a pod are not limited").unless("-1"),
+    no_effect("podsPerCore", "only maxPods limits the number of pods").unless("0"),
+    no_effect("failSwapOn", "the kubelet starts whether or not swap is on").unless("false"),
+    no_effect("memorySwap", "the swap of containers cannot be configured"),
+    no_effect("allowedUnsafeSysctls", "pods with unsafe sysctls are rejected"),
+    no_effect("protectKernelDefaults", "kernel tunables are not checked").unless("false"),
+    // Eviction, images and logs.
+    no_effect("evictionSoft evictionSoftGracePeriod evictionMaxPodGracePeriod evictionMinimumReclaim", "only evictionHard evicts pods"),
+    no_effect("evictionPressureTransitionPeriod", "a pressure condition lasts 5m").unless("5m0s"),
+    no_effect("mergeDefaultEvictionSettings", "a signal that evictionHard omits has no threshold").unless("false"),
+    no_effect("imageGCHighThresholdPercent", "unused images are deleted when the disk is 85% full").unless("85"),
+    no_effect("imageGCLowThresholdPercent", "unused images are deleted until the disk is 80% full").unless("80"),
+    no_effect("imageMinimumGCAge", "unused images are kept for at least 2m").unless("2m0s"),
+    no_effect("imageMaximumGCAge", "images are not deleted by age"),
+    no_effect("registryPullQPS registryBurst maxParallelImagePulls", "image pulls are not rate-limited").unless("0"),
+    no_effect("imageServiceEndpoint", "images are pulled through containerRuntimeEndpoint"),
+    no_effect("containerLogMaxSize", "a log is rotated at 10Mi").unless("10Mi"),
+    no_effect("containerLogMaxFiles", "a container keeps 5 log files").unless("5"),
+    // The rest.
+    no_effect("featureGates", "no feature can be switched on or off"),
+    no_effect("shutdownGracePeriod shutdownGracePeriodCriticalPods shutdownGracePeriodByPodPriority", "pods are not stopped when the machine shuts down"),
+    no_effect("staticPodURL staticPodURLHeader httpCheckFrequency", "static pods come from staticPodPath only"),
+    no_effect("fileCheckFrequency", "staticPodPath is watched, and read every 20s").unless("20s"),
+    no_effect("syncFrequency volumeStatsAggPeriod", "the interval is fixed"),
+    no_effect("runtimeRequestTimeout", "requests to the runtime time out after 2m").unless("2m0s"),
+    no_effect("kubeAPIQPS kubeAPIBurst eventRecordQPS eventBurst", "requests to the API server are not rate-limited").unless("0"),
+    no_effect("providerID", "the Node's spec.providerID is not set"),
+    no_effect("logging", "the log is text on stderr, and -v sets its level").unless("0"),
+];
+
+const SHARED_DISK: &str = "images count towards nodefs, whose thresholds apply";
+
+/// Warns of the eviction signals that are skipped; `setting` names one in the form of its source.
+pub(super) fn signals<'a>(
+    signals: impl Iterator<Item = &'a str>,
+    setting: impl Fn(&str) -> String,
+    warnings: &mut Warnings,
+) {
+    for signal in signals {
+        if signal.starts_with("imagefs.") || signal.starts_with("containerfs.") {
+            warnings.add(setting(signal), SHARED_DISK);
+        }
+    }
+}
+
+/// Warns of the reservations that are skipped; `setting` names one in the form of its source.
+pub(super) fn reservations(
+    reserved: &BTreeMap<String, String>,
+    setting: impl Fn(&str) -> String,
+    warnings: &mut Warnings,
+) {
+    for (name, amount) in reserved {
+        let is_allocatable = matches!(
+            name.as_str(),
+            "cpu" | "memory" | "ephemeral-storage" | "pods"
+        ) || name.starts_with("hugepages-");
+        if !is_allocatable {
+            warnings.add(setting(name), "this resource cannot be reserved");
+        } else if Quantity::parse(amount).is_err() {
+            warnings.add(
+                setting(name),
+                format_args!("{amount:?} is not a quantity, so nothing is reserved"),
+            );
+        }
+    }
+}
+
+/// Adds the warnings that depend on the values of flags, and on the settings as a whole.
+pub(crate) fn check(settings: &Settings, warnings: &mut Warnings) {
+    let thresholds = warnings.values("eviction-hard").join(",");
+    signals(
+        thresholds.split(','),
+        |signal| format!("--eviction-hard={signal}"),
+        warnings,
+    );
+    for flag in ["system-reserved", "kube-reserved"] {
+        // An invalid list has stopped the kubelet already.
+        let reserved = super::pairs(warnings.values(flag), flag).unwrap_or_default();
+        reservations(&reserved, |name| format!("--{flag}={name}"), warnings);
+    }
+    if !settings.cgroups_per_qos && !settings.cgroup_root.is_empty() {
+        warnings.add(
+            "--cgroup-root (cgroupRoot)",
+            "with --cgroups-per-qos=false the runtime chooses the cgroups",
+        );
+    }
+    if !settings.register_node && !settings.taints.is_empty() {
+        warnings.add(
+            "--register-with-taints (registerWithTaints)",
+            "with --register-node=false no Node is created",
+        );
+    }
+}

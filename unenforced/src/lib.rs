@@ -1,0 +1,107 @@
+//! Warnings about flags and config fields that are accepted but have no effect.
+//!
+//! A role declares them in a table of [`Rule`]s. [`parse`] marks them in `--help` and finds those on the command
+//! line, [`Warnings::add_fields`] finds those of a config file, and [`Warnings::log`] reports them at start. What
+//! depends on a value or on another flag is added with [`Warnings::add`] or [`Warnings::add_given`].
+
+mod fields;
+mod flags;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+pub use flags::parse;
+
+/// Settings that have no effect, for one reason.
+#[derive(Clone, Copy, Debug)]
+pub struct Rule {
+    names: &'static str,
+    instead: &'static str,
+    unless: Option<&'static str>,
+}
+
+/// Declares that settings have no effect. `names` are separated by spaces: flags without their dashes, or dotted
+/// paths of config fields, each of which covers the fields below it. `instead` says what happens.
+#[must_use]
+pub const fn no_effect(names: &'static str, instead: &'static str) -> Rule {
+    Rule {
+        names,
+        instead,
+        unless: None,
+    }
+}
+
+impl Rule {
+    /// Names the value that asks for what happens anyway, and so needs no warning.
+    #[must_use]
+    pub const fn unless(mut self, value: &'static str) -> Self {
+        self.unless = Some(value);
+        self
+    }
+
+    fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.names.split_whitespace()
+    }
+}
+
+/// The warnings of one process.
+#[derive(Clone, Debug, Default)]
+pub struct Warnings {
+    /// The flags on the command line, with their values.
+    given: BTreeMap<String, Vec<String>>,
+    lines: Vec<String>,
+}
+
+impl Warnings {
+    /// Adds a warning; `setting` is the subject of the sentence.
+    pub fn add(&mut self, setting: impl Display, instead: impl Display) {
+        self.lines
+            .push(format!("{setting} has no effect: {instead}"));
+    }
+
+    /// Adds a warning about a config field.
+    pub fn add_field(&mut self, path: impl Display, instead: impl Display) {
+        self.add(format_args!("config field {path}"), instead);
+    }
+
+    /// Adds a warning for each of these flags, separated by spaces, that is on the command line.
+    pub fn add_given(&mut self, names: &str, instead: &str) {
+        for name in names.split_whitespace() {
+            if self.is_given(name) {
+                self.add(format_args!("--{name}"), instead);
+            }
+        }
+    }
+
+    /// Whether a flag is on the command line with a value that is not empty.
+    #[must_use]
+    pub fn is_given(&self, name: &str) -> bool {
+        self.values(name).iter().any(|value| !value.is_empty())
+    }
+
+    /// The values of a flag as the command line has them.
+    #[must_use]
+    pub fn values(&self, name: &str) -> &[String] {
+        self.given.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// Adds the warnings of another source.
+    pub fn extend(&mut self, other: &Self) {
+        self.lines.extend_from_slice(&other.lines);
+    }
+
+    /// The warnings, in the order in which they were added.
+    #[must_use]
+    pub fn lines(&self) -> &[String] {
+        &self.lines
+    }
+
+    /// Logs each at WARN.
+    pub fn log(&self) {
+        for line in &self.lines {
+            tracing::warn!("{line}");
+        }
+    }
+}
