@@ -31,7 +31,7 @@ use apiserver::storage::route;
 use clap::Parser as _;
 use k8s_openapi::api::core::v1::Node;
 use kube::Api;
-use kube::runtime::wait::await_condition;
+use reconcile::informer::wait_for;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
@@ -371,12 +371,11 @@ impl Up {
                 tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
             }
             let nodes: Api<Node> = Api::all(client);
-            if await_condition(nodes, &name, is_ready).await.is_ok() {
-                let took = began.elapsed().as_secs_f64();
-                say(&format!(
-                    "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
-                ));
-            }
+            wait_for(nodes, &name, |node| is_ready(node).then_some(())).await;
+            let took = began.elapsed().as_secs_f64();
+            say(&format!(
+                "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
+            ));
         });
         Ok(Running { stop, parts })
     }

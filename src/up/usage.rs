@@ -8,9 +8,8 @@ use std::sync::Arc;
 use apiserver::aggregate::{self, Inner};
 use apiserver::server::Server;
 use k8s_openapi::api::rbac::v1::ClusterRole;
-use kube::runtime::wait::await_condition;
-use kube::runtime::wait::conditions::is_deleted;
 use kube::{Api, ResourceExt as _};
+use reconcile::informer::wait_for;
 use reconcile::run::until;
 use reconcile::{Error, call};
 use serde_json::json;
@@ -78,8 +77,8 @@ async fn keep_readers(server: &Arc<Server>) -> Result<(), Error> {
         made => drop(made?),
     }
     let roles: Api<ClusterRole> = Api::all(admin);
-    let uid = roles.get(READERS).await?.uid().unwrap_or_default();
-    let gone = await_condition(roles, READERS, is_deleted(&uid)).await;
-    gone.map(|_| ())
-        .map_err(|error| Error::Malformed(error.to_string()))
+    let uid = roles.get(READERS).await?.uid();
+    let is_deleted = |role: Option<&ClusterRole>| role.is_none_or(|role| role.uid() != uid);
+    wait_for(roles, READERS, |role| is_deleted(role).then_some(())).await;
+    Ok(())
 }
