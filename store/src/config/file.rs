@@ -1,4 +1,4 @@
-//! The configuration file: YAML, of which JSON is a part.
+//! The configuration file: YAML, of which JSON is a part; see [`super::yaml`].
 //!
 //! Names are those of the flags, save for a few that stand in sections. Values are typed: a
 //! number where a number belongs, a list for `log-outputs`, and durations as whole nanoseconds.
@@ -8,19 +8,21 @@ use super::flags::{self, File, Flag};
 use super::settings::Settings;
 use super::url::Url;
 use super::value::{self, Kind, Value};
-use super::{Error, quote};
-use serde_norway::{Mapping, Value as Yaml};
+use super::{Error, quote, yaml};
+use serde_json::Value as Yaml;
 use std::path::Path;
+
+type Mapping = serde_json::Map<String, Yaml>;
 
 /// Reads a file over the defaults.
 pub(super) fn read(path: &Path) -> Result<Settings, Error> {
-    let text = std::fs::read_to_string(path).map_err(|error| {
+    let bytes = std::fs::read(path).map_err(|error| {
         let why = crate::config::file::os_error(&error);
         Error::Invalid(format!("open {}: {why}", path.display()))
     })?;
     let mut settings = Settings::new();
-    let root = match serde_norway::from_str::<Yaml>(&text) {
-        Ok(Yaml::Mapping(root)) => root,
+    let root = match yaml::parse(&bytes) {
+        Ok(Yaml::Object(root)) => root,
         Ok(Yaml::Null) => return Ok(settings),
         Ok(other) => return Err(mismatch(&other, "Go value of type embed.configYAML")),
         Err(error) => {
@@ -56,7 +58,7 @@ fn place<'a>(flag: &Flag, root: &'a Mapping) -> Result<Option<&'a Yaml>, Error> 
         File::Same => entry(root, flag.name),
         File::In(section, name) => match entry(root, section) {
             None | Some(Yaml::Null) => None,
-            Some(Yaml::Mapping(section)) => entry(section, name),
+            Some(Yaml::Object(section)) => entry(section, name),
             Some(other) => {
                 let target = match section {
                     "discovery-config" => {
@@ -75,14 +77,12 @@ fn place<'a>(flag: &Flag, root: &'a Mapping) -> Result<Option<&'a Yaml>, Error> 
     Ok(found.filter(|value| !matches!(value, Yaml::Null)))
 }
 
-/// The value of a name, in whatever case it is written.
+/// The value of a name, in whatever case it is written. Go decodes the keys in sorted order, so of several
+/// spellings the greatest wins.
 fn entry<'a>(map: &'a Mapping, name: &str) -> Option<&'a Yaml> {
-    let same = |key: &Yaml| {
-        key.as_str()
-            .is_some_and(|key| key.eq_ignore_ascii_case(name))
-    };
     map.iter()
-        .find(|(key, _)| same(key))
+        .filter(|(key, _)| key.eq_ignore_ascii_case(name))
+        .max_by_key(|(key, _)| *key)
         .map(|(_, value)| value)
 }
 
@@ -105,16 +105,13 @@ fn set(settings: &mut Settings, at: usize, flag: &Flag, found: &Yaml) -> Result<
         mismatch(found, &field)
     };
     let value = match flag.kind {
-        Kind::Bool => found.as_bool().map(Value::Bool),
-        Kind::Int => found.as_i64().map(Value::Int),
-        Kind::Duration => found.as_i64().map(Value::Duration),
-        Kind::Uint => found.as_u64().map(Value::Uint),
-        Kind::Uint32 => found
-            .as_u64()
-            .filter(|n| u32::try_from(*n).is_ok())
-            .map(Value::Uint),
+        Kind::Bool => yaml::boolean(found).map(Value::Bool),
+        Kind::Int => yaml::integer(found).map(Value::Int),
+        Kind::Duration => yaml::integer(found).map(Value::Duration),
+        Kind::Uint => yaml::integer(found).map(Value::Uint),
+        Kind::Uint32 => yaml::integer::<u32>(found).map(|number| Value::Uint(number.into())),
         Kind::List if flag.name != "host-whitelist" => match found {
-            Yaml::Sequence(items) => {
+            Yaml::Array(items) => {
                 let texts = items.iter().map(|item| item.as_str().map(str::to_owned));
                 texts.collect::<Option<Vec<_>>>().map(Value::List)
             }
@@ -154,8 +151,8 @@ fn mismatch(found: &Yaml, target: &str) -> Error {
     let found = match found {
         Yaml::Bool(_) => "bool",
         Yaml::Number(_) => "number",
-        Yaml::Sequence(_) => "array",
-        Yaml::Mapping(_) => "object",
+        Yaml::Array(_) => "array",
+        Yaml::Object(_) => "object",
         _ => "string",
     };
     let cause = format!("json: cannot unmarshal {found} into {target}");

@@ -25,6 +25,7 @@ mod typed;
 pub mod url;
 mod validate;
 pub mod value;
+mod yaml;
 
 pub use discovery::Discovery;
 pub(crate) use duration::parse as parse_duration;
