@@ -259,7 +259,7 @@ pub(crate) fn head(answer: &mut BufReader<TcpStream>) -> (u16, BTreeMap<String, 
     (status, headers)
 }
 
-fn ask(endpoint: &str, line: &str) -> Answer {
+pub(crate) fn ask(endpoint: &str, line: &str) -> Answer {
     let mut answer = send(endpoint, line);
     let (status, headers) = head(&mut answer);
     let mut body = String::new();
@@ -287,7 +287,7 @@ fn watch(endpoint: &str) -> Answer {
 }
 
 /// Replaces what each server makes up, or measures.
-fn mask(value: &mut Value) {
+pub(crate) fn mask(value: &mut Value) {
     const OWN: [&str; 13] = [
         "cluster_id",
         "member_id",

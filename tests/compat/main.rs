@@ -15,6 +15,8 @@
 
 mod auth;
 mod canonical;
+mod certificates;
+mod config_file;
 mod difference;
 mod directed;
 mod gateway;
@@ -31,6 +33,7 @@ mod side;
 mod step;
 mod visit;
 mod watching;
+mod websocket;
 
 mod self_check;
 
