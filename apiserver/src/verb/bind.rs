@@ -56,6 +56,11 @@ pub async fn bind(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<B
     };
     let rest = format!("{}/{name}", call.info.namespace);
     let uid = object::text(&binding, "uid");
+    // The request may be for the resource `bindings`, which stores nothing.
+    let served = call.shared.served();
+    let pods = served.find("", "v1", "pods");
+    let pods = pods.ok_or_else(Status::no_such_resource)?.clone();
+    let call = &call.of_own(pods, &call.info.namespace, &name);
     let written = store::update(cache, call, &rest, |found| {
         let found = found.ok_or_else(|| Status::not_found("", "pods", &name))?;
         let conflict = |why: String| Status::conflict("", "pods/binding", &name, why);
