@@ -29,6 +29,7 @@ mod unenforced;
 mod up;
 mod versions;
 mod wire;
+mod writes;
 
 /// How long something may take on a busy machine.
 const LIMIT: std::time::Duration = std::time::Duration::from_secs(30);
