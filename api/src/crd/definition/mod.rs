@@ -24,8 +24,8 @@ const APPROVAL: &str = "api-approved.kubernetes.io";
 
 /// What is wrong with a definition that was prepared, new or in place of another one. Not validated: the
 /// parts of `metadata` that all kinds share, and rules in CEL. Conversion webhooks are refused, which
-/// upstream allows. A kube-apiserver may have stored such a CRD, or one whose schema is not structural: versions and
-/// conversion are checked only where they change, or it could not even be deleted.
+/// upstream allows. A kube-apiserver may have stored such a CRD, or one whose schema is not structural: it may keep
+/// its webhook, and versions are checked only where they change, or it could not even be deleted.
 #[must_use]
 pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -40,7 +40,8 @@ pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
         version::all(spec, &path, &mut errors);
     }
     names::check(&spec["names"], &path.child("names"), &mut errors);
-    if is_changed("conversion") {
+    let has_webhook = |crd: &Value| crd["spec"]["conversion"]["strategy"] == "Webhook";
+    if !(has_webhook(new) && old.is_some_and(has_webhook)) {
         conversion(&spec["conversion"], &path.child("conversion"), &mut errors);
     }
     if let Some(old) = old {
