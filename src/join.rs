@@ -58,6 +58,7 @@ impl Join {
             .build()
             .context("start the runtime")?;
         apiserver::run::log(0);
+        self.node.warn_unused(false);
         runtime.block_on(self.until_told(&place, out))?.finish()
     }
 

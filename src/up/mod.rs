@@ -113,6 +113,7 @@ impl Up {
             .build()
             .context("start the runtime")?;
         apiserver::run::log(0);
+        self.node.warn_unused(self.no_node);
         runtime.block_on(self.until_told(place))?.finish()
     }
 

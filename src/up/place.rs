@@ -9,6 +9,8 @@ use super::holder::Holder;
 use super::identity::NodeId;
 use super::machine;
 
+const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
+
 /// What a node is started with.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
@@ -44,7 +46,7 @@ pub(crate) struct PlaceFlags {
     container_runtime_endpoint: Option<String>,
     /// How the embedded one reaches registries, such as by mirrors: containerd's directory of
     /// `<registry>/hosts.toml`
-    #[arg(long, default_value = "/etc/containerd/certs.d")]
+    #[arg(long, default_value = REGISTRY_CONFIG_DIR)]
     registry_config_dir: PathBuf,
     /// Do not add rules for cluster traffic to the host's firewall (Docker's iptables policy, ufw, firewalld, nftables)
     #[arg(long)]
@@ -52,6 +54,30 @@ pub(crate) struct PlaceFlags {
 }
 
 impl PlaceFlags {
+    /// Logs a warning for each flag that is set and has no effect.
+    pub(crate) fn warn_unused(&self, no_node: bool) {
+        let external = self.container_runtime_endpoint.is_some();
+        let registries = self.registry_config_dir != Path::new(REGISTRY_CONFIG_DIR);
+        let mut warnings = unenforced::Warnings::default();
+        for (flag, is_set) in [
+            ("--node-name", self.node_name.is_some()),
+            ("--node-ip", self.node_ip.is_some()),
+            ("--container-runtime-endpoint", external),
+            ("--registry-config-dir", registries),
+        ] {
+            if no_node && is_set {
+                warnings.add(flag, "no node runs with --no-node");
+            }
+        }
+        if !no_node && external && registries {
+            warnings.add(
+                "--registry-config-dir",
+                "an external runtime has its own configuration",
+            );
+        }
+        warnings.log();
+    }
+
     /// The node whose files are in `data_dir`, which the caller has locked. Its ID and runtime are recorded there.
     ///
     /// # Errors
