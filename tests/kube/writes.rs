@@ -2,6 +2,7 @@
 
 mod delete_options;
 mod dry_run;
+mod eviction;
 mod reapply;
 mod unenforced;
 mod update;

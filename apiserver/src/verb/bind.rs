@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::store::{self, Change};
-use super::{delete, deletion, write_options};
+use super::{delete, deletion, disruption, write_options};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
@@ -129,10 +129,10 @@ fn set_condition(pod: &mut Value, call: &Call) {
     pod["status"]["conditions"] = conditions.into();
 }
 
-/// Asks for a pod's end. Budgets that guard it are not looked at yet, so one that has any is refused.
+/// Deletes a pod if its PodDisruptionBudget allows that.
 ///
 /// # Errors
-/// It is guarded, or is not there.
+/// The budget does not, or the pod does not exist.
 pub async fn evict(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
     let expected = expected(Gvk::new("policy", "v1", "Eviction"))?;
     let mut eviction = decode::object(call, body, &expected)?;
@@ -148,38 +148,11 @@ pub async fn evict(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
         .admit_part(&mut eviction)
         .await?;
     let rest = call.rest();
-    let pods = cache.bucket(&call.endpoint.folder);
-    let found = match pods.get(&rest) {
-        Some(found) => found,
-        None => {
-            // What the cache has may be old.
-            cache.catch_up().await?;
-            pods.get(&rest).ok_or_else(|| call.not_found())?
-        }
-    };
-    if is_guarded(cache, call, &found)? {
-        let why = "Cannot evict pod as it would violate the pod's disruption budget.";
-        return Err(Status::too_many_requests(why, 10));
-    }
+    // The pod's state and the set of budgets decide, so neither may be stale.
+    cache.catch_up().await?;
+    let found = cache.bucket(&call.endpoint.folder).get(&rest);
+    disruption::charge(cache, call, &*found.ok_or_else(|| call.not_found())?).await?;
     // The eviction was judged; its deletion is not judged once more.
     delete::remove_judged(cache, call, &rest, &call.info.name, &options).await?;
     Ok(answer::encoded(201, call.accepted.encoding, &done()))
-}
-
-/// Whether a budget selects a pod and allows no disruption now.
-fn is_guarded(cache: &Cache, call: &Call, pod: &crate::cache::Entry) -> Result<bool> {
-    let budgets = cache.snapshot("poddisruptionbudgets");
-    let prefix = format!("{}/", call.info.namespace);
-    for entry in budgets.from(&prefix, "") {
-        let budget = entry.tree().map_err(Status::internal)?;
-        let selector = api::selector::LabelSelector::from_object(&budget["spec"]["selector"]);
-        // One that cannot be read guards nothing.
-        let Ok(selector) = selector else {
-            continue;
-        };
-        if selector.matches(|key| pod.label(key)) {
-            return Ok(budget["status"]["disruptionsAllowed"].as_i64().unwrap_or(0) < 1);
-        }
-    }
-    Ok(false)
 }

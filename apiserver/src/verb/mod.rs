@@ -8,6 +8,7 @@ pub mod create;
 pub mod decode;
 pub mod delete;
 pub mod deletion;
+mod disruption;
 pub mod frames;
 pub mod get;
 pub mod list;

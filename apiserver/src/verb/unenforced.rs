@@ -59,8 +59,6 @@ const TABLE: &[Row] = &[
     (Kind("", "Secret"), "type", |it| it == "kubernetes.io/service-account-token",
         "no token is issued for this Secret; use `kubectl create token`"),
     (Kind("", "Secret"), "type", |it| it == "bootstrap.kubernetes.io/token", "bootstrap tokens do not authenticate"),
-    (Kind("policy", "PodDisruptionBudget"), "spec.unhealthyPodEvictionPolicy", |it| it == "AlwaysAllow",
-        "evictions of unhealthy pods are subject to the budget"),
     (Kind("certificates.k8s.io", "ClusterTrustBundle"), "", any, "the built-in kubelet does not project trust bundles"),
     (Kind("certificates.k8s.io", "PodCertificateRequest"), "", any, "the built-in kubelet does not project pod certificates"),
     (Kind(RESOURCE, "DeviceClass"), "", any, NO_DRA),
