@@ -21,6 +21,7 @@ use futures::future::{BoxFuture, Shared};
 use hickory_server::proto::op::{Query, ResponseCode};
 use hickory_server::proto::rr::Record;
 use parking_lot::Mutex;
+use reconcile::FailureLog;
 
 use cache::Cache;
 pub(crate) use exchange::PAYLOAD;
@@ -30,6 +31,8 @@ use resolv::Servers;
 const MOST: usize = 1000;
 /// How long one server has for an answer.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// Completes "failed to".
+const FORWARD: &str = "forward a DNS query";
 
 /// What came of a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +63,7 @@ pub(crate) struct Forwarder {
     servers: Servers,
     /// The server that answered last is asked first.
     preferred: AtomicUsize,
+    failures: FailureLog,
     cache: Mutex<Cache>,
     asking: Mutex<HashMap<Question, Shared<BoxFuture<'static, Arc<Reply>>>>>,
 }
@@ -70,6 +74,7 @@ impl Forwarder {
         Self {
             servers: Servers::new(file, own),
             preferred: AtomicUsize::new(0),
+            failures: FailureLog::default(),
             cache: Mutex::default(),
             asking: Mutex::default(),
         }
@@ -123,6 +128,7 @@ impl Forwarder {
             let asked = exchange::exchange(servers[index], query, *signed);
             match tokio::time::timeout(PATIENCE, asked).await {
                 Ok(Ok(reply)) => {
+                    self.failures.clear(FORWARD, servers[index]);
                     let failed =
                         matches!(reply.code, ResponseCode::ServFail | ResponseCode::Refused);
                     if !failed {
@@ -131,10 +137,8 @@ impl Forwarder {
                     }
                     last = reply;
                 }
-                Ok(Err(error)) => {
-                    tracing::debug!(server = %servers[index], %error, "a DNS server did not answer");
-                }
-                Err(_) => tracing::debug!(server = %servers[index], "a DNS server was silent"),
+                Ok(Err(error)) => self.failures.transient(FORWARD, servers[index], error),
+                Err(elapsed) => self.failures.transient(FORWARD, servers[index], elapsed),
             }
         }
         last

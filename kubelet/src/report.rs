@@ -77,6 +77,14 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
         .await
     {
         Ok(_) => Ok(()),
+        // A pod that was recreated under the same name gives 422 too, about its UID.
+        Err(kube::Error::Api(status))
+            if status.code == 422 && !status.message.contains("metadata.uid") =>
+        {
+            let (pod, error) = (pod.full_name(), status.message);
+            tracing::warn!(pod, error, "failed to update the status of a pod");
+            Ok(())
+        }
         // It is gone, or another one has its name: nobody wants to know any more.
         Err(kube::Error::Api(status)) if [404, 409, 422].contains(&status.code) => {
             tracing::debug!(

@@ -21,7 +21,7 @@ pub(crate) fn git(directory: &Path, arguments: &[&str]) -> anyhow::Result<String
     let output = Command::new("git")
         .args(arguments)
         .current_dir(directory)
-        // A hook has these set; they would turn the checkout on the repository that somebody works in.
+        // A hook has these set; they would point the checkout at the working repository.
         .env_remove("GIT_DIR")
         .env_remove("GIT_WORK_TREE")
         .env_remove("GIT_INDEX_FILE")

@@ -13,7 +13,7 @@ use super::request::{Operation, Request};
 use crate::fault::{Result, Status};
 use crate::object;
 
-/// See the module.
+/// The plugin that `--allow-privileged=false` adds.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DenyPrivileged;
 
