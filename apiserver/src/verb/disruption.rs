@@ -36,7 +36,8 @@ pub(super) async fn charge(cache: &Cache, call: &Call, entry: &Entry) -> Result<
     let budgets = served.find("policy", "v1", RESOURCE);
     let budgets = budgets.ok_or_else(Status::no_such_resource)?.clone();
     let call = &call.of_own(budgets, &call.info.namespace, &name);
-    let charged = store::update(cache, call, &call.rest(), |found| {
+    let rest = call.rest();
+    let charged = store::update(cache, call, &rest, |found| {
         let mut budget = found.ok_or_else(|| call.not_found())?.object.clone();
         if is_exempt(&pod, &budget) {
             return Ok(Change::Keep(budget));
