@@ -35,10 +35,11 @@ const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensio
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 18] = [
+const PACKAGES: [(&str, &str); 19] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
+    ("/usr/include/google/protobuf", "libprotobuf-dev"),
     ("/usr/sbin/dnsmasq", "dnsmasq-base"),
     ("/usr/sbin/ip", "iproute2"),
     ("/usr/sbin/nft", "nftables"),
