@@ -139,6 +139,7 @@ fn action(mut rule: &[&str]) -> Action {
             [] | ["-j", "LOG" | "NFLOG", ..] => return Action::Log,
             ["-j", "DROP" | "REJECT", ..] if catch_all => return Action::Deny,
             ["-j", "ACCEPT" | "RETURN"] if unconditional => return Action::Pass,
+            ["-j", "RETURN"] => return Action::Return,
             ["-j" | "-g", chain] if unconditional => return Action::Jump((*chain).to_owned()),
             ["-j" | "-g", ..] => return Action::Explicit,
             ["-m" | "--comment", _, ..] => 2,

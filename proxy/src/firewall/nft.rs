@@ -177,6 +177,7 @@ fn action(statements: &[Value]) -> Action {
             }
             "drop" | "reject" if catch_all => return Action::Deny,
             "accept" | "return" if unconditional => return Action::Pass,
+            "return" => return Action::Return,
             "jump" | "goto" if unconditional => {
                 return Action::Jump(body["target"].as_str().unwrap_or_default().to_owned());
             }

@@ -20,6 +20,8 @@ pub(super) enum Action {
     Deny,
     /// Accepts or returns unconditionally.
     Pass,
+    /// Returns on a condition: a deny that follows it filters out the exceptions, and is no default.
+    Return,
     /// Jumps unconditionally.
     Jump(String),
     /// Only logs or counts.
@@ -96,7 +98,8 @@ impl Chains {
             Action::Deny => true,
             Action::Jump(target) if depth < DEPTH_MAX => {
                 let rules = self.rules(target).iter();
-                let mut reached = rules.take_while(|action| **action != Action::Pass);
+                let mut reached =
+                    rules.take_while(|action| !matches!(action, Action::Pass | Action::Return));
                 reached.any(|action| self.is_deny(action, depth + 1))
             }
             _ => false,

@@ -59,6 +59,20 @@ fn the_jump_follows_explicit_rules_and_precedes_the_default_deny() {
     assert_eq!(position(&rejecting), Some(1));
 }
 
+/// ufw drops packets that are not for this host in such a chain, ahead of the user's rules.
+#[test]
+fn a_deny_behind_conditional_returns_is_not_the_default() {
+    let rules = [
+        "-P FORWARD DROP",
+        "-A FORWARD -j before",
+        "-A before -j sanity",
+        "-A before -s 10.244.0.0/16 -j DROP",
+        "-A sanity -m addrtype --dst-type LOCAL -j RETURN",
+        "-A sanity -j DROP",
+    ];
+    assert_eq!(position(&rules), Some(1));
+}
+
 #[test]
 fn a_jump_is_moved_only_when_it_is_misplaced() {
     let (ours, explicit) = ("-A FORWARD -j PINTLE-FORWARD", "-A FORWARD -i eth1 -j DROP");
