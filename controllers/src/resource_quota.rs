@@ -118,7 +118,7 @@ impl State {
         let Some(mut live) = call::find(&self.client, &collection, &key.name).await? else {
             return Ok(());
         };
-        // What has changed since is told soon, and calculated then.
+        // Later changes arrive as events, which trigger another calculation.
         let same = call::text(&live, "/metadata/uid") == call::text(&quota, "/metadata/uid")
             && live.get("spec") == quota.get("spec");
         if !same || live.get("status") == Some(&status) {

@@ -1,7 +1,7 @@
 //! Following the objects of a resource: a store of what is of interest in them, and its changes.
 //!
 //! A change is told after the store has it. What vanished while the server was not heard is told as deleted;
-//! an object that was deleted and made anew under its name is told as both. An object that cannot be decoded keeps
+//! an object that was deleted and recreated under its name is reported as both. An object that cannot be decoded keeps
 //! its last decoded state, if it has one.
 
 #[cfg(test)]
@@ -259,7 +259,7 @@ fn api_resource(resource: &Resource) -> ApiResource {
     ApiResource::from_gvk_with_plural(&kind, &resource.plural)
 }
 
-/// Keeps `store` as the server's objects are and tells changes, for as long as it is polled. See
+/// Keeps `store` in sync with the server and reports changes, for as long as it is polled. See
 /// [`list_watch`] for how it recovers from failures.
 pub async fn follow<K, T>(
     api: Api<K>,
