@@ -252,14 +252,14 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
     let page = fs::read_to_string(root.join("docs/unenforced.md")).unwrap();
     for (role, package) in [
         ("kube-apiserver", "apiserver"),
-        ("kube-controller-manager", "controllers"),
-        ("kube-scheduler", "scheduler"),
-        ("kubelet", "kubelet"),
-        ("kube-proxy", "proxy"),
-        ("runtime", "runtime"),
-        ("hollow-nodes", "hollow"),
-        ("etcd gateway", "etcdproxy"),
-        ("etcd grpc-proxy", "etcdproxy"),
+        ("kube-controller-manager", "control-plane/controllers"),
+        ("kube-scheduler", "control-plane/scheduler"),
+        ("kubelet", "node/kubelet"),
+        ("kube-proxy", "node/proxy"),
+        ("runtime", "node/runtime"),
+        ("hollow-nodes", "node/hollow"),
+        ("etcd gateway", "libs/etcdproxy"),
+        ("etcd grpc-proxy", "libs/etcdproxy"),
     ] {
         let code = code(&root.join(package).join("src"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_pintle"));

@@ -12,9 +12,9 @@ use serde::Deserialize;
 const KUBERNETES: &str = "k8s.io/kubernetes@v1.37.2";
 
 const MADE: [(&str, &str); 3] = [
-    ("types", "api/src/schema/v1_37.txt"),
-    ("names", "api/src/wire/names.txt"),
-    ("resources", "api/src/schema/resources.txt"),
+    ("types", "libs/api/src/schema/v1_37.txt"),
+    ("names", "libs/api/src/wire/names.txt"),
+    ("resources", "libs/api/src/schema/resources.txt"),
 ];
 
 #[derive(Deserialize)]
