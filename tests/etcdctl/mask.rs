@@ -182,8 +182,8 @@ impl Mask {
 /// The first byte of protobuf's field 1, a varint: an id, the first thing in a member.
 const ID_FIELD: u8 = 8;
 
-/// Seconds that a lease of 1,000 may have left by the time it is asked about.
-const LEFT: std::ops::Range<u32> = 970..1000;
+/// Seconds that a TTL of 1,000 may have left when it is read. It is rounded up, so it can still be 1,000.
+const LEFT: std::ops::RangeInclusive<u32> = 900..=1000;
 
 /// Sizes on disk and raft's applied index move by themselves.
 const SIZES: [(&str, &str); 10] = [
