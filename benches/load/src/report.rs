@@ -70,7 +70,8 @@ impl Report<'_> {
     /// Writes the same as Markdown.
     pub fn markdown(&self, out: &mut impl Write) -> std::io::Result<()> {
         writeln!(out, "# {}\n", self.title)?;
-        for (name, value) in &self.about {
+        // A committed table is the current one, and its commit dates it.
+        for (name, value) in self.about.iter().filter(|(name, _)| *name != "began") {
             writeln!(out, "- {name}: {value}")?;
         }
         if !self.goals.is_empty() {

@@ -102,7 +102,6 @@ pub(crate) fn tell(
     if let Some(path) = markdown {
         load::write_file(path, |file| {
             writeln!(file, "# A whole cluster on one machine\n")?;
-            writeln!(file, "- began: {}", about.began)?;
             writeln!(
                 file,
                 "- machine: {} cores, {} MiB, Linux {}; who measures shares them\n",

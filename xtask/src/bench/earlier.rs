@@ -1,29 +1,32 @@
-//! The server as it was when results were last recorded.
+//! Regression baseline: finds and checks out the commit that last recorded the store's benchmark results.
 
 use std::path::{Path, PathBuf};
 
 use crate::checkout::git;
 
-/// Where it is checked out. It is built in a target directory of its own: cargo would take the two trees for one.
+/// Where the baseline is checked out. It has its own target directory, or cargo would confuse the two trees.
 const TREE: &str = "target/earlier";
 
 /// The newest commit that added or changed a table of the store in `results`, a folder below the workspace.
 ///
-/// `None` where the history does not tell: outside a repository, in a shallow one, or when no such table is committed.
+/// Renaming a table does not count. Returns `None` outside a repository, in a shallow one, or when no table is committed.
 pub(super) fn commit(workspace: &Path, results: &str) -> Option<String> {
     // The first commit of a shallow clone seems to have added everything.
     if git(workspace, &["rev-parse", "--is-shallow-repository"]).ok()? != "false" {
         return None;
     }
-    // The store's tables are named after their day.
-    let tables = format!(":(glob){}/20*.json", results.trim_end_matches('/'));
+    let results = results.trim_end_matches('/');
+    let tables = format!(":(glob){results}/*.json");
+    let not_of_the_store = format!(":(glob,exclude){results}/apiserver*.json");
     let log = [
         "log",
         "-1",
         "--format=%H",
+        "--find-renames=100%",
         "--diff-filter=AM",
         "--",
         &tables,
+        &not_of_the_store,
     ];
     git(workspace, &log).ok().filter(|found| !found.is_empty())
 }

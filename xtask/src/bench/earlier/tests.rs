@@ -1,12 +1,14 @@
 use super::*;
 
-/// Commits a version of the server, with a table added or removed.
+/// Commits a version of the server, with a table added or replaced.
 fn record(repository: &Path, server: &str, table: &str) -> String {
-    let table = repository.join("results").join(table);
     std::fs::create_dir_all(repository.join("results")).unwrap();
-    if std::fs::remove_file(&table).is_err() {
-        std::fs::write(table, server).unwrap();
-    }
+    std::fs::write(repository.join("results").join(table), server).unwrap();
+    commit_server(repository, server)
+}
+
+/// Commits a version of the server, and whatever has changed in the results.
+fn commit_server(repository: &Path, server: &str) -> String {
     std::fs::write(repository.join("server"), server).unwrap();
     let settings = "-c user.name=a -c user.email=a@example.org -c commit.gpgsign=false";
     for line in ["init", "add server results", "commit --message=next"] {
@@ -24,12 +26,16 @@ fn it_is_the_server_of_the_newest_table_of_the_store() {
         let tree = check_out(workspace, &commit(workspace, "results/").unwrap()).unwrap();
         std::fs::read_to_string(tree.join("server")).unwrap()
     };
-    record(workspace, "first", "2026-01-01.json");
-    record(workspace, "second", "2026-01-02.json");
-    record(workspace, "third", "apiserver-2026-01-03.json");
-    record(workspace, "fourth", "2026-01-01.json");
+    let table = |name: &str| workspace.join("results").join(name);
+    record(workspace, "first", "store-3-members.json");
+    record(workspace, "second", "old-name.json");
+    record(workspace, "third", "apiserver.json");
+    std::fs::remove_file(table("store-3-members.json")).unwrap();
+    commit_server(workspace, "removed");
+    std::fs::rename(table("old-name.json"), table("store.json")).unwrap();
+    commit_server(workspace, "renamed");
     assert_eq!(server(), "second");
-    record(workspace, "fifth", "2026-01-05.json");
+    record(workspace, "fifth", "store.json");
     std::fs::write(workspace.join("server"), "in work").unwrap();
     assert_eq!(server(), "fifth");
     let own = std::fs::read_to_string(workspace.join("server")).unwrap();
@@ -40,7 +46,7 @@ fn it_is_the_server_of_the_newest_table_of_the_store() {
 fn without_a_history_nothing_is_guessed() {
     let folder = tempfile::tempdir().unwrap();
     let (whole, shallow) = (folder.path().join("whole"), folder.path().join("shallow"));
-    let recorded = record(&whole, "first", "2026-01-01.json");
+    let recorded = record(&whole, "first", "store.json");
     record(&whole, "second", "notes.md");
     let source = format!("file://{}", whole.display());
     git(folder.path(), &["clone", "--depth=1", &source, "shallow"]).unwrap();
