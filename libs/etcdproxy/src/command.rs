@@ -21,7 +21,7 @@ const RULES: [Rule; 3] = [
     no_effect("grpc-keepalive-min-time", "a client that pings more often is not disconnected"),
 ];
 
-/// etcd server
+/// Proxies that run in front of an etcd cluster
 #[derive(Parser)]
 #[command(name = "etcd", disable_version_flag = true)]
 struct Cli {
@@ -31,14 +31,14 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// gateway related command
+    /// Forward TCP connections to the members of a cluster
     Gateway {
         #[command(subcommand)]
         start: Start,
         #[command(flatten)]
         flags: GatewayFlags,
     },
-    /// grpc-proxy related command
+    /// Serve the v3 API in front of a cluster, caching reads and coalescing watches and lease renewals
     GrpcProxy {
         #[command(subcommand)]
         start: Start,
@@ -47,10 +47,10 @@ enum Command {
     },
 }
 
-/// What there is to do: flags may stand before it and behind it.
+/// The only action of both proxies. Flags may precede or follow it.
 #[derive(Subcommand)]
 enum Start {
-    /// start it
+    /// Run in the foreground until terminated
     Start,
 }
 

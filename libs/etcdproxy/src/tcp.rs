@@ -28,19 +28,18 @@ const CONNECTED_WITHIN: Duration = Duration::from_secs(10);
 /// How long an accept that failed (no files left) waits for better times.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// The flags.
+/// Command-line flags of the gateway.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Flags {
-    /// listen address
+    /// Address (`host:port`) on which the gateway accepts connections
     #[arg(long, global = true, default_value = "127.0.0.1:23790")]
     listen_addr: String,
     #[command(flatten)]
     members: Members,
-    /// path to the client server TLS CA file for verifying the discovered endpoints when
-    /// discovery-srv is provided.
+    /// CA certificates (PEM) that must have signed the certificates of members found by --discovery-srv
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     trusted_ca_file: PathBuf,
-    /// duration of delay before retrying failed endpoints
+    /// How long an unreachable member is left out before it is tried again
     #[arg(long, global = true, value_parser = duration, default_value = "1m")]
     retry_delay: Duration,
 }

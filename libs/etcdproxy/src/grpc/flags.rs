@@ -8,116 +8,114 @@ use unenforced::Warnings;
 
 use crate::flags::{Members, duration, path};
 
-/// The flags.
+/// Command-line flags of the gRPC proxy.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Flags {
-    /// listen address
+    /// Address (`host:port`) on which the proxy accepts clients
     #[arg(long, global = true, default_value = "127.0.0.1:23790")]
     pub(super) listen_addr: String,
     #[command(flatten)]
     pub(super) members: Members,
-    /// listen for endpoint /metrics requests on an additional interface
+    /// URL of a second listener that serves only metrics and health checks; none by default
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub(super) metrics_addr: String,
-    /// etcd endpoints auto sync interval (disabled by default)
+    /// How often to replace --endpoints by the client URLs in the member list; 0 never does
     #[arg(long, global = true, value_parser = duration, default_value = "0s")]
     pub(super) endpoints_auto_sync_interval: Duration,
-    /// keepalive time for client(grpc-proxy) connections (default 0, disable).
+    /// Interval of HTTP/2 pings from the proxy to members; 0 sends none
     #[arg(long, global = true, value_parser = duration, default_value = "0s")]
     pub(super) dial_keepalive_time: Duration,
-    /// keepalive timeout for client(grpc-proxy) connections (default 20s).
+    /// Drop the connection to a member that leaves a ping unacknowledged for this long
     #[arg(long, global = true, value_parser = duration, default_value = "20s")]
     pub(super) dial_keepalive_timeout: Duration,
-    /// Ping members on idle connections too
+    /// Also ping members while no request is open
     #[arg(long, global = true)]
     permit_without_stream: bool,
-    /// advertise address to register (must be reachable by client)
+    /// Address at which clients reach this proxy, published in member lists and under --resolver-prefix
     #[arg(long, global = true, default_value = "127.0.0.1:23790")]
     pub(super) advertise_client_url: String,
-    /// prefix to use for registering proxy (must be shared with other grpc-proxy members)
+    /// Key prefix under which proxies register and discover each other; give all of them the same one
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub(super) resolver_prefix: String,
-    /// specify TTL, in seconds, when registering proxy endpoints
+    /// Lifetime in seconds of the lease on this proxy's registration; required with --resolver-prefix
     #[arg(long, global = true, default_value_t = 0)]
     pub(super) resolver_ttl: i64,
-    /// string to prefix to all keys for namespacing requests
+    /// Confine clients to the keys with this prefix, which is added to requests and stripped from responses
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub(super) namespace: String,
-    /// Serve profiles over HTTP
+    /// Serve Go runtime profiles at /debug/pprof
     #[arg(long, global = true)]
     enable_pprof: bool,
-    /// Data directory for persistent data
+    /// Directory that holds the certificates created by --auto-tls
     #[arg(long, global = true, default_value = "default.proxy")]
     pub(super) data_dir: PathBuf,
-    /// message send limits in bytes (default value is 1.5 MiB)
+    /// Largest request, in bytes, that the proxy forwards to a member
     #[arg(long, global = true, default_value_t = 1536 * 1024)]
     max_send_bytes: i64,
-    /// message receive limits in bytes (default value is math.MaxInt32)
+    /// Largest response, in bytes, that the proxy accepts from a member
     #[arg(long, global = true, default_value_t = i64::from(i32::MAX))]
     max_recv_bytes: i64,
-    /// The shortest time allowed between two pings of a client
+    /// Shortest interval at which a client may ping the proxy
     #[arg(long, global = true, value_parser = duration, default_value = "5s")]
     pub(super) grpc_keepalive_min_time: Duration,
-    /// Frequency duration of server-to-client ping to check if a connection is alive (0 to disable).
+    /// Interval of HTTP/2 pings from the proxy to clients; 0 sends none
     #[arg(long, global = true, value_parser = duration, default_value = "2h")]
     pub(super) grpc_keepalive_interval: Duration,
-    /// Additional duration of wait before closing a non-responsive connection (0 to disable).
+    /// Drop the connection of a client that leaves a ping unacknowledged for this long
     #[arg(long, global = true, value_parser = duration, default_value = "20s")]
     pub(super) grpc_keepalive_timeout: Duration,
-    /// identify secure connections with etcd servers using this TLS certificate file
+    /// Client certificate (PEM) that the proxy presents to members
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     cert: PathBuf,
-    /// identify secure connections with etcd servers using this TLS key file
+    /// Private key (PEM) for --cert
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     key: PathBuf,
-    /// verify certificates of TLS-enabled secure etcd servers using this CA bundle
+    /// CA certificates (PEM) that must have signed the members' certificates
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     pub(super) cacert: PathBuf,
-    /// skip authentication of etcd server TLS certificates (CAUTION: this option should be enabled
-    /// only for testing purposes)
+    /// Accept any certificate from members. Insecure: it allows a man in the middle
     #[arg(long, global = true)]
     pub(super) insecure_skip_tls_verify: bool,
-    /// identify secure connections to the proxy using this TLS certificate file
+    /// Server certificate (PEM) that the proxy presents to clients
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     cert_file: PathBuf,
-    /// identify secure connections to the proxy using this TLS key file
+    /// Private key (PEM) for --cert-file
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     key_file: PathBuf,
-    /// verify certificates of TLS-enabled secure proxy using this CA bundle
+    /// CA certificates (PEM) that must have signed the clients' certificates
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     trusted_ca_file: PathBuf,
-    /// Comma-separated list of supported TLS cipher suites between client/proxy (empty will be
-    /// auto-populated).
+    /// TLS 1.2 cipher suites offered to clients, separated by commas; all supported ones by default
     #[arg(long, global = true, value_delimiter = ',')]
     listen_cipher_suites: Vec<String>,
-    /// proxy TLS using generated certificates
+    /// Serve clients over TLS with a self-signed certificate, created in --data-dir
     #[arg(long, global = true)]
     pub(super) auto_tls: bool,
-    /// proxy client certificate revocation list file.
+    /// Reject clients whose certificate is on this revocation list (CRL)
     #[arg(long, global = true, value_parser = path, default_value = "", hide_default_value = true)]
     client_crl_file: PathBuf,
-    /// The validity period of the proxy certificates, unit is year
+    /// Years until the certificate created by --auto-tls expires
     #[arg(long, global = true, default_value_t = 1)]
     pub(super) self_signed_cert_validity: u64,
-    /// Minimum TLS version supported by grpc proxy. Possible values: TLS1.2, TLS1.3.
+    /// Oldest protocol version accepted from clients: TLS1.2 or TLS1.3
     #[arg(long, global = true, default_value = "TLS1.2")]
     tls_min_version: String,
-    /// Maximum TLS version supported by grpc proxy. Possible values: TLS1.2, TLS1.3.
+    /// Newest protocol version accepted from clients: TLS1.2 or TLS1.3 (the default)
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     tls_max_version: String,
-    /// Ensure serializable reads have monotonically increasing store revisions across endpoints.
+    /// Retry a serializable read on another member if its revision is older than one already returned
     #[arg(long, global = true)]
     pub(super) experimental_serializable_ordering: bool,
-    /// leasing metadata prefix for disconnected linearized reads (not supported).
+    /// Not supported: the proxy does not start if this is set
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     experimental_leasing_prefix: String,
-    /// logging all grpc requests and responses (not supported)
+    /// Not supported: the proxy does not start if this is set
     #[arg(long, global = true)]
     experimental_enable_grpc_logging: bool,
-    /// Enable debug-level logging for grpc-proxy.
+    /// Log debug messages too
     #[arg(long, global = true)]
     pub(crate) debug: bool,
-    /// Maximum concurrent streams that each client can open at a time.
+    /// Limit on the HTTP/2 streams open at once on one client connection
     #[arg(long, global = true, default_value_t = u32::MAX)]
     pub(super) max_concurrent_streams: u32,
 }

@@ -80,5 +80,5 @@ async fn try_to_carry(upstream: &Upstream, request: Request) -> Result<Response,
             }
         };
     }
-    Err(Status::unavailable("the connection to the member is lost"))
+    Err(Status::unavailable("connection to member lost"))
 }

@@ -160,7 +160,7 @@ impl Session {
                         }
                     }
                     Some(Err(why)) => return End::Lost(settle(&seat, why)),
-                    None => return End::Lost(Status::unavailable("the member ended the stream")),
+                    None => return End::Lost(Status::unavailable("keep-alive stream closed by member")),
                 },
                 () = tokio::time::sleep(IDLE_WITHIN), if self.asked.is_empty() => return End::Idle,
             }

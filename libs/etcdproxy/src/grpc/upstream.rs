@@ -123,7 +123,7 @@ impl Upstream {
     fn unavailable(&self) -> Status {
         let members = self.members.read();
         let why = members.iter().find_map(|member| member.why());
-        let why = why.unwrap_or_else(|| "no member answers".to_owned());
+        let why = why.unwrap_or_else(|| "no member is reachable".to_owned());
         Status::unavailable(format!("connection error: desc = \"{why}\""))
     }
 
@@ -170,7 +170,7 @@ impl Upstream {
             let why = match is_sent {
                 false => {
                     seat.lost();
-                    Status::unavailable("the connection to the member is lost")
+                    Status::unavailable("connection to member lost")
                 }
                 true => {
                     let request = caller.request(request.clone());
@@ -211,7 +211,7 @@ impl Upstream {
         let mut grpc = self.grpc(&seat);
         if grpc.ready().await.is_err() {
             seat.lost();
-            return Err(Status::unavailable("the connection to the member is lost"));
+            return Err(Status::unavailable("connection to member lost"));
         }
         let codec = FittingCodec::<Q, R>::default();
         let request = caller.request(requests);

@@ -40,6 +40,6 @@ fn adopt(upstream: &Upstream, members: Vec<pb::Member>) {
     if endpoints.is_empty() || endpoints == before {
         return;
     }
-    tracing::info!(endpoints = ?Json(&endpoints), "the cluster's endpoints changed");
+    tracing::info!(endpoints = ?Json(&endpoints), "cluster endpoints changed");
     upstream.set(&endpoints);
 }

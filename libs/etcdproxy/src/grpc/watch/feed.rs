@@ -27,7 +27,7 @@ pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: C
             }
             Err(why) => why,
         };
-        tracing::debug!(feed, next, error = %why, "a watch is opened again");
+        tracing::debug!(feed, next, error = %why, "reopening watch");
         // As for etcd's client only what is the member's own affair passes by itself.
         if !matches!(why.code(), Code::Unavailable | Code::Internal) {
             let canceled = pb::WatchResponse {
@@ -73,7 +73,7 @@ async fn pass_on(
         let mut response = match responses.next().await {
             Some(Ok(response)) => response,
             Some(Err(why)) => return Some(why),
-            None => return Some(Status::unavailable("the member ended the watch")),
+            None => return Some(Status::unavailable("watch stream closed by member")),
         };
         ranges.kv.namespace.events(&mut response);
         if ranges.deliver(range, feed, &response) == Outcome::Over {
