@@ -242,7 +242,7 @@ fn shown_kind(whole: bool, group: &str, version: &str, kind: &str) -> Value {
 pub fn etag(document: &[u8]) -> String {
     let mut tag = String::with_capacity(128);
     for byte in Sha512::digest(document) {
-        write!(tag, "{byte:02X}").expect("text takes all");
+        write!(tag, "{byte:02X}").expect("writing to a String cannot fail");
     }
     tag
 }

@@ -103,7 +103,7 @@ pub fn fingerprint(source: Source<'_>, group: &str, version: &str) -> String {
     }
     let mut text = String::with_capacity(128);
     for byte in digest.finalize() {
-        write!(text, "{byte:02X}").expect("text takes all");
+        write!(text, "{byte:02X}").expect("writing to a String cannot fail");
     }
     text
 }

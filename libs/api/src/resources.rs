@@ -231,7 +231,7 @@ impl Registry {
     pub fn builtin() -> Self {
         static BUILTIN: LazyLock<Registry> = LazyLock::new(|| {
             let table = include_str!("schema/resources.txt");
-            let read = table::read(table).expect("the table of resources is whole");
+            let read = table::read(table).expect("the embedded resource table is valid");
             Registry::of(read.into_iter().map(Arc::new))
         });
         BUILTIN.clone()

@@ -400,7 +400,7 @@ impl Schema {
 #[must_use]
 pub fn builtin() -> &'static Schema {
     static SCHEMA: LazyLock<Schema> =
-        LazyLock::new(|| table::read(TABLE).expect("the table of built-in kinds is whole"));
+        LazyLock::new(|| table::read(TABLE).expect("the embedded schema table is valid"));
     &SCHEMA
 }
 

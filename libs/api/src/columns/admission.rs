@@ -40,10 +40,7 @@ static WEBHOOKS: Builtin = Builtin {
     conditions: None,
 };
 
-const PARAM_KIND: Column = text(
-    "ParamKind",
-    "The kind of objects that the policy reads besides.",
-);
+const PARAM_KIND: Column = text("ParamKind", "The kind of the policy's parameter objects.");
 
 static VALIDATING: Builtin = Builtin {
     columns: &[
@@ -92,8 +89,8 @@ fn param_kind(policy: &Value) -> Value {
 static BINDING: Builtin = Builtin {
     columns: &[
         NAME,
-        text("PolicyName", "The policy that is put to use."),
-        text("ParamRef", "The object that the policy reads besides."),
+        text("PolicyName", "The policy that is bound."),
+        text("ParamRef", "The parameter object of the binding."),
         AGE,
     ],
     cells: |object, moment| {
@@ -116,17 +113,17 @@ static BINDING: Builtin = Builtin {
 static FLOW: Builtin = Builtin {
     columns: &[
         NAME,
-        text("PriorityLevel", "The level that matching requests are of."),
+        text("PriorityLevel", "The priority level of matching requests."),
         text(
             "MatchingPrecedence",
-            "Which schema is asked first; the lowest is.",
+            "The matching precedence; the lowest value is tried first.",
         ),
         text(
             "DistinguisherMethod",
-            "What parts matching requests into flows.",
+            "How matching requests are divided into flows.",
         ),
         AGE,
-        text("MissingPL", "Whether there is no such level."),
+        text("MissingPL", "Whether the priority level is missing."),
     ],
     cells: |object, moment| {
         let method = object.at("spec.distinguisherMethod");
@@ -154,10 +151,10 @@ static LEVEL: Builtin = Builtin {
         text("Type", "Whether the level is limited."),
         text(
             "NominalConcurrencyShares",
-            "The level's share of the server.",
+            "The level's share of the server's concurrency limit.",
         ),
         text("Queues", "How many queues the level has."),
-        text("HandSize", "How many queues a flow may be put into."),
+        text("HandSize", "The shuffle sharding hand size."),
         text("QueueLengthLimit", "How many requests a queue holds."),
         AGE,
     ],

@@ -28,8 +28,8 @@ pub(super) fn policy(kind: &str) -> Option<&'static Builtin> {
 
 const REPLICAS: [Column; 8] = [
     NAME,
-    integer("Desired", "How many pods there should be."),
-    integer("Current", "How many pods there are."),
+    integer("Desired", "The desired number of replicas."),
+    integer("Current", "The current number of replicas."),
     integer("Ready", "How many pods are ready."),
     AGE,
     CONTAINERS,
@@ -138,7 +138,7 @@ static DAEMON_SET: Builtin = Builtin {
             "Available",
             "How many of these pods have been ready for long enough.",
         ),
-        text("Node Selector", "The labels that nodes are chosen by."),
+        text("Node Selector", "The node selector."),
         AGE,
         CONTAINERS,
         IMAGES,
@@ -166,7 +166,7 @@ static DAEMON_SET: Builtin = Builtin {
 static REVISION: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Controller", "The object that the revision is one of."),
+        text("Controller", "The controller that owns the revision."),
         text("Revision", "The number of the revision."),
         AGE,
     ],

@@ -17,11 +17,11 @@ pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
 static AUTOSCALER: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Reference", "What is scaled."),
-        text("Targets", "What is measured, and what it should be."),
-        text("MinPods", "How many pods there are at least."),
-        text("MaxPods", "How many pods there are at most."),
-        text("Replicas", "How many pods there are."),
+        text("Reference", "The scale target."),
+        text("Targets", "The current and target values of the metrics."),
+        text("MinPods", "The minimum number of replicas."),
+        text("MaxPods", "The maximum number of replicas."),
+        text("Replicas", "The current number of replicas."),
         AGE,
     ],
     cells: |object, moment| {
@@ -45,8 +45,8 @@ static AUTOSCALER: Builtin = Builtin {
 static SCALE: Builtin = Builtin {
     columns: &[
         text("Name", "The name of the object that is scaled."),
-        integer("Desired", "How many pods there should be."),
-        integer("Available", "How many pods there are."),
+        integer("Desired", "The desired number of replicas."),
+        integer("Available", "The current number of replicas."),
         AGE,
     ],
     cells: |object, moment| {

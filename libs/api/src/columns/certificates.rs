@@ -19,13 +19,16 @@ static REQUEST: Builtin = Builtin {
     columns: &[
         NAME,
         AGE,
-        text("SignerName", "Who is asked to sign."),
-        text("Requestor", "Who asks."),
+        text("SignerName", "The name of the requested signer."),
+        text("Requestor", "The user who created the request."),
         text(
             "RequestedDuration",
             "How long the certificate should be valid.",
         ),
-        text("Condition", "Whether the request is granted."),
+        text(
+            "Condition",
+            "Whether the request is approved and the certificate issued.",
+        ),
     ],
     cells: |object, moment| {
         let seconds = object.at("spec.expirationSeconds").as_i64();
@@ -68,7 +71,7 @@ fn condition(request: &Value) -> String {
 static BUNDLE: Builtin = Builtin {
     columns: &[
         NAME,
-        text("SignerName", "Whose certificates are in the bundle."),
+        text("SignerName", "The signer that the bundle belongs to."),
     ],
     cells: |object, _| {
         vec![
@@ -85,11 +88,14 @@ static POD_REQUEST: Builtin = Builtin {
         text("PodName", "The pod that the certificate is for."),
         text("ServiceAccountName", "The pod's service account."),
         text("NodeName", "The pod's node."),
-        text("SignerName", "Who is asked to sign."),
-        text("State", "Whether the request is granted."),
+        text("SignerName", "The name of the requested signer."),
+        text(
+            "State",
+            "Whether the request is approved and the certificate issued.",
+        ),
         text(
             "UnverifiedUserAnnotations",
-            "What the pod tells the signer.",
+            "The pod's unverified annotations for the signer.",
         ),
     ],
     cells: |object, _| {

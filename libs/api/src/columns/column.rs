@@ -92,4 +92,4 @@ pub(super) const IMAGES: Column =
     text("Images", "The images of the containers of the template.").wide();
 
 /// The labels of pods that belong to an object.
-pub(super) const SELECTOR: Column = text("Selector", "The labels that pods are chosen by.").wide();
+pub(super) const SELECTOR: Column = text("Selector", "The label selector for pods.").wide();

@@ -33,7 +33,7 @@ pub(super) fn servers(kind: &str) -> Option<&'static Builtin> {
 static NAMESPACE: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Status", "Whether the namespace is in use or going."),
+        text("Status", "Whether the namespace is active or terminating."),
         AGE,
     ],
     cells: |object, moment| {
@@ -49,7 +49,7 @@ static NAMESPACE: Builtin = Builtin {
 static SECRET: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Type", "What the secret is for."),
+        text("Type", "The type of the secret."),
         text("Data", "How many values the secret holds."),
         AGE,
     ],
@@ -80,8 +80,8 @@ fn count(object: &Value, path: &str) -> usize {
 static QUOTA: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Request", "What is used of what may be asked for."),
-        text("Limit", "What is used of what limits may add up to."),
+        text("Request", "Usage and quota of requests and object counts."),
+        text("Limit", "Usage and quota of limits."),
         AGE,
     ],
     cells: |object, moment| {
@@ -114,11 +114,11 @@ static QUOTA: Builtin = Builtin {
 
 const BINDING_COLUMNS: [Column; 6] = [
     NAME,
-    text("Role", "What the subjects may do."),
+    text("Role", "The role that is granted."),
     AGE,
-    text("Users", "The users who may.").wide(),
-    text("Groups", "The groups who may.").wide(),
-    text("ServiceAccounts", "The service accounts who may.").wide(),
+    text("Users", "The users bound to the role.").wide(),
+    text("Groups", "The groups bound to the role.").wide(),
+    text("ServiceAccounts", "The service accounts bound to the role.").wide(),
 ];
 
 static BINDING: Builtin = Builtin {
@@ -182,8 +182,8 @@ static API_SERVICE: Builtin = Builtin {
 static MIGRATION: Builtin = Builtin {
     columns: &[
         text("Name", "The name of the object."),
-        text("Resource", "The resource whose objects are written anew."),
-        text("Status", "How far the migration is."),
+        text("Resource", "The resource that is migrated."),
+        text("Status", "The status of the migration."),
     ],
     cells: |object, _| {
         let resource = object.at("spec.resource");

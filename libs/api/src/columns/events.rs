@@ -17,7 +17,7 @@ static EVENT: Builtin = Builtin {
         text("Reason", "What happened, in one word."),
         text("Object", "The object that it happened to."),
         text("Subobject", "The part of the object that it happened to.").wide(),
-        text("Source", "Who tells it.").wide(),
+        text("Source", "The component that reported the event.").wide(),
         text("Message", "What happened."),
         text("First Seen", "The time since it first happened.").wide(),
         text("Count", "How often it happened.").wide(),

@@ -17,8 +17,11 @@ pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
 static JOB: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Status", "How far the job is."),
-        text("Completions", "How many of the wanted pods have succeeded."),
+        text("Status", "The status of the job."),
+        text(
+            "Completions",
+            "Succeeded pods out of the desired completions.",
+        ),
         text("Duration", "How long the job has been running, or was."),
         AGE,
         CONTAINERS,
@@ -78,11 +81,11 @@ fn state(job: &Value) -> &'static str {
 static CRON_JOB: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Schedule", "When jobs are made, in cron's notation."),
+        text("Schedule", "The schedule, as a cron expression."),
         text("Timezone", "The time zone of the schedule."),
-        boolean("Suspend", "Whether no jobs are made for now."),
+        boolean("Suspend", "Whether scheduling is suspended."),
         integer("Active", "How many of the jobs are running."),
-        text("Last Schedule", "The time since a job was last made."),
+        text("Last Schedule", "The time since a job was last scheduled."),
         AGE,
         CONTAINERS,
         IMAGES,

@@ -17,9 +17,9 @@ pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
 
 const COLUMNS: [Column; 4] = [
     NAME,
-    text("cpu", "The processors in use, on average over the window."),
+    text("cpu", "CPU usage, averaged over the window."),
     text("memory", "The memory in use at the end of the window."),
-    text("Window", "How long the processors were looked at."),
+    text("Window", "The window over which CPU usage was measured."),
 ];
 
 static NODE: Builtin = Builtin {

@@ -23,7 +23,7 @@ static INGRESS: Builtin = Builtin {
         NAME,
         text("Class", "The class whose controller serves the ingress."),
         text("Hosts", "The host names that requests are for."),
-        text("Address", "Where the load balancer is."),
+        text("Address", "The addresses of the load balancer."),
         text("Ports", "The ports that are open."),
         AGE,
     ],
@@ -73,7 +73,10 @@ static CLASS: Builtin = Builtin {
             "Controller",
             "The controller that serves ingresses of the class.",
         ),
-        text("Parameters", "The object that tells the controller more."),
+        text(
+            "Parameters",
+            "The object that holds the controller's parameters.",
+        ),
         AGE,
     ],
     cells: |object, moment| {
@@ -125,7 +128,7 @@ static POLICY: Builtin = Builtin {
 static CIDR: Builtin = Builtin {
     columns: &[
         NAME,
-        text("CIDRs", "The networks that addresses are taken from."),
+        text("CIDRs", "The CIDRs that cluster IPs are allocated from."),
         AGE,
     ],
     cells: |object, moment| {

@@ -28,15 +28,19 @@ pub(super) fn around(kind: &str) -> Option<&'static Builtin> {
 static NODE: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Status", "Whether the node is ready, and takes pods."),
-        text("Roles", "What the node is for."),
+        text("Status", "Whether the node is ready and schedulable."),
+        text("Roles", "The roles of the node."),
         AGE,
         text("Version", "The version of the node's kubelet."),
         text("Internal-IP", "The node's address within the cluster.").wide(),
         text("External-IP", "The node's address from outside.").wide(),
         text("OS-Image", "The node's operating system.").wide(),
         text("Kernel-Version", "The version of the node's kernel.").wide(),
-        text("Container-Runtime", "What runs the node's containers.").wide(),
+        text(
+            "Container-Runtime",
+            "The node's container runtime and its version.",
+        )
+        .wide(),
     ],
     cells: node,
     conditions: None,
@@ -101,8 +105,8 @@ static COMPONENT: Builtin = Builtin {
     columns: &[
         NAME,
         text("Status", "Whether the component is healthy."),
-        text("Message", "What the component says."),
-        text("Error", "What is wrong with the component."),
+        text("Message", "The response to the health check."),
+        text("Error", "The error of the health check."),
     ],
     cells: |object, _| {
         let healthy = condition(object.list("conditions"), "Healthy");
@@ -125,7 +129,7 @@ static COMPONENT: Builtin = Builtin {
 static RUNTIME: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Handler", "What the node's runtime calls the class."),
+        text("Handler", "The name of the runtime handler."),
         AGE,
     ],
     cells: |object, moment| vec![object.name(), object.cell("handler"), object.age(moment)],
@@ -133,7 +137,11 @@ static RUNTIME: Builtin = Builtin {
 };
 
 static LEASE: Builtin = Builtin {
-    columns: &[NAME, text("Holder", "Who holds the lease."), AGE],
+    columns: &[
+        NAME,
+        text("Holder", "The identity of the lease holder."),
+        AGE,
+    ],
     cells: |object, moment| {
         vec![
             object.name(),
@@ -153,7 +161,7 @@ static PRIORITY: Builtin = Builtin {
             "Whether pods without a class are of this one.",
         ),
         AGE,
-        text("PreemptionPolicy", "Whether its pods may displace others."),
+        text("PreemptionPolicy", "Whether its pods may preempt others."),
     ],
     cells: |object, moment| {
         vec![

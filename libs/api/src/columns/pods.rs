@@ -26,7 +26,7 @@ const COLUMNS: [Column; 9] = [
     ),
     text(
         "Restarts",
-        "How often the pod's containers were started again, and when the last one was.",
+        "The number of container restarts, and the time since the last one.",
     ),
     AGE,
     text("IP", "The pod's address.").wide(),
@@ -38,7 +38,7 @@ const COLUMNS: [Column; 9] = [
     .wide(),
     text(
         "Readiness Gates",
-        "How many of the conditions that readiness waits for are met.",
+        "How many of the readiness gates are met.",
     )
     .wide(),
 ];

@@ -69,7 +69,7 @@ static TAINT: Builtin = Builtin {
         text("Key", "The key of the taint."),
         text("Value", "The value of the taint."),
         text("Effect", "What the taint does to pods."),
-        text("TimeAdded", "The time since the taint was put on."),
+        text("TimeAdded", "The time since the taint was added."),
         AGE,
     ],
     cells: |object, moment| {

@@ -26,9 +26,12 @@ static SERVICE: Builtin = Builtin {
         text("Type", "How the service can be reached."),
         text("Cluster-IP", "The address within the cluster."),
         text("External-IP", "The addresses from outside of the cluster."),
-        text("Port(s)", "The ports, with those of nodes behind a colon."),
+        text(
+            "Port(s)",
+            "The ports, each with its node port after a colon.",
+        ),
         AGE,
-        text("Selector", "The labels that pods are chosen by.").wide(),
+        text("Selector", "The label selector for pods.").wide(),
     ],
     cells: |object, moment| {
         let first = object.list("spec.clusterIPs").first();

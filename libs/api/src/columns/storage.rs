@@ -30,10 +30,7 @@ static VOLUME: Builtin = Builtin {
         NAME,
         text("Capacity", "How much the volume holds."),
         text("Access Modes", "How the volume can be mounted."),
-        text(
-            "Reclaim Policy",
-            "What becomes of the volume without its claim.",
-        ),
+        text("Reclaim Policy", "The reclaim policy of the volume."),
         text("Status", "Whether the volume is bound to a claim."),
         text("Claim", "The claim that the volume is bound to."),
         text("StorageClass", "The class of the volume."),
@@ -144,10 +141,10 @@ fn modes(modes: &[Value]) -> String {
 pub(super) static CLASS: Builtin = Builtin {
     columns: &[
         NAME,
-        text("Provisioner", "What makes volumes of the class."),
+        text("Provisioner", "The provisioner of the class."),
         text(
             "ReclaimPolicy",
-            "What becomes of a volume without its claim.",
+            "The reclaim policy of provisioned volumes.",
         ),
         text("VolumeBindingMode", "When a claim is bound to a volume."),
         text("AllowVolumeExpansion", "Whether volumes can grow."),
@@ -204,7 +201,7 @@ static ATTRIBUTES: Builtin = Builtin {
 static ATTACHMENT: Builtin = Builtin {
     columns: &[
         NAME,
-        named("Attacher", "What attaches the volume."),
+        named("Attacher", "The CSI driver that attaches the volume."),
         text("PV", "The volume."),
         text("Node", "The node that the volume is attached to."),
         boolean("Attached", "Whether the volume is attached."),
@@ -246,10 +243,13 @@ static CSI_DRIVER: Builtin = Builtin {
             "AttachRequired",
             "Whether volumes are attached before they are mounted.",
         ),
-        boolean("PodInfoOnMount", "Whether the driver is told of the pod."),
+        boolean(
+            "PodInfoOnMount",
+            "Whether the driver receives pod information on mount.",
+        ),
         boolean(
             "StorageCapacity",
-            "Whether the driver tells how much room it has.",
+            "Whether the driver reports its storage capacity.",
         ),
         text(
             "TokenRequests",
@@ -257,9 +257,12 @@ static CSI_DRIVER: Builtin = Builtin {
         ),
         boolean(
             "RequiresRepublish",
-            "Whether the driver is called again and again.",
+            "Whether volumes are republished periodically.",
         ),
-        text("Modes", "The kinds of volumes that the driver supports."),
+        text(
+            "Modes",
+            "The volume lifecycle modes that the driver supports.",
+        ),
         AGE,
     ],
     cells: |object, moment| {

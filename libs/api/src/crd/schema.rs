@@ -14,7 +14,7 @@ const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaError {
     /// The definition has no version of this name.
-    #[error("no version {0:?} in the definition")]
+    #[error("no version {0:?} in the CRD")]
     NoVersion(String),
     /// Its schema nests too deeply.
     #[error("the schema of version {0:?} nests too deeply")]

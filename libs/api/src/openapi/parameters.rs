@@ -7,98 +7,106 @@ use crate::schema::{Shape, Type};
 /// Name, type, and what it is for, in our own words.
 type Row = (&'static str, &'static str, &'static str);
 
-const PRETTY: Row = (
-    "pretty",
-    "string",
-    "If 'true', the answer is indented for people.",
-);
+const PRETTY: Row = ("pretty", "string", "If 'true', the response is indented.");
 const DRY_RUN: Row = (
     "dryRun",
     "string",
-    "All: go through all steps, but store nothing.",
+    "All: run admission and validation, but store nothing.",
 );
 const MANAGER: Row = (
     "fieldManager",
     "string",
-    "Who makes the change; at most 128 printable characters. Needed for apply.",
+    "The field manager recorded in managedFields; at most 128 printable characters. Required for apply.",
 );
 const VALIDATION: Row = (
     "fieldValidation",
     "string",
-    "What to do about unknown and duplicate fields: Ignore, Warn or Strict.",
+    "How unknown and duplicate fields are handled: Ignore, Warn or Strict.",
 );
 const FORCE: Row = (
     "force",
     "boolean",
-    "Take over fields that others have set; for apply only.",
+    "Take ownership of conflicting fields from other field managers; for apply only.",
 );
 const LIST: [Row; 9] = [
     (
         "continue",
         "string",
-        "Where a list goes on, from the one before.",
+        "The continue token of the previous page.",
     ),
     (
         "fieldSelector",
         "string",
-        "Fields that the objects must have.",
+        "Return only objects that match this field selector.",
     ),
     (
         "labelSelector",
         "string",
-        "Labels that the objects must have.",
+        "Return only objects that match this label selector.",
     ),
-    ("limit", "integer", "How many objects to list at most."),
-    ("resourceVersion", "string", "From which version on."),
+    (
+        "limit",
+        "integer",
+        "The maximum number of objects in a page.",
+    ),
+    (
+        "resourceVersion",
+        "string",
+        "The resourceVersion to read at or to watch from.",
+    ),
     (
         "resourceVersionMatch",
         "string",
-        "How the version is meant.",
+        "How resourceVersion is matched: Exact or NotOlderThan.",
     ),
     (
         "sendInitialEvents",
         "boolean",
-        "Begin a watch with all objects.",
+        "Start the watch with an ADDED event for each existing object.",
     ),
     (
         "shardSelector",
         "string",
-        "Which part of the objects to list.",
+        "Return only the objects of this shard.",
     ),
     (
         "timeoutSeconds",
         "integer",
-        "How long to go on, in seconds.",
+        "The timeout of the list or watch, in seconds.",
     ),
 ];
 const WATCH: [Row; 2] = [
     (
         "allowWatchBookmarks",
         "boolean",
-        "Send bookmarks with newer versions.",
+        "Send BOOKMARK events that carry the current resourceVersion.",
     ),
-    ("watch", "boolean", "Tell of changes instead of listing."),
+    (
+        "watch",
+        "boolean",
+        "Stream changes instead of returning a list.",
+    ),
 ];
 const DELETE: [Row; 4] = [
     (
         "gracePeriodSeconds",
         "integer",
-        "How long the object has to end, in seconds.",
+        "The grace period before the object is deleted, in seconds.",
     ),
     (
         "ignoreStoreReadErrorWithClusterBreakingPotential",
         "boolean",
-        "Delete an object that cannot be read, without any further step.",
+        "Delete a stored object that cannot be decoded, skipping finalizers and preconditions.",
     ),
     (
         "orphanDependents",
         "boolean",
-        "Deprecated: whether dependents stay; see propagationPolicy.",
+        "Deprecated: whether dependents are orphaned; see propagationPolicy.",
     ),
     (
         "propagationPolicy",
         "string",
-        "What becomes of dependents: Orphan, Background or Foreground.",
+        "How dependents are garbage collected: Orphan, Background or Foreground.",
     ),
 ];
 

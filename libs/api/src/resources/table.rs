@@ -19,13 +19,13 @@ pub(super) fn read(table: &str) -> Result<Vec<Resource>, String> {
             (group, version) = line.split_once('/').unwrap_or(("", line));
             continue;
         }
-        let words = Words::read(line).ok_or_else(|| failed("no name and kind"))?;
+        let words = Words::read(line).ok_or_else(|| failed("missing name or kind"))?;
         let Some((_, sub)) = words.name.split_once('/') else {
             made.push(words.resource(group, version));
             continue;
         };
         let resource = made.last_mut();
-        let resource = resource.ok_or_else(|| failed("a subresource of nothing"))?;
+        let resource = resource.ok_or_else(|| failed("subresource before the first resource"))?;
         resource
             .subresources
             .push(words.subresource(sub, group, version));

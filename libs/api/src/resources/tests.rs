@@ -29,11 +29,11 @@ fn the_table_is_whole() {
 fn a_bad_table_is_told() {
     assert_eq!(
         table::read("v1\n pods\n").unwrap_err(),
-        "line 2: no name and kind"
+        "line 2: missing name or kind"
     );
     assert_eq!(
         table::read("v1\n  pods/x Pod verbs:get\n").unwrap_err(),
-        "line 2: a subresource of nothing"
+        "line 2: subresource before the first resource"
     );
     assert!(table::read("v1\n pods Pod verbs:eat\n").is_err());
 }

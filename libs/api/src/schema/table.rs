@@ -16,7 +16,7 @@ use super::{Field, Gvk, List, ListKind, Map, Patch, Schema, Shape, Slot, Type};
 
 /// A line of a table that cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[error("line {line} of the table of kinds: {reason}")]
+#[error("line {line} of the schema table: {reason}")]
 pub struct TableError {
     line: usize,
     reason: String,
@@ -68,7 +68,7 @@ fn header(line: &str) -> Result<Type, String> {
         let mut parts = word.split('/');
         let (Some(group), Some(version), Some(kind)) = (parts.next(), parts.next(), parts.next())
         else {
-            return Err(format!("{word:?} is no kind"));
+            return Err(format!("invalid kind {word:?}"));
         };
         made.kinds.push(Gvk::new(group, version, kind));
     }
@@ -86,7 +86,7 @@ fn field(schema: &mut Schema, line: &str) -> Result<Field, String> {
     };
     let mut words = line.split(' ');
     let (Some(json), Some(number), Some(shape)) = (words.next(), words.next(), words.next()) else {
-        return Err(format!("{line:?} is no field"));
+        return Err(format!("invalid field {line:?}"));
     };
     let mut path = Vec::new();
     for part in number.split('.') {
@@ -122,7 +122,7 @@ fn field(schema: &mut Schema, line: &str) -> Result<Field, String> {
             "replace" => made.patch.replace = true,
             _ => match word.strip_prefix("key:") {
                 Some(key) => made.patch.key = Some(key.into()),
-                None => return Err(format!("{word:?} is no flag")),
+                None => return Err(format!("invalid flag {word:?}")),
             },
         }
     }
@@ -136,7 +136,7 @@ fn read_shape(schema: &mut Schema, text: &str) -> Result<Shape, String> {
     if let Some(rest) = text.strip_prefix('[') {
         let (keys, item) = rest
             .split_once(']')
-            .ok_or_else(|| format!("{text:?} is no list"))?;
+            .ok_or_else(|| format!("invalid list {text:?}"))?;
         let kind = match keys {
             "" => ListKind::Atomic,
             "=" => ListKind::Set,
@@ -148,7 +148,7 @@ fn read_shape(schema: &mut Schema, text: &str) -> Result<Shape, String> {
     if let Some(rest) = text.strip_prefix('{') {
         let (how, value) = rest
             .split_once('}')
-            .ok_or_else(|| format!("{text:?} is no map"))?;
+            .ok_or_else(|| format!("invalid map {text:?}"))?;
         let value = Slot::of(read_shape(schema, value)?);
         let atomic = how == "!";
         return Ok(Shape::Map(Box::new(Map { value, atomic })));
@@ -173,6 +173,6 @@ fn read_shape(schema: &mut Schema, text: &str) -> Result<Shape, String> {
         "schema-or-list" => Shape::SchemaOrList(schema.reserve(props)),
         "schema-or-bool" => Shape::SchemaOrBool(schema.reserve(props)),
         "schema-or-strings" => Shape::SchemaOrStrings(schema.reserve(props)),
-        _ => return Err(format!("{text:?} is no shape")),
+        _ => return Err(format!("invalid shape {text:?}")),
     })
 }

@@ -54,7 +54,7 @@ fn a_bad_line_is_told() {
     assert!(
         error
             .to_string()
-            .starts_with("line 2 of the table of kinds: \"one\""),
+            .starts_with("line 2 of the schema table: \"one\""),
         "{error}"
     );
 }

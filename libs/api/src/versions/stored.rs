@@ -67,7 +67,8 @@ const OLD: &[(&str, &[&str], &[&str], Difference)] = &[
 
 /// The built-in types, with those of old versions in the place of the ones that they differ from.
 static BETA: LazyLock<Schema> = LazyLock::new(|| {
-    builtin_with(include_str!("stored/beta.txt")).expect("the table of old versions is whole")
+    builtin_with(include_str!("stored/beta.txt"))
+        .expect("the embedded table of beta types is valid")
 });
 
 /// Reads an object that is stored as protobuf in its envelope.

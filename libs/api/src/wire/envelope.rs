@@ -71,7 +71,7 @@ pub fn split(bytes: &[u8]) -> Result<Envelope<'_>, DecodeError> {
 
 fn text(bytes: &[u8]) -> Result<&str, DecodeError> {
     std::str::from_utf8(bytes)
-        .map_err(|_| DecodeError::Protobuf("the envelope's texts are no UTF-8".into()))
+        .map_err(|_| DecodeError::Protobuf("invalid UTF-8 in the protobuf envelope".into()))
 }
 
 /// Puts a message into an envelope.
@@ -246,7 +246,7 @@ pub fn watch_event(
     };
     let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
     if length > most {
-        let text = format!("a frame of {length} bytes is longer than {most}");
+        let text = format!("watch frame of {length} bytes exceeds the limit of {most}");
         return Err(DecodeError::Protobuf(text));
     }
     let Some(body) = rest.get(..length) else {

@@ -53,7 +53,7 @@ fn a_frame_beyond_the_bound_is_refused() {
     let error = watch_event(b"\xff\xff\xff\xff", 1000).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "a frame of 4294967295 bytes is longer than 1000"
+        "watch frame of 4294967295 bytes exceeds the limit of 1000"
     );
 }
 
