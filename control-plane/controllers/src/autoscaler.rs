@@ -371,7 +371,7 @@ impl Sync<'_> {
             (_, Some(it)) => (&it.name, it.container.as_str(), &it.target),
             _ => {
                 return Err(format!(
-                    "metrics of the type {} are not known yet",
+                    "metric source type {} is not supported",
                     metric.type_
                 ));
             }

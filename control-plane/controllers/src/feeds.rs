@@ -18,7 +18,7 @@ use crate::feed::Feed;
 
 /// See the module. Clones are the same feeds. One costs nothing until somebody listens to it.
 #[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "each is called after its kind")]
+#[allow(missing_docs, reason = "each field is named after its kind")]
 pub struct Feeds {
     pub autoscalers: Feed<HorizontalPodAutoscaler>,
     pub claims: Feed<PersistentVolumeClaim>,

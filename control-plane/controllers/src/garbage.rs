@@ -120,7 +120,9 @@ impl Collector {
                 Effect::Misplaced { dependent, owner } => {
                     let report = report::Misplaced { dependent, owner };
                     if self.reports.try_send(report).is_err() {
-                        tracing::debug!("too many misplaced references to tell all");
+                        tracing::debug!(
+                            "event queue is full, dropping OwnerRefInvalidNamespace event"
+                        );
                     }
                 }
             }

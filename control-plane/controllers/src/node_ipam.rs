@@ -52,7 +52,9 @@ impl NodeIpam {
         let Some(free) = free else {
             let message = format!("Node {name} status is now: CIDRNotAvailable");
             events.tell(&*node, Type::Normal, "CIDRNotAvailable", message);
-            return Err(Error::Malformed("no range of addresses is left".to_owned()));
+            return Err(Error::Malformed(
+                "no free pod CIDR left in the cluster CIDR".to_owned(),
+            ));
         };
         let patch = json!({"spec": {"podCIDR": free.first(), "podCIDRs": free}});
         self.feeds.nodes.patch(client, &*node, &patch).await?;

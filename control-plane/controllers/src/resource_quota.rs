@@ -107,7 +107,9 @@ impl State {
         for source in usage::sources(&quota) {
             let is_known = self.objects.lock().contains_key(&source);
             if !is_known && self.wanted.try_send(source).is_err() {
-                return Err(Error::Malformed("too many resources at once".to_owned()));
+                return Err(Error::Malformed(
+                    "too many quota resources to watch".to_owned(),
+                ));
             }
         }
         let Some(status) = self.status(key, &quota) else {

@@ -59,7 +59,7 @@ impl Actor {
         };
         let Err(message) = bound else {
             let (namespace, name) = (pod.namespace(), &pod.name);
-            tracing::debug!(namespace, name, node, "a pod has a node");
+            tracing::debug!(namespace, name, node, "pod bound to node");
             return self.recorder.record(
                 pod,
                 Event {

@@ -65,7 +65,7 @@ pub enum ConfigError {
         source: std::io::Error,
     },
     /// It is not of the form.
-    #[error("cannot read the configuration: {0}")]
+    #[error("failed to parse the scheduler configuration: {0}")]
     Form(#[from] serde_norway::Error),
     /// It asks for something that is not there, or makes no sense.
     #[error("{0}")]

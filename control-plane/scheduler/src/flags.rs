@@ -1,4 +1,4 @@
-//! The flags of `kube-scheduler`: upstream's, as far as what they ask for exists.
+//! Command-line flags of `kube-scheduler`: the subset of the Kubernetes flags that Pintle accepts.
 
 use std::path::PathBuf;
 
@@ -16,52 +16,52 @@ pub(crate) const RULES: [Rule; 2] = [
     ),
 ];
 
-/// The Kubernetes scheduler finds nodes for pods.
+/// Runs the Kubernetes scheduler, which assigns pending pods to nodes.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kube-scheduler", disable_version_flag = true)]
 pub(crate) struct Flags {
-    /// The configuration file
+    /// Path of a KubeSchedulerConfiguration file
     #[arg(long)]
     pub(crate) config: Option<PathBuf>,
-    /// The file that says where the API server is, and who this is
+    /// Kubeconfig for connecting to the API server; without one, the in-cluster configuration is used
     #[arg(long)]
     pub(crate) kubeconfig: Option<PathBuf>,
-    /// The address of the API server, instead of the one in that file
+    /// API server URL; overrides the one in the kubeconfig
     #[arg(long)]
     pub(crate) master: Option<String>,
-    /// The kubeconfig for authenticating clients of the HTTPS port
+    /// Kubeconfig for authenticating clients of the HTTPS port
     #[arg(long)]
     pub(crate) authentication_kubeconfig: Option<PathBuf>,
-    /// The kubeconfig for authorizing clients of the HTTPS port
+    /// Kubeconfig for authorizing clients of the HTTPS port
     #[arg(long)]
     pub(crate) authorization_kubeconfig: Option<PathBuf>,
 
-    /// Whether one among several schedulers leads and the others wait
+    /// Use leader election, so that only one of several replicas is active [default: as in --config, else true]
     #[arg(long, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub(crate) leader_elect: Option<bool>,
-    /// How long a leader is believed to live without a sign
+    /// Time after the last observed renewal until another replica may take over the Lease
     #[arg(long, default_value = "15s")]
     pub(crate) leader_elect_lease_duration: String,
-    /// How long a leader tries to give one
+    /// How long the leader retries renewing the Lease before it gives up leadership
     #[arg(long, default_value = "10s")]
     pub(crate) leader_elect_renew_deadline: String,
-    /// The pause between tries
+    /// Interval between attempts to acquire or renew the Lease
     #[arg(long, default_value = "2s")]
     pub(crate) leader_elect_retry_period: String,
-    /// The name of the lease
+    /// Name of the leader election Lease
     #[arg(long, default_value = "kube-scheduler")]
     pub(crate) leader_elect_resource_name: String,
-    /// Its namespace
+    /// Namespace of the leader election Lease
     #[arg(long, default_value = "kube-system")]
     pub(crate) leader_elect_resource_namespace: String,
 
-    /// The address for health checks
+    /// IP address for the health and metrics endpoints
     #[arg(long, default_value = "0.0.0.0")]
     pub(crate) bind_address: std::net::IpAddr,
-    /// Their port; 0 for none
+    /// HTTPS port for the health and metrics endpoints; 0 disables it
     #[arg(long, default_value_t = 10259)]
     pub(crate) secure_port: u16,
-    /// How much is logged
+    /// Log verbosity: 0 warnings, 1-2 info, 3-5 debug, 6 and above trace
     #[arg(short, long, default_value_t = 0)]
     pub(crate) v: u8,
     /// Print the version and exit

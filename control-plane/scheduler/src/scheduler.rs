@@ -51,7 +51,7 @@ impl Loop for Scheduler {
                 () = work(actor) => Ok(()),
                 // None ends by itself.
                 Some(Err(error)) = followers.join_next() => {
-                    Err(Error::Several(format!("a part of the scheduler has ended: {error}")))
+                    Err(Error::Several(format!("scheduler task exited: {error}")))
                 }
             }
         })

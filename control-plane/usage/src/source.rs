@@ -34,7 +34,7 @@ pub(crate) async fn ask(client: &Client, failures: &FailureLog) -> Vec<(String, 
         let asked = tokio::time::timeout(WITHIN, one(client, &path));
         let sample = asked
             .await
-            .unwrap_or_else(|_| Err("no answer in time".to_owned()));
+            .unwrap_or_else(|_| Err("request timed out".to_owned()));
         failures.track("scrape the kubelet's metrics", &name, &sample);
         sample.ok().map(|sample| (name, sample))
     });

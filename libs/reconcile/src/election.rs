@@ -71,7 +71,11 @@ impl Election {
         if !acquired {
             return false;
         }
-        tracing::info!(lease = self.name, identity = self.identity, "leads now");
+        tracing::info!(
+            lease = self.name,
+            identity = self.identity,
+            "acquired leader lease"
+        );
         let term = stop.child_token();
         let leading = std::pin::pin!(lead(term.clone()));
         let lost = tokio::select! {
@@ -84,7 +88,7 @@ impl Election {
             tracing::warn!(
                 lease = self.name,
                 identity = self.identity,
-                "lost the lease"
+                "lost leader lease"
             );
         } else if let Err(error) = call::within(self.renew_deadline, self.release(client)).await {
             tracing::warn!(lease = self.name, %error, "failed to release the leader lease");

@@ -9,7 +9,7 @@ pub enum Error {
     #[error("{}", text(.0))]
     Call(#[source] Box<kube::Error>),
     /// No request can be made of a path or a body.
-    #[error("the request to {path} cannot be built: {source}")]
+    #[error("failed to build the request for {path}: {source}")]
     Request {
         /// The path that was asked for.
         path: String,

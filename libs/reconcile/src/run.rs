@@ -80,9 +80,11 @@ where
             return;
         }
         match ended {
-            Some(Ok(Ok(()))) | None => tracing::warn!(name, "a control loop ended early"),
-            Some(Ok(Err(error))) => tracing::warn!(name, %error, "a control loop failed"),
-            Some(Err(error)) => tracing::error!(name, %error, "a control loop panicked"),
+            Some(Ok(Ok(()))) | None => {
+                tracing::warn!(name, "controller exited unexpectedly, restarting")
+            }
+            Some(Ok(Err(error))) => tracing::warn!(name, %error, "controller failed, restarting"),
+            Some(Err(error)) => tracing::error!(name, %error, "controller panicked, restarting"),
         }
         if started.elapsed() >= STEADY {
             pause = PAUSE;

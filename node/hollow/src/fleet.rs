@@ -1,4 +1,4 @@
-//! All nodes together: registration, signs of life, and their pods.
+//! The hollow kubelet loop for all simulated nodes: registration, heartbeats (Lease renewal) and pod status updates.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -20,12 +20,12 @@ use crate::node;
 use crate::pod::{self, Due};
 use crate::run::Flags;
 
-/// Requests of one kind at a time.
-const AT_ONCE: usize = 16;
+/// Maximum concurrent requests of each kind.
+const CONCURRENCY: usize = 16;
 /// How often a node renews its lease.
-const RENEWS_EVERY: Duration = Duration::from_secs(10);
-/// After so many renewals a node says once more in full how it is: every five minutes.
-const TELLS_EVERY: u32 = 30;
+const LEASE_RENEW_INTERVAL: Duration = Duration::from_secs(10);
+/// Lease renewals between two status reports of a node: one report every five minutes.
+const RENEWALS_PER_STATUS_REPORT: u32 = 30;
 
 /// Registers the nodes and keeps them alive until `stop`.
 pub(crate) async fn run(
@@ -37,7 +37,7 @@ pub(crate) async fn run(
         let started = Instant::now();
         let registering = futures::stream::iter(0..flags.count)
             .map(|number| register(client, flags, number))
-            .buffer_unordered(AT_ONCE);
+            .buffer_unordered(CONCURRENCY);
         let failed: Vec<Error> = registering
             .filter_map(async |done| done.err())
             .collect()
@@ -45,14 +45,14 @@ pub(crate) async fn run(
         if let Some(error) = failed.into_iter().next() {
             return Err(error);
         }
-        tracing::info!(count = flags.count, time = ?started.elapsed(), "all nodes are there");
+        tracing::info!(count = flags.count, time = ?started.elapsed(), "all nodes registered");
         tokio::join!(renew(client, flags), serve(client, flags));
         Ok(())
     })
     .await
 }
 
-/// Makes a node and its lease, or takes over those that are there.
+/// Creates a Node and its Lease, or adopts existing ones.
 async fn register(client: &Client, flags: &Flags, number: u32) -> Result<(), Error> {
     let (nodes, name) = (nodes(), node::name(flags, number));
     let made = call::create(client, &nodes.collection(""), &node::node(flags, number)).await;
@@ -72,9 +72,9 @@ async fn register(client: &Client, flags: &Flags, number: u32) -> Result<(), Err
 
 /// Renews the leases, evenly spread over time.
 async fn renew(client: &Client, flags: &Flags) {
-    let pause = RENEWS_EVERY / flags.count.max(1);
-    let times = tokio::time::interval(pause.max(Duration::from_micros(1)));
-    let numbers = (0..TELLS_EVERY).cycle().flat_map(|round| {
+    let spacing = LEASE_RENEW_INTERVAL / flags.count.max(1);
+    let times = tokio::time::interval(spacing.max(Duration::from_micros(1)));
+    let numbers = (0..RENEWALS_PER_STATUS_REPORT).cycle().flat_map(|round| {
         let numbers = 0..flags.count;
         numbers.map(move |number| (round, number))
     });
@@ -83,23 +83,27 @@ async fn renew(client: &Client, flags: &Flags) {
         Some((numbers.next()?, (times, numbers)))
     });
     let failures = &reconcile::FailureLog::default();
-    due.for_each_concurrent(AT_ONCE, async |(round, number)| {
+    due.for_each_concurrent(CONCURRENCY, async |(round, number)| {
         // All nodes at once would be a burst.
-        let tells = number % TELLS_EVERY == round;
+        let report_status = number % RENEWALS_PER_STATUS_REPORT == round;
         let name = node::name(flags, number);
-        let renewed = call::within(RENEWS_EVERY, give_sign(client, &name, tells)).await;
+        let renewed = call::within(
+            LEASE_RENEW_INTERVAL,
+            heartbeat(client, &name, report_status),
+        )
+        .await;
         failures.track("renew the node lease", name, &renewed);
     })
     .await;
 }
 
-async fn give_sign(client: &Client, name: &str, tells: bool) -> Result<(), Error> {
+async fn heartbeat(client: &Client, name: &str, report_status: bool) -> Result<(), Error> {
     let parameters = PatchParams::default();
     let renewed = json!({"spec": {"renewTime": node::micro_now()}});
     let api = informer::lenient_api(client, &leases(), "kube-node-lease");
     api.patch(name, &parameters, &Patch::Merge(&renewed))
         .await?;
-    if tells {
+    if report_status {
         let status = json!({"status": {"conditions": node::conditions()}});
         let api = informer::lenient_api(client, &nodes(), "");
         api.patch_status(name, &parameters, &Patch::Strategic(&status))
@@ -108,7 +112,7 @@ async fn give_sign(client: &Client, name: &str, tells: bool) -> Result<(), Error
     Ok(())
 }
 
-/// Lets pods start and end, for as long as it is polled.
+/// Reports bound pods as running and removes terminating ones, for as long as it is polled.
 async fn serve(client: &Client, flags: &Flags) {
     let (queue, store, started) = (Queue::default(), Store::default(), AtomicU32::new(0));
     let following = informer::follow(
@@ -126,7 +130,7 @@ async fn serve(client: &Client, flags: &Flags) {
         },
     );
     let failures = &reconcile::FailureLog::default();
-    let working = queue.work(AT_ONCE, |key: Key| {
+    let working = queue.work(CONCURRENCY, |key: Key| {
         let due = store.get(&key);
         let started = &started;
         async move {

@@ -1,4 +1,4 @@
-//! `hollow-nodes` as a process: from its flags to its exit code.
+//! Entry point of `pintle hollow-nodes`: parses the flags and runs the simulated nodes.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -9,32 +9,32 @@ use reconcile::process;
 
 use crate::fleet;
 
-/// Nodes that run nothing, for tests of size
+/// Simulates nodes that run no containers, for scale tests
 #[derive(Clone, Debug, Parser)]
 #[command(name = "hollow-nodes")]
 pub(crate) struct Flags {
-    /// How many nodes there are
+    /// Number of nodes to simulate
     #[arg(long, default_value_t = 100)]
     pub(crate) count: u32,
-    /// The file that says where the API server is; it must let this process do everything that nodes do
+    /// Kubeconfig for connecting to the API server; its user needs the permissions of every node
     #[arg(long)]
     kubeconfig: PathBuf,
-    /// What their names begin with
+    /// Prefix of the node names
     #[arg(long, default_value = "hollow")]
     pub(crate) name_prefix: String,
-    /// The CPUs of each
+    /// CPU capacity of each node, as a quantity
     #[arg(long, default_value = "8")]
     pub(crate) cpu: String,
-    /// The memory of each
+    /// Memory capacity of each node, as a quantity
     #[arg(long, default_value = "32Gi")]
     pub(crate) memory: String,
-    /// How many pods each takes
+    /// Pod capacity of each node
     #[arg(long, default_value_t = 110)]
     pub(crate) pods: u32,
-    /// How many zones they are in; 0 for none
+    /// Number of topology zones to spread the nodes over; 0 sets no zone label
     #[arg(long, default_value_t = 0)]
     pub(crate) zones: u32,
-    /// How much is logged
+    /// Log verbosity: 0-2 info, 3-5 debug, 6 and above trace
     #[arg(short, long, default_value_t = 0)]
     v: u8,
 }
@@ -46,7 +46,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Ok(flags) => flags,
         Err(error) => {
             let is_help = !error.use_stderr();
-            // Without a terminal there is nobody to tell.
+            // A failure to print cannot be reported anywhere.
             let _ = error.print();
             return ExitCode::from(u8::from(!is_help));
         }

@@ -160,7 +160,7 @@ fn algorithm(key: &KeyPair) -> Result<Vec<u8>, String> {
     let found = known
         .iter()
         .find(|(algorithm, ..)| *algorithm == key.algorithm());
-    let (_, id, has_null) = found.ok_or("keys of this kind cannot sign certificates")?;
+    let (_, id, has_null) = found.ok_or("unsupported key type for signing certificates")?;
     Ok(yasna::construct_der(|writer| {
         writer.write_sequence(|writer| {
             writer.next().write_oid(&ObjectIdentifier::from_slice(id));

@@ -67,7 +67,7 @@ impl<'a> Monitor<'a> {
         self.known.retain(|name, _| {
             let is_there = all.iter().any(|(key, _)| key.name == *name);
             if !is_there {
-                tracing::info!(node = name, "a node has been removed");
+                tracing::info!(node = name, "node removed");
             }
             is_there
         });

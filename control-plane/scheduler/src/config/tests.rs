@@ -63,7 +63,7 @@ fn what_is_not_there_is_refused_by_name() {
         ),
         (
             "profiles: [{pluginConfig: [{name: VolumeBinding, args: {}}]}]",
-            "the plugin VolumeBinding takes no arguments here",
+            "arguments for plugin VolumeBinding are not supported",
         ),
         (
             "profiles: [{}, {}]",

@@ -112,7 +112,7 @@ pub fn configured(name: &str, arguments: &Value) -> Result<Arc<dyn Plugin>, Stri
                 added: AddedAffinity::read(None, arguments.added_affinity.as_ref()),
             })
         }
-        _ => return Err(format!("the plugin {name} takes no arguments here")),
+        _ => return Err(format!("arguments for plugin {name} are not supported")),
     })
 }
 
@@ -131,7 +131,7 @@ pub(crate) fn warn_of_unread(name: &str, arguments: &Value, prefix: &str, warnin
 
 fn read<T: DeserializeOwned>(name: &str, arguments: &Value) -> Result<T, String> {
     T::deserialize(arguments)
-        .map_err(|error| format!("the arguments of the plugin {name}: {error}"))
+        .map_err(|error| format!("invalid arguments for plugin {name}: {error}"))
 }
 
 /// Upstream's defaults where nothing is named; a weight of nothing is 1.
