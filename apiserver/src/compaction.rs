@@ -47,7 +47,7 @@ async fn step(store: &Store, last: &Round) -> Result<Round, StoreError> {
         Ok(revision) => {
             if last.revision > 0 {
                 store.compact(last.revision).await?;
-                tracing::debug!(revision = last.revision, "the store was compacted");
+                tracing::debug!(revision = last.revision, "compacted the store");
             }
             Ok(Round {
                 key: revision,

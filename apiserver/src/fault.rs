@@ -20,7 +20,7 @@ impl From<StoreError> for Status {
             StoreError::Future => Self::timeout("Too large resource version", RETRY_AFTER),
             StoreError::TooLarge => Self::request_entity_too_large("limit is 3145728"),
             StoreError::Unavailable(why) => {
-                Self::unavailable(format!("the store cannot be reached: {why}"))
+                Self::unavailable(format!("failed to reach the store: {why}"))
             }
             StoreError::Other(why) => Self::internal(why),
         }

@@ -15,10 +15,10 @@ use crate::kind::service::Reconciler;
 #[command(name = "kube-apiserver", disable_version_flag = true)]
 #[non_exhaustive]
 pub struct Options {
-    /// The flags that are not listed here.
+    /// All other flags.
     #[command(flatten)]
     pub flags: Flags,
-    /// How API servers agree on the endpoints of the kubernetes Service
+    /// Method by which API servers maintain the endpoints of the kubernetes Service
     #[arg(long, default_value = "lease", value_parser = ["lease", "master-count", "none"])]
     pub endpoint_reconciler_type: String,
     /// The number of API servers, for --endpoint-reconciler-type=master-count
@@ -46,147 +46,147 @@ impl Options {
     }
 }
 
-/// The Kubernetes API server validates and keeps the objects of a cluster, and tells of their changes.
+/// The Kubernetes API server validates and stores the objects of a cluster, and serves watches of their changes.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kube-apiserver", disable_version_flag = true)]
 pub struct Flags {
     // Serving
-    /// The address that is listened on
+    /// IP address to listen on
     #[arg(long, default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
-    /// The port for HTTPS; 0 lets the system choose
+    /// Port to serve HTTPS on; 0 picks a free port
     #[arg(long, default_value_t = 6443)]
     pub secure_port: u16,
-    /// The address that members of the cluster reach this server at
+    /// IP address at which the rest of the cluster reaches this server
     #[arg(long)]
     pub advertise_address: Option<IpAddr>,
-    /// The folder of certificates that are made where no files are given
+    /// Directory for the self-signed certificate that is generated when --tls-cert-file is not set
     #[arg(long, default_value = "/var/run/kubernetes")]
     pub cert_dir: PathBuf,
-    /// The server's certificate
+    /// PEM file with the serving certificate
     #[arg(long)]
     pub tls_cert_file: Option<PathBuf>,
-    /// The server's key
+    /// PEM file with the private key of --tls-cert-file
     #[arg(long)]
     pub tls_private_key_file: Option<PathBuf>,
-    /// Go's names of cipher suites for TLS 1.2
+    /// Comma-separated TLS 1.2 cipher suites, by their Go names
     #[arg(long, value_delimiter = ',')]
     pub tls_cipher_suites: Vec<String>,
-    /// The oldest version of TLS: VersionTLS12 or VersionTLS13
+    /// Minimum TLS version: VersionTLS12 or VersionTLS13
     #[arg(long)]
     pub tls_min_version: Option<String>,
 
     // Store
-    /// The members of the store, as URLs
+    /// Comma-separated client URLs of the etcd members
     #[arg(long, value_delimiter = ',')]
     pub etcd_servers: Vec<String>,
-    /// The authority that signs the store's certificates
+    /// CA bundle used to verify etcd's serving certificates
     #[arg(long)]
     pub etcd_cafile: Option<PathBuf>,
-    /// The certificate that is shown to the store
+    /// Client certificate presented to etcd
     #[arg(long)]
     pub etcd_certfile: Option<PathBuf>,
-    /// Its key
+    /// Private key of --etcd-certfile
     #[arg(long)]
     pub etcd_keyfile: Option<PathBuf>,
-    /// What all keys begin with
+    /// Prefix of all keys in etcd
     #[arg(long, default_value = "/registry")]
     pub etcd_prefix: String,
-    /// How often old revisions of the store are compacted; 0 for never
+    /// Interval between compactions of etcd's history; 0 disables compaction
     #[arg(long, default_value = "5m0s")]
     pub etcd_compaction_interval: String,
-    /// The encoding of objects in the store
+    /// Media type in which objects are stored in etcd
     #[arg(long, default_value = "application/vnd.kubernetes.protobuf")]
     pub storage_media_type: String,
-    /// How long events are kept
+    /// Time for which Events are retained
     #[arg(long, default_value = "1h0m0s")]
     pub event_ttl: String,
 
-    // Who asks
-    /// The authorities that sign certificates of clients
+    // Authentication
+    /// CA bundle used to authenticate client certificates
     #[arg(long)]
     pub client_ca_file: Option<PathBuf>,
-    /// A file of tokens: token,user,uid,"group1,group2"
+    /// CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"
     #[arg(long)]
     pub token_auth_file: Option<PathBuf>,
-    /// Whether who says nothing of themselves is system:anonymous
+    /// Treat requests without credentials as user system:anonymous
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub anonymous_auth: bool,
-    /// Who issues tokens of service accounts; the first does from now on
+    /// Issuer (iss claim) of service account tokens. Repeatable: all are accepted, and new tokens use the first
     #[arg(long)]
     pub service_account_issuer: Vec<String>,
-    /// Keys by which tokens of service accounts are checked
+    /// PEM file with keys that verify service account tokens. Repeatable
     #[arg(long)]
     pub service_account_key_file: Vec<PathBuf>,
-    /// The key by which they are signed
+    /// PEM file with the private key that signs service account tokens
     #[arg(long)]
     pub service_account_signing_key_file: Option<PathBuf>,
-    /// The audiences that this server is
+    /// Comma-separated audiences (aud claim) that this server accepts in tokens
     #[arg(long, value_delimiter = ',')]
     pub api_audiences: Vec<String>,
-    /// Whether a token's service account has to be there still
+    /// Reject a token whose service account no longer exists
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub service_account_lookup: bool,
-    /// Where the keys of tokens are told
+    /// URL of the JSON Web Key Set to advertise in OIDC discovery
     #[arg(long)]
     pub service_account_jwks_uri: Option<String>,
-    /// Whether tokens of pods last for a year
+    /// Extend the lifetime of the tokens projected into pods to one year
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub service_account_extend_token_expiration: bool,
-    /// The longest a token may last
+    /// Maximum lifetime of an issued service account token; 0 means no limit
     #[arg(long, default_value = "0s")]
     pub service_account_max_token_expiration: String,
-    /// The authorities that sign certificates of front proxies
+    /// CA bundle used to verify the client certificates of front proxies
     #[arg(long)]
     pub requestheader_client_ca_file: Option<PathBuf>,
-    /// The names of front proxies
+    /// Comma-separated common names allowed in a front proxy's certificate; empty allows any
     #[arg(long, value_delimiter = ',')]
     pub requestheader_allowed_names: Vec<String>,
-    /// Headers that name the user
+    /// Comma-separated request headers in which a front proxy passes the user name
     #[arg(long, value_delimiter = ',')]
     pub requestheader_username_headers: Vec<String>,
-    /// Headers that name groups
+    /// Comma-separated request headers in which a front proxy passes the groups
     #[arg(long, value_delimiter = ',')]
     pub requestheader_group_headers: Vec<String>,
-    /// What headers of further facts begin with
+    /// Comma-separated prefixes of the request headers in which a front proxy passes extra user attributes
     #[arg(long, value_delimiter = ',')]
     pub requestheader_extra_headers_prefix: Vec<String>,
 
-    // May they
-    /// Who decides: Node, RBAC, AlwaysAllow, AlwaysDeny
+    // Authorization
+    /// Comma-separated authorizers, consulted in order: Node, RBAC, AlwaysAllow, AlwaysDeny
     #[arg(long, value_delimiter = ',', default_value = "AlwaysAllow")]
     pub authorization_mode: Vec<String>,
 
     // Admission
-    /// Admission plugins beyond the default ones; one that is not implemented logs a warning
+    /// Admission plugins to enable in addition to the defaults; an unimplemented one logs a warning
     #[arg(long, value_delimiter = ',')]
     pub enable_admission_plugins: Vec<String>,
-    /// Admission plugins that are not asked
+    /// Admission plugins to disable, even if they are enabled by default
     #[arg(long, value_delimiter = ',')]
     pub disable_admission_plugins: Vec<String>,
-    /// Whether containers may be privileged; Kubernetes' own default is false
+    /// Allow privileged containers; in Kubernetes the default is false
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub allow_privileged: bool,
 
     // Services
-    /// The addresses of services: one block, or one of each family
+    /// CIDR from which Service ClusterIPs are allocated, or one CIDR per IP family for dual stack
     #[arg(long, value_delimiter = ',', default_value = "10.0.0.0/24")]
     pub service_cluster_ip_range: Vec<String>,
-    /// The ports of services on nodes
+    /// Inclusive port range from which Service node ports are allocated
     #[arg(long, default_value = "30000-32767")]
     pub service_node_port_range: String,
 
     // Nodes
-    /// The certificate that is shown to kubelets
+    /// Client certificate presented to kubelets
     #[arg(long)]
     pub kubelet_client_certificate: Option<PathBuf>,
-    /// Its key
+    /// Private key of --kubelet-client-certificate
     #[arg(long)]
     pub kubelet_client_key: Option<PathBuf>,
-    /// The authorities that sign certificates of kubelets
+    /// CA bundle used to verify kubelets' serving certificates
     #[arg(long)]
     pub kubelet_certificate_authority: Option<PathBuf>,
-    /// Which of a node's addresses is used
+    /// Node address types to use when connecting to a kubelet, in order of preference
     #[arg(
         long,
         value_delimiter = ',',
@@ -194,53 +194,53 @@ pub struct Flags {
     )]
     pub kubelet_preferred_address_types: Vec<String>,
 
-    // The rest
-    /// Group versions and resources that are switched on or off, key=value
+    // Miscellaneous
+    /// API group versions and resources to enable or disable, as key=value pairs
     #[arg(long, value_delimiter = ',')]
     pub runtime_config: Vec<String>,
-    /// Feature gates, name=bool
+    /// Feature gates to enable or disable, as name=true|false pairs
     #[arg(long, value_delimiter = ',')]
     pub feature_gates: Vec<String>,
-    /// Requests that only read, at once; 0 for any number
+    /// Maximum number of read-only requests in flight; 0 means no limit
     #[arg(long, default_value_t = 400)]
     pub max_requests_inflight: usize,
-    /// Requests that write, at once; 0 for any number
+    /// Maximum number of mutating requests in flight; 0 means no limit
     #[arg(long, default_value_t = 200)]
     pub max_mutating_requests_inflight: usize,
-    /// How long pods stay on nodes that are not ready, in seconds, if they do not say
+    /// Seconds for which a pod tolerates a not-ready node, unless it has its own toleration
     #[arg(long, default_value_t = 300)]
     pub default_not_ready_toleration_seconds: i64,
-    /// How long pods stay on nodes that cannot be reached, in seconds, if they do not say
+    /// Seconds for which a pod tolerates an unreachable node, unless it has its own toleration
     #[arg(long, default_value_t = 300)]
     pub default_unreachable_toleration_seconds: i64,
-    /// The least that a watch lasts, in seconds
+    /// Minimum time in seconds before the server closes a watch that sets no timeout
     #[arg(long, default_value_t = 1800)]
     pub min_request_timeout: u64,
-    /// The most that a request may take
+    /// Timeout of a request, except for watches and other long-running requests
     #[arg(long, default_value = "1m0s")]
     pub request_timeout: String,
-    /// Whether bootstrap tokens authenticate
+    /// Authenticate bootstrap tokens
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub enable_bootstrap_token_auth: bool,
-    /// The certificate that is shown to extension API servers
+    /// Client certificate presented to extension API servers
     #[arg(long)]
     pub proxy_client_cert_file: Option<PathBuf>,
-    /// Its key
+    /// Private key of --proxy-client-cert-file
     #[arg(long)]
     pub proxy_client_key_file: Option<PathBuf>,
-    /// Whether extension API servers are reached at their endpoints, instead of at the address of their service
+    /// Connect to an extension API server at its endpoint IPs instead of its Service's ClusterIP
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub enable_aggregator_routing: bool,
-    /// Whether the process can be profiled
+    /// Serve profiles at /debug/pprof
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub profiling: bool,
-    /// Whether reads are served from the watch cache
+    /// Serve reads from the watch cache
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub watch_cache: bool,
-    /// How much is told in the log, from 0 on
+    /// Log verbosity; higher values log more
     #[arg(short, long, default_value_t = 0)]
     pub v: u8,
-    /// Prints the version
+    /// Print the version and exit
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub version: Option<String>,
 }

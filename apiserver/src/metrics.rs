@@ -70,12 +70,12 @@ impl Metrics {
             store: Arc::new(Timings::new(&register)?),
             objects: register.gauges(
                 "apiserver_storage_objects",
-                "Objects in the store, by resource.",
+                "Number of stored objects, by resource.",
                 &["resource"],
             )?,
             resources: register.gauges(
                 "apiserver_resource_objects",
-                "Objects in the store, by group and resource.",
+                "Number of stored objects, by group and resource.",
                 &["group", "resource"],
             )?,
             process: process::Process::new(&register)?,
@@ -124,7 +124,11 @@ fn build(register: &Register) -> prometheus::Result<()> {
         "minor",
         "platform",
     ];
-    let told = register.gauges("kubernetes_build_info", "What is running.", &labels)?;
+    let told = register.gauges(
+        "kubernetes_build_info",
+        "Build and version information, as labels. The value is always 1.",
+        &labels,
+    )?;
     let version = crate::documents::version();
     let text = |key: &str| version[key].as_str().unwrap_or_default().to_owned();
     let values = [

@@ -37,14 +37,18 @@ pub fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
 /// # Panics
 /// If the object is none; whoever decodes requests has made sure that it is.
 pub fn metadata(object: &mut Value) -> &mut Map<String, Value> {
-    let object = object.as_object_mut().expect("an object is an object");
+    let object = object
+        .as_object_mut()
+        .expect("an API object is a JSON object");
     let metadata = object
         .entry("metadata")
         .or_insert_with(|| Value::Object(Map::new()));
     if !metadata.is_object() {
         *metadata = Value::Object(Map::new());
     }
-    metadata.as_object_mut().expect("it has just been made one")
+    metadata
+        .as_object_mut()
+        .expect("metadata was just set to an object")
 }
 
 /// Sets a field of the metadata, or takes it away where there is nothing to set.

@@ -69,7 +69,7 @@ impl Endpoint {
         let kind = Gvk::new(&resource.group, &resource.version, &resource.kind);
         let (printer, wrong) = api::crd::columns(&custom.declared);
         if let Some(error) = wrong {
-            tracing::warn!(kind = %resource.kind, %error, "a column cannot be shown");
+            tracing::warn!(kind = %resource.kind, %error, "failed to parse printer column of CRD");
         }
         Self {
             folder: format!("{}/{}", resource.group, resource.plural),

@@ -84,7 +84,7 @@ pub async fn serve<A: Answer>(
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };
     if tokio::time::timeout(STOP_WITHIN, ended).await.is_err() {
-        tracing::info!("ending connections with requests that are still under way");
+        tracing::info!("shutdown timeout expired, closing connections with requests in flight");
     }
 }
 
@@ -115,7 +115,7 @@ async fn connection<A: Answer>(
         },
     };
     if let Err(error) = ended {
-        tracing::debug!(%address, %error, "a connection has ended early");
+        tracing::debug!(%address, %error, "connection closed with an error");
     }
 }
 

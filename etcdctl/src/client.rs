@@ -99,7 +99,7 @@ impl Client {
             .await
         {
             Ok(reply) => {
-                let bad = |_| Status::internal("the server's token is not printable");
+                let bad = |_| Status::internal("the server's auth token is not printable");
                 self.token = Some(reply.token.parse().map_err(bad)?);
                 Ok(())
             }

@@ -41,7 +41,7 @@ pub(crate) use self::del::prefix_end;
 pub(crate) static ROOT: Command = Command {
     name: "etcdctl",
     usage: "<command> [flags]",
-    short: "Reads and changes the keys of an etcd cluster, and looks after the cluster.",
+    short: "Command-line client for etcd: reads and writes keys and administers the cluster.",
     long: "",
     group: Group::Utility,
     flags: &[],
@@ -79,7 +79,7 @@ pub(crate) static ROOT: Command = Command {
 const OPTIONS: Command = Command {
     name: "options",
     usage: "",
-    short: "Lists the flags that every command takes",
+    short: "Lists the global flags",
     long: "",
     group: Group::Utility,
     flags: &[],
@@ -91,7 +91,7 @@ const OPTIONS: Command = Command {
 const HELP: Command = Command {
     name: "help",
     usage: "[command]",
-    short: "Shows the help of a command",
+    short: "Shows help for a command",
     long: "",
     group: Group::Utility,
     flags: &[],

@@ -18,10 +18,7 @@ pub(crate) fn full(found: &Found, out: &mut dyn Write) -> Done {
     writeln!(out, "{}\n", text.trim())?;
     usage(found, out)?;
     if !matches!(command.action, Action::Options) {
-        writeln!(
-            out,
-            "\n`etcdctl options` lists the flags that every command takes."
-        )?;
+        writeln!(out, "\n`etcdctl options` lists the global flags.")?;
     }
     Ok(())
 }
@@ -71,7 +68,7 @@ fn root_commands(out: &mut dyn Write) -> io::Result<()> {
     }
     writeln!(
         out,
-        "\n`etcdctl <command> --help` tells more about a command."
+        "\nRun `etcdctl <command> --help` for details of a command."
     )
 }
 
@@ -89,8 +86,11 @@ fn list<'a>(commands: impl Iterator<Item = &'a Command>, out: &mut dyn Write) ->
 pub(crate) fn options(out: &mut dyn Write) -> io::Result<()> {
     writeln!(
         out,
-        "Flags that every command takes. Each can also be set by a variable: ETCDCTL_ and the flag's name"
+        "Global flags, accepted by every command. Each can also be set by an environment variable: ETCDCTL_"
     )?;
-    writeln!(out, "in capitals, with _ for -, as in ETCDCTL_ENDPOINTS.\n")?;
+    writeln!(
+        out,
+        "plus the flag's name in upper case with _ for -, as in ETCDCTL_ENDPOINTS.\n"
+    )?;
     out.write_all(table(GLOBAL.iter(), None).as_bytes())
 }

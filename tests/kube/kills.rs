@@ -271,5 +271,5 @@ fn a_server_that_missed_history_lists_again() {
     }
     writers.end();
     let told = paused.log();
-    assert_eq!(told.matches("listing again").count(), 2, "{told}");
+    assert_eq!(told.matches("relisting").count(), 2, "{told}");
 }

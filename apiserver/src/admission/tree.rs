@@ -27,7 +27,9 @@ pub fn map<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
     if !found.is_object() {
         *found = Value::Object(Map::new());
     }
-    found.as_object_mut().expect("it has just been made one")
+    found
+        .as_object_mut()
+        .expect("the value was just set to an object")
 }
 
 /// The list at a key, made if there is none. What is no list becomes one.
@@ -36,7 +38,9 @@ pub fn list<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
     if !found.is_array() {
         *found = Value::Array(Vec::new());
     }
-    found.as_array_mut().expect("it has just been made one")
+    found
+        .as_array_mut()
+        .expect("the value was just set to an array")
 }
 
 /// The value at a key, `null` if there has been none. What is no map becomes one.
@@ -45,7 +49,7 @@ pub fn field<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
         *within = Value::Object(Map::new());
     }
     let map = within.as_object_mut();
-    let map = map.expect("it has just been made one");
+    let map = map.expect("the value was just set to an object");
     map.entry(key).or_insert(Value::Null)
 }
 

@@ -38,7 +38,7 @@ where
     let answer = remote.pass(cache, user, parts, body).await;
     Ok(answer.unwrap_or_else(|why| {
         let name = &remote.reference.name;
-        tracing::debug!(name, %why, "an extension API server does not answer");
+        tracing::debug!(name, error = %why, "failed to reach extension API server");
         match why {
             Unreached::Setup(why) => plain(500, &why),
             Unreached::NoPlace(_) => plain(503, "service unavailable"),

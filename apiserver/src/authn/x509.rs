@@ -40,7 +40,7 @@ impl ClientRoots {
             certificates.push(certificate);
         }
         match anchors.is_empty() {
-            true => Err(config("no authorities found".into())),
+            true => Err(config("no CA certificates found".into())),
             false => Ok(Self {
                 anchors,
                 certificates,
@@ -56,7 +56,9 @@ impl ClientRoots {
     /// [`AuthnError::Rejected`] says which certificate, by upstream's identifiers, and why.
     pub fn verify(&self, chain: &[CertificateDer<'_>], now: SystemTime) -> Result<(), AuthnError> {
         let Some((leaf, between)) = chain.split_first() else {
-            return Err(AuthnError::Rejected("no certificate".into()));
+            return Err(AuthnError::Rejected(
+                "no client certificate presented".into(),
+            ));
         };
         let since = now.duration_since(SystemTime::UNIX_EPOCH);
         let now = UnixTime::since_unix_epoch(since.unwrap_or_default());
@@ -150,7 +152,7 @@ fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
 fn identifier(certificate: &CertificateDer<'_>) -> String {
     use x509_parser::extensions::ParsedExtension;
     let Ok((_, parsed)) = X509Certificate::from_der(certificate) else {
-        return "that cannot be read".into();
+        return "(unparsable)".into();
     };
     let (mut own, mut authority) = (String::new(), String::new());
     for extension in parsed.extensions() {

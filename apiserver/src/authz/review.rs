@@ -304,7 +304,7 @@ fn requirements(selector: &Value, errors: &mut Vec<String>) -> Vec<(String, bool
         };
         match (is_equal, values.as_slice()) {
             (Some(is_equal), [value]) => found.push((key.to_owned(), is_equal, value.clone())),
-            _ => errors.push(format!("cannot use the requirement on {key}")),
+            _ => errors.push(format!("unsupported field selector requirement on {key}")),
         }
     }
     found

@@ -46,10 +46,10 @@ async fn keep(cache: &Cache) {
     loop {
         match follow(cache, &mut position).await {
             StoreError::Compacted => {
-                tracing::warn!("the watch cache lags behind the store's history, listing again");
+                tracing::warn!("watch cache revision was compacted, relisting");
             }
             StoreError::Future => {
-                tracing::warn!("the store was restored or replaced, listing again");
+                tracing::warn!("store was restored or replaced, relisting");
                 position.is_restored = true;
             }
             error => {
@@ -207,7 +207,7 @@ fn entry(cache: &Cache, looks: &Held<'_>, stored: &Stored) -> Option<(String, En
     let (folder, rest) = place(cache, &stored.key)?;
     let object = encoding::decode_stored(folder, stored);
     if let Err(error) = &object {
-        tracing::warn!("{error}");
+        tracing::warn!(%error, "failed to decode stored object");
     }
     let look = looks.of(folder, object.as_ref().ok());
     let entry = Entry::new(rest, stored.revision, stored.lease, object, &look);

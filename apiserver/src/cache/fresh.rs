@@ -60,7 +60,7 @@ pub(super) async fn catch_up(cache: &Cache) -> Result<i64, StoreError> {
     match reach(cache, revision).await {
         Ok(()) => Ok(revision),
         Err(late) => Err(StoreError::Unavailable(format!(
-            "the watch cache is at revision {}, not yet at {}",
+            "timed out waiting for the watch cache: at revision {}, need {}",
             late.current, late.asked
         ))),
     }

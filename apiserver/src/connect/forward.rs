@@ -226,7 +226,7 @@ pub(crate) fn shown_body(from: Incoming) -> Body {
     let frames = from.into_data_stream();
     let pieces = frames.take_while(|piece| {
         if let Err(error) = piece {
-            tracing::debug!(%error, "an answer from elsewhere has broken off");
+            tracing::debug!(%error, "failed to read proxied response body");
         }
         futures::future::ready(piece.is_ok())
     });

@@ -112,7 +112,7 @@ pub(crate) async fn tunnel(
     tokio::spawn(async move {
         match futures::future::try_join(client, server).await {
             Ok((client, server)) => join(client, server).await,
-            Err(error) => tracing::debug!(%error, "a stream was not opened"),
+            Err(error) => tracing::debug!(%error, "failed to upgrade proxied connection"),
         }
     });
     Ok(Response::from_parts(parts, body::full(Bytes::new())))
@@ -122,6 +122,6 @@ pub(crate) async fn tunnel(
 async fn join(client: Upgraded, server: Upgraded) {
     let (mut client, mut server) = (TokioIo::new(client), TokioIo::new(server));
     if let Err(error) = tokio::io::copy_bidirectional(&mut client, &mut server).await {
-        tracing::debug!(%error, "a stream has broken off");
+        tracing::debug!(%error, "failed to copy data on upgraded connection");
     }
 }

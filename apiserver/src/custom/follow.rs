@@ -95,7 +95,7 @@ fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
     for entry in entries {
         match entry.tree() {
             Ok(tree) => all.push((entry.revision, tree)),
-            Err(error) => tracing::warn!(name = entry.name(), error, "a definition cannot be read"),
+            Err(error) => tracing::warn!(name = entry.name(), error, "failed to decode CRD"),
         }
     }
     all.sort_by(|(_, a), (_, b)| {
@@ -169,7 +169,7 @@ impl Made {
     fn of(server: &Server, definition: &Arc<Value>) -> Self {
         let endpoints = endpoints(server, definition).unwrap_or_else(|error| {
             let name = object::name(definition);
-            tracing::warn!(name, %error, "a definition cannot be served");
+            tracing::warn!(name, %error, "failed to serve CRD");
             Vec::new()
         });
         Self {

@@ -29,7 +29,10 @@ pub fn set_scale(custom: &Custom, object: &mut Value, scale: &Value) -> Result<(
     paths.write(object, scale).map_err(refuse)
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is what map_err gives")]
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "map_err passes the error by value"
+)]
 fn refuse(error: ScaleError) -> Status {
     Status::bad_request(error.to_string())
 }

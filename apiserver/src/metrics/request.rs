@@ -177,18 +177,22 @@ impl Requests {
         let counted = [&["code"], LABELS.as_slice()].concat();
         let seconds = HistogramOpts::new(
             "apiserver_request_duration_seconds",
-            "How long answers took, in seconds.",
+            "Request latency in seconds.",
         );
         let inflight = register.gauges(
             "apiserver_current_inflight_requests",
-            "Requests that are being answered.",
+            "Number of requests in flight.",
             &["request_kind"],
         )?;
         let counters = |name: &str, help: &str, labels: &[&str]| {
             register.add(IntCounterVec::new(Opts::new(name, help), labels))
         };
         Ok(Self {
-            count: counters("apiserver_request_total", "Requests answered.", &counted)?,
+            count: counters(
+                "apiserver_request_total",
+                "Total number of completed requests.",
+                &counted,
+            )?,
             seconds: register.add(HistogramVec::new(
                 seconds.buckets(SECONDS.to_vec()),
                 &LABELS,
@@ -197,12 +201,12 @@ impl Requests {
             reading: inflight.with_label_values(&["readOnly"]),
             long: register.gauges(
                 "apiserver_longrunning_requests",
-                "Requests that go on: watches and streams.",
+                "Number of active long-running requests, such as watches and streams.",
                 &LONG_LABELS,
             )?,
             watched: counters(
                 "apiserver_watch_events_total",
-                "Events sent to watchers.",
+                "Total number of events sent to watch clients.",
                 &["group", "resource", "version"],
             )?,
         })

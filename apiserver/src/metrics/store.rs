@@ -9,7 +9,10 @@ use crate::storage::keys;
 
 /// What is asked of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are upstream's")]
+#[allow(
+    missing_docs,
+    reason = "the variants are named after kube-apiserver's label values"
+)]
 pub enum Operation {
     Get,
     List,
@@ -43,7 +46,7 @@ impl Timings {
         let labels = ["group", "operation", "resource"];
         let seconds = HistogramOpts::new(
             "etcd_request_duration_seconds",
-            "How long calls of the store took, in seconds.",
+            "Latency of etcd requests in seconds.",
         );
         let counters = |name: &str, help: &str| {
             register.add(IntCounterVec::new(Opts::new(name, help), &labels))
@@ -53,10 +56,10 @@ impl Timings {
                 seconds.buckets(SECONDS.to_vec()),
                 &labels,
             ))?,
-            count: counters("etcd_requests_total", "Calls of the store.")?,
+            count: counters("etcd_requests_total", "Total number of etcd requests.")?,
             errors: counters(
                 "etcd_request_errors_total",
-                "Calls of the store that failed.",
+                "Total number of failed etcd requests.",
             )?,
         })
     }

@@ -51,7 +51,7 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
     let connector = tower::service_fn(move |_: http::Uri| {
         let (next, targets, tls) = (next.clone(), targets.clone(), tls.clone());
         async move {
-            let mut last = io::Error::other("no server");
+            let mut last = io::Error::other("no etcd servers configured");
             for _ in 0..targets.len() {
                 // Also after a success: a server that hangs still accepts connections.
                 let target = &targets[next.fetch_add(1, Ordering::Relaxed) % targets.len()];

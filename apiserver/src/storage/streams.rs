@@ -79,7 +79,7 @@ impl Store {
         };
         requests
             .try_send(create)
-            .map_err(|_| StoreError::Other("a new stream takes no request".to_owned()))?;
+            .map_err(|_| StoreError::Other("failed to send the watch create request".to_owned()))?;
         let mut client = self.watch.clone();
         let answers = client
             .watch(ReceiverStream::new(waiting))
@@ -104,7 +104,9 @@ impl Watching {
         loop {
             let answer = self.answers.message().await?;
             let Some(answer) = answer else {
-                return Err(StoreError::Unavailable("the watch has ended".to_owned()));
+                return Err(StoreError::Unavailable(
+                    "watch stream closed by the store".to_owned(),
+                ));
             };
             if answer.compact_revision > 0 {
                 return Err(StoreError::Compacted);

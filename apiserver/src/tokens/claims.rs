@@ -160,7 +160,7 @@ fn named_in(value: &Value, key: &str) -> Result<Option<Named>, String> {
             name: text(found, "name")?,
             uid: text(found, "uid")?,
         })),
-        _ => Err(format!("claim {key} is no object")),
+        _ => Err(format!("claim {key} is not an object")),
     }
 }
 
@@ -168,7 +168,7 @@ fn text(value: &Value, key: &str) -> Result<String, String> {
     match &value[key] {
         Value::Null => Ok(String::new()),
         Value::String(text) => Ok(text.clone()),
-        _ => Err(format!("claim {key} is no string")),
+        _ => Err(format!("claim {key} is not a string")),
     }
 }
 

@@ -308,7 +308,9 @@ fn object_at<'a>(object: &'a mut Value, key: &str) -> &'a mut Map<String, Value>
     if !member.is_object() {
         *member = Map::new().into();
     }
-    member.as_object_mut().expect("it was just made an object")
+    member
+        .as_object_mut()
+        .expect("the value was just set to an object")
 }
 
 /// A time in so many seconds, as it stands in objects.

@@ -203,7 +203,7 @@ impl<'a> Admission<'a> {
             return Ok(());
         }
         Err(Status::internal(
-            "the quotas of the namespace change too fast",
+            "failed to update ResourceQuota status: too many conflicts",
         ))
     }
 

@@ -33,7 +33,7 @@ pub async fn apply(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
     let wanted = read.value;
     if !wanted.is_object() {
         return Err(Status::bad_request(
-            "error decoding YAML: the patch is no object",
+            "error decoding YAML: the patch is not an object",
         ));
     }
     let expected = Expected {

@@ -97,7 +97,7 @@ impl Frames {
             Encoding::Protobuf => match seal(&object) {
                 Ok(sealed) => envelope::watch_frame(kind.name(), &sealed).into(),
                 Err(error) => {
-                    tracing::error!(%error, "an event cannot be encoded");
+                    tracing::error!(%error, "failed to encode watch event");
                     Bytes::new()
                 }
             },

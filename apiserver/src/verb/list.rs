@@ -123,7 +123,7 @@ impl Token {
             rv: revision,
             start: start.to_owned(),
         };
-        let json = serde_json::to_vec(&token).expect("a token is plain");
+        let json = serde_json::to_vec(&token).expect("a continue token always serializes");
         BASE64_URL_SAFE_NO_PAD.encode(json)
     }
 

@@ -67,7 +67,7 @@ pub(super) fn delete(call: &Call, body: &Bytes) -> Result<Options> {
     let kind = Gvk::new("", "v1", "DeleteOptions");
     let id = builtin()
         .kind(&kind)
-        .ok_or_else(|| Status::internal("DeleteOptions are not known"))?;
+        .ok_or_else(|| Status::internal("DeleteOptions is missing from the built-in schema"))?;
     let expected = Expected {
         kind,
         schema: (builtin(), id),

@@ -103,7 +103,7 @@ impl Watch {
         let (requests, receiver) = mpsc::channel(REQUESTS_MAX);
         let create = wrap(RequestUnion::CreateRequest(self.create.clone()));
         let queued = requests.try_send(create);
-        queued.map_err(|_| Status::internal("a new queue has room"))?;
+        queued.map_err(|_| Status::internal("a new channel is not full"))?;
         let stream = ReceiverStream::new(receiver);
         let responses = self.client.bidi(&method::WATCH, stream, true).await?;
         let open = Open {

@@ -12,13 +12,13 @@ use crate::session::Session;
 
 pub(super) const COMMAND: Command = group(
     "alarm",
-    "Shows and clears alarms",
+    "Lists and disarms alarms",
     Group::Maintenance,
     &[
         Command {
             name: "disarm",
             usage: "",
-            short: "Clears all alarms",
+            short: "Disarms all alarms",
             long: "",
             group: Group::Sub,
             flags: &[],

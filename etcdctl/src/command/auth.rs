@@ -15,12 +15,17 @@ use crate::session::{Context, Session, refused};
 
 pub(super) const COMMAND: Command = group(
     "auth",
-    "Switches authentication on and off",
+    "Enables, disables and reports authentication",
     Group::Authentication,
     &[
-        sub("enable", "", "Requires a login from now on", enable),
-        sub("disable", "", "Requires no login from now on", disable),
-        sub("status", "", "Tells whether a login is required", state),
+        sub("enable", "", "Enables authentication", enable),
+        sub("disable", "", "Disables authentication", disable),
+        sub(
+            "status",
+            "",
+            "Shows whether authentication is enabled",
+            state,
+        ),
     ],
 );
 

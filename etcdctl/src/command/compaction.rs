@@ -14,12 +14,12 @@ use crate::session::Session;
 pub(super) const COMMAND: Command = Command {
     name: "compaction",
     usage: "[flags] <revision>",
-    short: "Forgets the history of keys before a revision",
+    short: "Compacts the key history, discarding revisions older than the given one",
     long: "",
     group: Group::KeyValue,
     flags: &[Flag::switch(
         "physical",
-        "wait until old revisions are gone from the disk",
+        "wait until the old revisions are physically removed",
     )],
     shared: &[],
     commands: &[],

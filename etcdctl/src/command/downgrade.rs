@@ -12,7 +12,7 @@ use crate::session::Session;
 
 pub(super) const COMMAND: Command = group(
     "downgrade",
-    "Prepares the cluster for an older version",
+    "Manages a downgrade of the cluster to an older version",
     Group::Maintenance,
     &[
         sub(
@@ -22,7 +22,7 @@ pub(super) const COMMAND: Command = group(
             validate,
         ),
         sub("enable", "<version>", "Starts a downgrade", enable),
-        sub("cancel", "", "Ends a downgrade", cancel),
+        sub("cancel", "", "Cancels a downgrade", cancel),
     ],
 );
 

@@ -16,12 +16,12 @@ use crate::session::{Context, Session};
 pub(super) const COMMAND: Command = Command {
     name: "elect",
     usage: "[flags] <election-name> [proposal]",
-    short: "Stands for an election, or follows it",
+    short: "Campaigns in a leader election, or observes it",
     long: "\
-With a proposal, waits to be elected, prints the key and the proposal, and stays the leader until
-this command is interrupted. With -l, prints each leader as it comes.",
+With a proposal, waits to be elected, prints the key and the proposal, and remains the leader until
+interrupted. With -l, prints each new leader.",
     group: Group::Concurrency,
-    flags: &[Flag::switch("listen", "only follow the election").short('l')],
+    flags: &[Flag::switch("listen", "observe the election without campaigning").short('l')],
     shared: &[],
     commands: &[],
     action: Action::Run(run),

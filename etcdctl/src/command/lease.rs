@@ -17,25 +17,25 @@ use crate::session::{Context, Session};
 
 pub(super) const COMMAND: Command = group(
     "lease",
-    "Manages leases: keys attached to one vanish with it",
+    "Manages leases; keys attached to a lease are deleted when it expires",
     Group::KeyValue,
     &[
         sub(
             "grant",
             "<ttl>",
-            "Makes a lease that lasts <ttl> seconds",
+            "Creates a lease with a TTL of <ttl> seconds",
             grant,
         ),
         sub(
             "revoke",
             "<leaseID>",
-            "Ends a lease and deletes its keys",
+            "Revokes a lease and deletes its keys",
             revoke,
         ),
         sub_with(
             "timetolive",
             "[flags] <leaseID>",
-            "Shows how long a lease still lasts",
+            "Shows the remaining TTL of a lease",
             &[Flag::switch("keys", "show the attached keys as well")],
             time_to_live,
         ),
@@ -43,8 +43,8 @@ pub(super) const COMMAND: Command = group(
         sub_with(
             "keep-alive",
             "[flags] <leaseID>",
-            "Renews a lease until it ends",
-            &[Flag::switch("once", "renew it once and exit")],
+            "Renews a lease until interrupted or the lease is revoked",
+            &[Flag::switch("once", "renew the lease once and exit")],
             keep_alive,
         ),
     ],

@@ -27,12 +27,12 @@ use crate::session::{Context, Session};
 pub(super) const COMMAND: Command = Command {
     name: "lock",
     usage: "[flags] <lockname> [command arg1 arg2 ...]",
-    short: "Holds a named lock",
+    short: "Acquires a named distributed lock",
     long: "\
 Waits for a named lock, prints its key, and holds it until this command is interrupted.
 
-With a command, holds the lock while that runs, and ends with its exit code. It finds the lock in
-its environment: ETCD_LOCK_KEY and ETCD_LOCK_REV.
+With a command, holds the lock while the command runs and exits with its exit code. The command
+receives the lock in the environment variables ETCD_LOCK_KEY and ETCD_LOCK_REV.
 
   etcdctl lock backup -- sh -c 'backup /var/lib'",
     group: Group::Concurrency,
@@ -40,7 +40,7 @@ its environment: ETCD_LOCK_KEY and ETCD_LOCK_REV.
         "ttl",
         Kind::Int,
         "10",
-        "seconds after which the lock goes when this process dies",
+        "session TTL in seconds: the lock is released this long after this process dies",
     )],
     shared: &[],
     commands: &[],

@@ -27,9 +27,9 @@ use crate::session::{Context, Session};
 pub(super) const COMMAND: Command = Command {
     name: "make-mirror",
     usage: "[flags] <destination>",
-    short: "Copies keys to another cluster, and keeps copying",
+    short: "Mirrors keys continuously to another cluster",
     long: "\
-Copies keys to another cluster, and then every change of them, until this command is interrupted.
+Copies keys to a destination cluster, then replicates every change to them until interrupted.
 Every 30 seconds it prints how many keys it has copied so far.",
     group: Group::Utility,
     flags: FLAGS,
@@ -39,56 +39,61 @@ Every 30 seconds it prints how many keys it has copied so far.",
 };
 
 const FLAGS: &[Flag] = &[
-    Flag::new("prefix", Kind::Text, "", "copies only keys that start so"),
+    Flag::new(
+        "prefix",
+        Kind::Text,
+        "",
+        "mirror only keys with this prefix",
+    ),
     Flag::int(
         "rev",
-        "copies only changes, from this revision on (0 = all keys first)",
+        "mirror only changes from this revision on (0 = copy all keys first)",
     ),
     Flag::new(
         "max-txn-ops",
         Kind::Unsigned,
         "128",
-        "changes in one transaction at most",
+        "maximum number of operations per transaction",
     ),
     Flag::new(
         "dest-prefix",
         Kind::Text,
         "",
-        "what the prefix becomes in the other cluster",
+        "prefix that replaces --prefix in the destination cluster",
     ),
     Flag::switch(
         "no-dest-prefix",
-        "leaves the prefix out in the other cluster",
+        "strip --prefix from keys in the destination cluster",
     ),
     Flag::new(
         "dest-cert",
         Kind::Text,
         "",
-        "file with the certificate to show to the other cluster",
+        "client certificate file for the destination cluster",
     ),
     Flag::new(
         "dest-key",
         Kind::Text,
         "",
-        "file with the private key of --dest-cert",
+        "private key file of --dest-cert",
     ),
     Flag::new(
         "dest-cacert",
         Kind::Text,
         "",
-        "file with the authorities of the other cluster",
+        "CA bundle used to verify the destination cluster",
     ),
     Flag::new(
         "dest-insecure-transport",
         Kind::Bool,
         "true",
-        "connects to the other cluster without TLS",
+        "connect to the destination cluster without TLS",
     ),
     Flag::new(
         "dest-user",
         Kind::Text,
         "",
-        "user to log in to the other cluster as: name or name:password",
+        "user for the destination cluster: name or name:password",
     ),
     Flag::new("dest-password", Kind::Text, "", "password of --dest-user"),
 ];

@@ -12,8 +12,8 @@ use crate::session::Session;
 pub(super) const COMMAND: Command = Command {
     name: "move-leader",
     usage: "<member id>",
-    short: "Hands the leadership to another member",
-    long: "Hands the leadership to another member. The present leader must be among --endpoints.",
+    short: "Transfers leadership to another member",
+    long: "Transfers leadership to another member. The current leader must be among --endpoints.",
     group: Group::Maintenance,
     flags: &[],
     shared: &[],

@@ -35,11 +35,17 @@ pub(super) const FLAGS: &[Flag] = &[
         "lease",
         Kind::Text,
         "0",
-        "lease to attach the key to, in hexadecimal",
+        "ID of the lease to attach the key to, in hexadecimal",
     ),
-    Flag::switch("prev-kv", "print the key and value as they were before"),
-    Flag::switch("ignore-value", "keep the value, change the lease only"),
-    Flag::switch("ignore-lease", "keep the lease, change the value only"),
+    Flag::switch("prev-kv", "print the previous key and value"),
+    Flag::switch(
+        "ignore-value",
+        "keep the current value and update only the lease",
+    ),
+    Flag::switch(
+        "ignore-lease",
+        "keep the current lease and update only the value",
+    ),
 ];
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {

@@ -25,22 +25,25 @@ pub(super) const COMMAND: Command = group(
         sub_with(
             "grant-permission",
             "[flags] <role name> <permission type> <key> [endkey]",
-            "Lets a role read or write keys",
+            "Grants a role read or write permission on a key or range",
             &[PREFIX, FROM_KEY],
             grant,
         ),
         sub_with(
             "revoke-permission",
             "<role name> <key> [endkey]",
-            "Takes a permission from a role",
+            "Revokes a permission from a role",
             &[PREFIX, FROM_KEY],
             revoke,
         ),
     ],
 );
 
-const PREFIX: Flag = Flag::switch("prefix", "all keys that start with the key");
-const FROM_KEY: Flag = Flag::switch("from-key", "the key and all that come behind it");
+const PREFIX: Flag = Flag::switch("prefix", "apply to all keys that start with <key>");
+const FROM_KEY: Flag = Flag::switch(
+    "from-key",
+    "apply to all keys greater than or equal to <key>",
+);
 
 fn add(session: &mut Session<'_>, flags: Parsed) -> Done {
     let [name] = arguments(

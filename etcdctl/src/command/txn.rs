@@ -22,7 +22,7 @@ mod tests;
 pub(super) const COMMAND: Command = Command {
     name: "txn",
     usage: "[flags]",
-    short: "Runs several requests as one, on conditions",
+    short: "Runs conditional requests in one atomic transaction",
     long: "\
 Reads three blocks from standard input, each ended by an empty line, and runs them as one
 transaction:
@@ -39,7 +39,7 @@ transaction:
   put key2 'some extra key'
 ",
     group: Group::KeyValue,
-    flags: &[Flag::switch("interactive", "print what is expected next").short('i')],
+    flags: &[Flag::switch("interactive", "prompt for each block of the transaction").short('i')],
     shared: &[],
     commands: &[],
     action: Action::Run(run),

@@ -25,10 +25,15 @@ pub(super) const COMMAND: Command = group(
             "Adds a user",
             &[
                 INTERACTIVE,
-                Flag::new("new-user-password", Kind::Text, "", "the password"),
+                Flag::new(
+                    "new-user-password",
+                    Kind::Text,
+                    "",
+                    "password of the new user",
+                ),
                 Flag::switch(
                     "no-password",
-                    "the user has no password: it logs in by its certificate",
+                    "create the user without a password, for client certificate authentication only",
                 ),
             ],
             add,
@@ -38,7 +43,10 @@ pub(super) const COMMAND: Command = group(
             "get",
             "<user name> [flags]",
             "Shows a user",
-            &[Flag::switch("detail", "shows what the user's roles allow")],
+            &[Flag::switch(
+                "detail",
+                "also show the permissions of the user's roles",
+            )],
             get,
         ),
         sub("list", "", "Lists all users", list),
@@ -52,13 +60,13 @@ pub(super) const COMMAND: Command = group(
         sub(
             "grant-role",
             "<user name> <role name>",
-            "Gives a role to a user",
+            "Grants a role to a user",
             grant_role,
         ),
         sub(
             "revoke-role",
             "<user name> <role name>",
-            "Takes a role from a user",
+            "Revokes a role from a user",
             revoke_role,
         ),
     ],
@@ -68,7 +76,7 @@ const INTERACTIVE: Flag = Flag::new(
     "interactive",
     Kind::Bool,
     "true",
-    "asks for the password; otherwise it is the first word on stdin",
+    "prompt for the password; if false, read the first word of stdin",
 );
 
 fn add(session: &mut Session<'_>, flags: Parsed) -> Done {

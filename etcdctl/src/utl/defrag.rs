@@ -20,7 +20,7 @@ use crate::flag::{Flag, Kind, Parsed};
 pub(super) const COMMAND: Command = Command {
     name: "defrag",
     synopsis: "defrag",
-    summary: "Defragments the storage of the etcd",
+    summary: "Releases the unused disk space of a data directory",
     flags: &FLAGS,
     required: &["data-dir"],
     takes: None,
@@ -32,7 +32,7 @@ static FLAGS: [Flag; 1] = [Flag::new(
     "data-dir",
     Kind::Text,
     "",
-    "Required. Defragments a data directory not in use by etcd.",
+    "Required. Data directory to defragment; no member may be running on it",
 )];
 
 fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {

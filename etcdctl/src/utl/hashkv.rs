@@ -16,7 +16,7 @@ use crate::flag::{Flag, Parsed};
 pub(super) const COMMAND: Command = Command {
     name: "hashkv",
     synopsis: "hashkv <filename>",
-    summary: "Prints the KV history hash of a given file",
+    summary: "Computes the hash of the key-value history in a snapshot or database file",
     flags: &FLAGS,
     required: &[],
     takes: Some(1),
@@ -26,7 +26,7 @@ pub(super) const COMMAND: Command = Command {
 
 static FLAGS: [Flag; 1] = [Flag::int(
     "rev",
-    "maximum revision to hash (default: latest revision)",
+    "hash up to this revision (default: the latest)",
 )];
 
 fn run(parsed: &Parsed, out: &mut dyn Write, _: &mut dyn Write) -> Done {

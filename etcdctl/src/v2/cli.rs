@@ -87,7 +87,7 @@ impl Command {
 pub(super) static HELP: Command = Command {
     name: "help",
     usage: "[command]",
-    short: "shows this list, or the help of one command",
+    short: "shows the list of commands, or help for one command",
     flags: &[],
     action: Action::Help,
     keeps_dashes: false,

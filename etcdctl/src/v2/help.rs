@@ -17,7 +17,7 @@ pub(super) fn place(place: Place, out: &mut dyn Write) -> io::Result<()> {
         )?;
         writeln!(
             out,
-            "Works with the keys, members, users and roles of etcd's second API.\n"
+            "Manages keys, members, users and roles through the etcd v2 API.\n"
         )?;
         commands(place.commands, out)?;
         let flags = globals::FLAGS.iter();

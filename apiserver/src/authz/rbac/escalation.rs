@@ -36,7 +36,7 @@ pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> 
     let pieces = effort(&held, wanted);
     if pieces > MOST_PIECES {
         return Err(format!(
-            "the rules are too many to compare: {pieces} combinations, at most {MOST_PIECES} are allowed"
+            "too many rules to compare: {pieces} combinations, at most {MOST_PIECES} are allowed"
         ));
     }
     let missing = uncovered(&held, wanted);

@@ -102,7 +102,7 @@ pub(super) async fn give_back(cache: &Cache, call: &Call, ip: &str) {
     match gone {
         Err(status) if status.code != 404 => {
             // Repair finds it.
-            tracing::warn!(ip, error = %status, "an address cannot be given back");
+            tracing::warn!(ip, error = %status, "failed to release ClusterIP");
         }
         _ => {}
     }

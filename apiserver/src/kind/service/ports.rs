@@ -146,7 +146,7 @@ pub(super) async fn give_back(cache: &Cache, call: &Call, ports: &[u16]) {
     });
     if let Err(error) = done.await {
         // Repair finds them.
-        tracing::warn!(?ports, %error, "ports cannot be given back");
+        tracing::warn!(?ports, %error, "failed to release node ports");
     }
 }
 
@@ -174,7 +174,9 @@ pub(super) async fn change(
             Err(Current { stored }) => found = stored,
         }
     }
-    Err(Status::internal("the ports on nodes change too fast"))
+    Err(Status::internal(
+        "failed to update node port allocations: too many conflicts",
+    ))
 }
 
 /// What the services that are there have.

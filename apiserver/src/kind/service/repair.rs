@@ -97,7 +97,7 @@ async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
         if leaks.addresses.contains(address.name()) {
             tracing::info!(
                 address = address.name(),
-                "an address belongs to no service, it is free again"
+                "releasing leaked ClusterIP that no Service uses"
             );
             let gone = server.delete_own(ADDRESSES, "", address.name());
             match gone.await {

@@ -105,7 +105,7 @@ impl Changed<'_> {
             self.read_ahead = page.await?.items;
         }
         let found = self.read_ahead.iter().find(|stored| stored.key == key);
-        found.ok_or_else(|| Status::internal("the store lists a key that it has no value for"))
+        found.ok_or_else(|| Status::internal("the store listed a key but returned no value for it"))
     }
 
     /// Counts an object against the budget for as long as it lives; 429 if there is no room.

@@ -27,10 +27,10 @@ const METRIC: &str = "process_resident_memory_bytes";
 pub(super) const COMMAND: Command = Command {
     name: "datascale",
     usage: "[options]",
-    short: "Measures memory under a load",
+    short: "Measures a server's memory usage under a write load",
     long: "\
-Puts keys, as many as --load says, and tells how much memory the first endpoint took for them. The
-keys are deleted afterwards.",
+Writes the number of keys that --load selects and reports how much memory the first endpoint used
+for them. The keys are deleted afterwards.",
     group: Group::Sub,
     flags: FLAGS,
     shared: &[],

@@ -27,8 +27,8 @@ pub(super) const COMMAND: Command = Command {
     usage: "[options]",
     short: "Measures throughput and latency",
     long: "\
-Puts keys for a minute, at a rate that depends on --load, and tells whether the cluster keeps up.
-The keys are deleted afterwards.",
+Writes keys for one minute, at the rate that --load selects, and reports whether the cluster meets
+the throughput and latency targets. The keys are deleted afterwards.",
     group: Group::Sub,
     flags: FLAGS,
     shared: &[],

@@ -10,12 +10,12 @@ use crate::v2::session::Session;
 
 pub(super) const COMMAND: Command = Command::group(
     "auth",
-    "makes users and roles count, or not any more",
+    "enables or disables authentication",
     &[
-        Command::new("enable", "", "makes them count", &[], |session| {
+        Command::new("enable", "", "enables authentication", &[], |session| {
             switch(session, true)
         }),
-        Command::new("disable", "", "makes them not count", &[], |session| {
+        Command::new("disable", "", "disables authentication", &[], |session| {
             switch(session, false)
         }),
     ],

@@ -15,16 +15,19 @@ use crate::v2::session::Session;
 pub(super) const COMMAND: Command = Command::new(
     "backup",
     "",
-    "copies a data directory",
+    "backs up a data directory",
     &[
-        Flag::text(&["data-dir"], "the data directory"),
-        Flag::text(&["wal-dir"], "the directory of its log, if apart"),
-        Flag::text(&["backup-dir"], "where the copy goes"),
+        Flag::text(&["data-dir"], "data directory to back up"),
+        Flag::text(
+            &["wal-dir"],
+            "WAL directory, if separate from the data directory",
+        ),
+        Flag::text(&["backup-dir"], "destination directory of the backup"),
         Flag::text(
             &["backup-wal-dir"],
-            "where the log of the copy goes, if apart",
+            "destination WAL directory, if separate from the backup directory",
         ),
-        Flag::switch(&["with-v3"], "copy the keys of the third API, too"),
+        Flag::switch(&["with-v3"], "also back up v3 keys"),
     ],
     run,
 );

@@ -27,7 +27,7 @@ pub(super) const COMMAND: Command = Command {
     ..Command::new(
         "exec-watch",
         "<key> -- <program> [arguments]",
-        "waits for changes of a key and runs a program for each",
+        "watches a key and runs a command for each change",
         &[AFTER_INDEX, RECURSIVE],
         run,
     )

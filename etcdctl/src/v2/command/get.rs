@@ -11,10 +11,10 @@ use crate::v2::print;
 use crate::v2::session::Session;
 
 /// Of every command that reads.
-pub(super) const SORT: Flag = Flag::switch(&["sort"], "sort what is found");
+pub(super) const SORT: Flag = Flag::switch(&["sort"], "sort the results by key");
 pub(super) const QUORUM: Flag = Flag::switch(
     &["quorum", "q"],
-    "read what most members agree on, not what one of them has",
+    "read through a quorum (linearizable) instead of from one member",
 );
 
 pub(super) const COMMAND: Command = Command::new(

@@ -16,11 +16,8 @@ pub(super) const COMMAND: Command = Command::new(
     "lists the keys in a directory",
     &[
         SORT,
-        Flag::switch(
-            &["recursive", "r"],
-            "list what is in the directories there, too",
-        ),
-        Flag::switch(&["p"], "show directories with a slash at the end"),
+        Flag::switch(&["recursive", "r"], "list subdirectories recursively"),
+        Flag::switch(&["p"], "append a slash to directory names"),
         QUORUM,
     ],
     run,

@@ -9,11 +9,11 @@ use crate::v2::session::Session;
 pub(super) const COMMAND: Command = Command::new(
     "mk",
     "<key> <value>",
-    "makes a new key",
+    "creates a key; fails if it exists",
     &[
         Flag::switch(
             &["in-order"],
-            "name it by the order of making, in the directory <key>",
+            "create an in-order key in the directory <key>",
         ),
         super::set::TTL,
     ],

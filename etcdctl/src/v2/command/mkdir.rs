@@ -9,7 +9,7 @@ use crate::v2::session::Session;
 pub(super) const MKDIR: Command = Command::new(
     "mkdir",
     "<key>",
-    "makes a new directory",
+    "creates a directory; fails if it exists",
     &[super::set::TTL],
     |session| run(session, Some(false)),
 );
@@ -17,7 +17,7 @@ pub(super) const MKDIR: Command = Command::new(
 pub(super) const SETDIR: Command = Command::new(
     "setdir",
     "<key>",
-    "makes a directory, or changes how long it lives",
+    "creates a directory or updates its TTL",
     &[super::set::TTL],
     |session| run(session, None),
 );
@@ -25,7 +25,7 @@ pub(super) const SETDIR: Command = Command::new(
 pub(super) const UPDATEDIR: Command = Command::new(
     "updatedir",
     "<key>",
-    "changes how long a directory that is there lives",
+    "updates the TTL of an existing directory",
     &[super::set::TTL],
     |session| run(session, Some(true)),
 );

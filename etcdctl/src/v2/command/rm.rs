@@ -12,15 +12,18 @@ pub(super) const RM: Command = Command::new(
     "<key>",
     "removes a key or a directory",
     &[
-        Flag::switch(&["dir"], "it may be an empty directory"),
+        Flag::switch(&["dir"], "allow removing an empty directory"),
         Flag::switch(
             &["recursive", "r"],
-            "it may be a directory, which goes with all that is in it",
+            "remove a directory and everything in it",
         ),
-        Flag::text(&["with-value"], "only if this is the value it has"),
+        Flag::text(
+            &["with-value"],
+            "remove only if the current value equals this",
+        ),
         Flag::int(
             &["with-index"],
-            "only if this is the index of its last change",
+            "remove only if the modified index equals this",
         ),
     ],
     |session| {

@@ -16,32 +16,32 @@ use http::Method;
 const RIGHTS: &[Flag] = &[
     Flag::text(
         &["path"],
-        "the key, or the beginning of all keys up to a `*` at the end",
+        "key path; a trailing `*` matches all keys with that prefix",
     ),
-    Flag::switch(&["read"], "to read"),
-    Flag::switch(&["write"], "to write"),
-    Flag::switch(&["readwrite", "rw"], "to read and to write"),
+    Flag::switch(&["read"], "read permission"),
+    Flag::switch(&["write"], "write permission"),
+    Flag::switch(&["readwrite", "rw"], "read and write permission"),
 ];
 
 pub(super) const COMMAND: Command = Command::group(
     "role",
-    "roles and what they allow",
+    "manages roles and their permissions",
     &[
-        Command::new("add", "<role>", "makes a role", &[], add),
-        Command::new("get", "<role>", "shows what a role allows", &[], get),
+        Command::new("add", "<role>", "creates a role", &[], add),
+        Command::new("get", "<role>", "shows a role's permissions", &[], get),
         Command::new("list", "", "lists all roles", &[], list),
         Command::new("remove", "<role>", "removes a role", &[], remove),
         Command::new(
             "grant",
             "<role>",
-            "lets a role read or write keys",
+            "grants a role permission on a key path",
             RIGHTS,
             |session| change(session, Change::Grant),
         ),
         Command::new(
             "revoke",
             "<role>",
-            "no longer lets a role read or write keys",
+            "revokes a role's permission on a key path",
             RIGHTS,
             |session| change(session, Change::Revoke),
         ),

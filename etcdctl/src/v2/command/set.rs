@@ -7,18 +7,21 @@ use crate::v2::flag::Flag;
 use crate::v2::session::Session;
 
 /// Of every command that writes.
-pub(super) const TTL: Flag = Flag::int(&["ttl"], "seconds after which it goes");
+pub(super) const TTL: Flag = Flag::int(&["ttl"], "time to live in seconds");
 
 pub(super) const COMMAND: Command = Command::new(
     "set",
     "<key> <value>",
-    "gives a key a value (behind `--` the value may begin with a dash)",
+    "sets the value of a key (put `--` before a value that starts with a dash)",
     &[
         TTL,
-        Flag::text(&["swap-with-value"], "only if this is the value it has"),
+        Flag::text(
+            &["swap-with-value"],
+            "set only if the current value equals this",
+        ),
         Flag::int(
             &["swap-with-index"],
-            "only if this is the index of its last change",
+            "set only if the modified index equals this",
         ),
     ],
     run,

@@ -8,7 +8,7 @@ use crate::v2::session::Session;
 pub(super) const COMMAND: Command = Command::new(
     "update",
     "<key> <value>",
-    "changes the value of a key that is there",
+    "updates the value of an existing key",
     &[super::set::TTL],
     run,
 );

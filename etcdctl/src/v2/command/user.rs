@@ -17,18 +17,18 @@ const ROLES: Flag = Flag::new(
     &["roles"],
     Kind::Texts,
     "",
-    "the role; given again for each more",
+    "role name; repeat the flag for several roles",
 );
 const PROMPT: &str = "New password: ";
 
 pub(super) const COMMAND: Command = Command::group(
     "user",
-    "users and the roles they have",
+    "manages users and their roles",
     &[
         Command::new(
             "add",
             "<name>[:<password>]",
-            "makes a user, asking for its password if that is not given",
+            "creates a user, prompting for the password if none is given",
             &[],
             add,
         ),
@@ -38,14 +38,14 @@ pub(super) const COMMAND: Command = Command::group(
         Command::new(
             "grant",
             "<name>",
-            "gives a user roles",
+            "grants roles to a user",
             &[ROLES],
             |session| change_roles(session, auth::Change::Grant),
         ),
         Command::new(
             "revoke",
             "<name>",
-            "takes roles from a user",
+            "revokes roles from a user",
             &[ROLES],
             |session| change_roles(session, auth::Change::Revoke),
         ),

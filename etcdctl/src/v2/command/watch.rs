@@ -14,18 +14,18 @@ use crate::v2::session::Session;
 /// Of `exec-watch`, too.
 pub(super) const AFTER_INDEX: Flag = Flag::int(
     &["after-index"],
-    "begin with the first change after that of this index",
+    "start with the first change after this index",
 );
 /// Of `exec-watch`, too.
 pub(super) const RECURSIVE: Flag =
-    Flag::switch(&["recursive", "r"], "watch the keys below it, too");
+    Flag::switch(&["recursive", "r"], "also watch all keys under the key");
 
 pub(super) const COMMAND: Command = Command::new(
     "watch",
     "<key>",
-    "waits for a change of a key and shows it",
+    "waits for the next change to a key and prints it",
     &[
-        Flag::switch(&["forever", "f"], "show all changes until interrupted"),
+        Flag::switch(&["forever", "f"], "keep printing changes until interrupted"),
         AFTER_INDEX,
         RECURSIVE,
     ],

@@ -192,7 +192,7 @@ fn rules_that_multiply_beyond_measure_are_refused() {
     let jane = user("jane", &[]);
     let why = confirm(&cluster(), &jane, "dev", &big).unwrap_err();
     assert!(
-        why.starts_with("the rules are too many to compare: 81000000000000 "),
+        why.starts_with("too many rules to compare: 81000000000000 "),
         "{why}"
     );
     // Who may do all gives anything.
