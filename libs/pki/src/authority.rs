@@ -36,20 +36,20 @@ pub(crate) fn ensure(
             let facts = Facts::of(&cert_pem).map_err(|why| PkiError::malformed(&cert, why))?;
             let pair = KeyPair::from_pem(&key_pem).map_err(|why| PkiError::malformed(&key, why))?;
             if !facts.is_authority {
-                return Err(PkiError::malformed(
-                    &cert,
-                    "not a certificate of an authority",
-                ));
+                return Err(PkiError::malformed(&cert, "not a CA certificate"));
             }
             if facts.public_key != pair.subject_public_key_info() {
-                return Err(PkiError::malformed(&key, "not the key of the certificate"));
+                return Err(PkiError::malformed(
+                    &key,
+                    "private key does not match the certificate",
+                ));
             }
             match facts.is_at_end(now) {
                 false => (cert_pem, key_pem),
                 true => {
                     let renewed = make(&pair, &facts.common_name, now)?;
                     files::write(&cert, &renewed)?;
-                    tracing::info!(path = %cert.display(), "renewed an authority's certificate");
+                    tracing::info!(path = %cert.display(), "renewed CA certificate");
                     (renewed, key_pem)
                 }
             }
@@ -66,7 +66,7 @@ pub(crate) fn ensure(
             let cert_pem = make(&pair, name, now)?;
             files::write(&key, &key_pem)?;
             files::write(&cert, &cert_pem)?;
-            tracing::info!(path = %cert.display(), "made an authority");
+            tracing::info!(path = %cert.display(), "generated CA certificate");
             (cert_pem, key_pem)
         }
         (Some(_), None) => {

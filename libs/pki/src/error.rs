@@ -32,7 +32,7 @@ pub enum PkiError {
         why: String,
     },
     /// Only one of an authority's certificate and key is there.
-    #[error("{} is there, but {} is missing", .found.display(), .missing.display())]
+    #[error("{} exists, but {} is missing", .found.display(), .missing.display())]
     Half {
         /// The one that is there.
         found: PathBuf,
@@ -40,7 +40,7 @@ pub enum PkiError {
         missing: PathBuf,
     },
     /// A certificate or key cannot be made.
-    #[error("cannot make {what}: {why}")]
+    #[error("cannot generate {what}: {why}")]
     Make {
         /// The name of the certificate or key.
         what: String,

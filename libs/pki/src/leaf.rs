@@ -51,7 +51,7 @@ pub(crate) fn ensure(
             // A certificate that is there means that both are.
             files::write(&key, &key_pem)?;
             files::write(&cert, &cert_pem)?;
-            tracing::info!(path = %cert.display(), "made a certificate");
+            tracing::info!(path = %cert.display(), "issued certificate");
             (cert_pem, key_pem)
         }
     };

@@ -221,7 +221,7 @@ fn damaged_leaves_are_made_again_but_authorities_never() {
     let why = ensure(folder.path(), &names(), now()).unwrap_err();
     assert!(
         why.to_string()
-            .ends_with("not a certificate of an authority")
+            .ends_with("not a CA certificate")
     );
     fs::write(&first.ca.cert, &first.ca.cert_pem).unwrap();
     fs::remove_file(&first.ca.key).unwrap();

@@ -68,7 +68,7 @@ impl Room {
 /// A queue whose bound is elsewhere: what is put into it has taken [`Room`] before.
 #[expect(
     clippy::disallowed_methods,
-    reason = "bytes are bounded, not pieces of any size"
+    reason = "bounded by bytes, not by the number of chunks"
 )]
 pub(crate) fn queue<T>() -> (mpsc::UnboundedSender<T>, mpsc::UnboundedReceiver<T>) {
     mpsc::unbounded_channel()

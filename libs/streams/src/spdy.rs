@@ -18,19 +18,19 @@ pub(crate) use connection::{Connection, Role, Stream};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Malformed {
     /// A frame is too short for what it is.
-    #[error("a frame is too short")]
+    #[error("SPDY frame is too short")]
     Short,
     /// A frame or its headers are too long.
-    #[error("a frame is too long")]
+    #[error("SPDY frame is too long")]
     TooLong,
     /// It is no SPDY/3.
-    #[error("a frame is of another version")]
+    #[error("unsupported SPDY version")]
     Version,
     /// They cannot be unpacked.
-    #[error("headers cannot be read")]
+    #[error("invalid SPDY header block")]
     Headers,
     /// Many frames that ask for an answer, and nobody reads the answers.
-    #[error("too many answers wait")]
+    #[error("too many unsent SPDY control frames")]
     Flood,
 }
 

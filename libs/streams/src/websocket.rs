@@ -101,7 +101,7 @@ impl Channels {
         tokio::spawn(async move {
             tokio::select! {
                 result = write(sink, coding, queue, count, &writes) => if let Err(error) = result {
-                    tracing::debug!(%error, "a WebSocket has broken off");
+                    tracing::debug!(%error, "WebSocket connection failed");
                 },
                 () = writes.cancelled() => {}
             }
@@ -145,7 +145,7 @@ async fn read<T>(
             Ok(Message::Close(_)) => return,
             Ok(_) => continue,
             Err(error) => {
-                tracing::debug!(%error, "a WebSocket has broken off");
+                tracing::debug!(%error, "WebSocket connection failed");
                 return;
             }
         };

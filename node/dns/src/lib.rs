@@ -51,7 +51,8 @@ impl Loop for Dns {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let wrong = |error| Error::Malformed(format!("the zone {:?}: {error}", self.zone));
+        let wrong =
+            |error| Error::Malformed(format!("invalid cluster domain {:?}: {error}", self.zone));
         let source = Arc::new(Source::new(&self.zone, self.cluster_ip).map_err(wrong)?);
         let own = [self.listen.ip(), self.cluster_ip];
         let forwarder = Arc::new(Forwarder::new(self.resolv_conf.clone(), own.to_vec()));
@@ -60,7 +61,9 @@ impl Loop for Dns {
             source.synced().await;
             let (mut server, ports) = serve::start(self.listen, source.clone(), forwarder)
                 .await
-                .map_err(|error| Error::Malformed(format!("listen on {}: {error}", self.listen)))?;
+                .map_err(|error| {
+                    Error::Malformed(format!("failed to listen on {}: {error}", self.listen))
+                })?;
             let publishing = publish::keep(&client, self, ports, &source.published);
             let served = tokio::select! {
                 ended = server.block_until_done() => ended,

@@ -45,7 +45,7 @@ pub(crate) async fn withdraw(client: &Client, dns: &Dns) {
     if let Err(error) = call::delete(client, &path, &options).await
         && !error.is_not_found()
     {
-        tracing::debug!(%error, "the endpoint of the DNS server stays");
+        tracing::debug!(%error, "failed to delete the DNS server's EndpointSlice");
     }
 }
 
@@ -59,7 +59,7 @@ async fn publish(client: &Client, dns: &Dns, ports: Ports) -> Result<(), Error> 
         .pointer("/spec/selector")
         .is_some_and(|selector| *selector != json!({}))
     {
-        tracing::info!("the cluster has another DNS server");
+        tracing::info!("kube-dns Service has a selector, leaving it to the other DNS server");
         withdraw(client, dns).await;
         return Ok(());
     }

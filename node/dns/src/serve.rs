@@ -108,7 +108,7 @@ impl RequestHandler for Handler {
         match out.send_response(response).await {
             Ok(info) => info,
             Err(error) => {
-                tracing::debug!(%error, "an answer could not be sent");
+                tracing::debug!(%error, "failed to send DNS response");
                 hickory_server::proto::op::Header {
                     metadata,
                     counts: hickory_server::proto::op::HeaderCounts::default(),

@@ -106,7 +106,7 @@ fn remove_tree(place: &Path) {
         }
     }
     if let Err(error) = fs::remove_dir(place) {
-        tracing::debug!(place = %place.display(), %error, "a cgroup stays");
+        tracing::debug!(path = %place.display(), %error, "failed to remove cgroup");
     }
 }
 
@@ -160,7 +160,7 @@ fn delegate(root: &Path, path: &Path) -> io::Result<()> {
 
 fn set(file: &Path, value: &str) {
     if let Err(error) = fs::write(file, value) {
-        tracing::debug!(file = %file.display(), value, %error, "a limit cannot be set");
+        tracing::debug!(file = %file.display(), value, %error, "failed to set cgroup limit");
     }
 }
 

@@ -16,7 +16,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Calls `wake` with the ids of pods in which something has changed, for as long as it is polled. Nothing is
 /// asked while there are no pods.
 pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -> bool) {
-    const ACTION: &str = "follow container events";
+    const ACTION: &str = "watch container events";
     const RUNTIME: &str = "container runtime";
     let failures = reconcile::FailureLog::default();
     loop {
@@ -31,7 +31,7 @@ pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -
         failures.transient(ACTION, RUNTIME, ended);
         tokio::time::sleep(PERIOD).await;
     }
-    tracing::debug!("the runtime does not tell of containers: they are looked at");
+    tracing::debug!("container runtime does not support events, falling back to relisting");
     let mut known = HashMap::new();
     loop {
         tokio::time::sleep(PERIOD).await;
@@ -67,7 +67,7 @@ async fn hear(cri: &Cri, wake: &impl Fn(&str)) -> Status {
                     wake(&metadata.uid);
                 }
             }
-            Ok(None) => return Status::unavailable("the stream has ended"),
+            Ok(None) => return Status::unavailable("container event stream closed"),
             Err(error) => return error,
         }
     }

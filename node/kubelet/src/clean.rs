@@ -20,7 +20,7 @@ const GRACE: i64 = 30;
 /// them.
 pub(crate) async fn clean(settings: &Settings, cri: &Cri, is_known: impl Fn(&str) -> bool) {
     if let Err(error) = containers(cri, &is_known).await {
-        tracing::warn!(%error, "containers of pods that are gone cannot be removed");
+        tracing::warn!(%error, "failed to remove containers of orphaned pods");
     }
     let pods = settings.root_dir.join("pods");
     for uid in names(&pods) {
@@ -28,7 +28,7 @@ pub(crate) async fn clean(settings: &Settings, cri: &Cri, is_known: impl Fn(&str
             continue;
         }
         if let Err(error) = volume::remove(&pods.join(&uid)) {
-            tracing::warn!(uid, %error, "the volumes of a pod that is gone cannot be removed");
+            tracing::warn!(uid, %error, "failed to remove volumes of orphaned pod");
             continue;
         }
         cgroup::remove(settings, &uid);

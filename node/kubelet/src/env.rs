@@ -129,7 +129,9 @@ fn one(
             )
         });
     }
-    Err(fail("the source of a variable is not supported".to_owned()))
+    Err(fail(
+        "unsupported valueFrom source in environment variable".to_owned(),
+    ))
 }
 
 fn key(

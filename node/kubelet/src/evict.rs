@@ -40,7 +40,7 @@ pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
         if disk || last.elapsed() >= IMAGES {
             last = Instant::now();
             if let Err(error) = images.clean(&shared.cri, &free, disk).await {
-                tracing::warn!(%error, "unused images cannot be removed");
+                tracing::warn!(%error, "failed to garbage collect unused images");
             }
         }
         // Removed images may have been enough.
@@ -60,7 +60,7 @@ async fn evict(shared: &Shared, workers: &Workers, free: &Free, disk: bool) {
     let used = match usage(shared, disk).await {
         Ok(used) => used,
         Err(error) => {
-            tracing::warn!(%error, "the runtime does not tell what pods use");
+            tracing::warn!(%error, "failed to get pod stats for eviction");
             return;
         }
     };
@@ -85,7 +85,7 @@ async fn evict(shared: &Shared, workers: &Workers, free: &Free, disk: bool) {
         quantity(least),
         quantity(free)
     );
-    tracing::warn!(pod = pod.full_name(), message, "a pod is evicted");
+    tracing::warn!(pod = pod.full_name(), message, "evicting pod");
     shared
         .events
         .pod(pod, None, EventKind::Warning, "Evicted", message.clone());

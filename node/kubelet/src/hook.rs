@@ -37,5 +37,5 @@ pub(crate) async fn run(
         tokio::time::sleep(time.min(limit)).await;
         return Outcome::good("");
     }
-    Outcome::bad("cannot run handler: it has no action")
+    Outcome::bad("cannot run handler: no action specified")
 }

@@ -180,7 +180,7 @@ impl Images {
         if keys.is_empty() {
             keys.push(None);
         }
-        let mut last = Status::unknown("no pull was tried");
+        let mut last = Status::unknown("no image pull was attempted");
         for auth in keys {
             let request = cri::PullImageRequest {
                 image: Some(image(full)),
@@ -191,7 +191,7 @@ impl Images {
                 Ok(answer) => {
                     let id = answer.into_inner().image_ref;
                     let there = self.cri.image(&id).await?;
-                    return there.ok_or_else(|| Status::not_found("the image has vanished"));
+                    return there.ok_or_else(|| Status::not_found("image not found after pull"));
                 }
                 Err(error) => last = error,
             }

@@ -90,7 +90,7 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
             tracing::debug!(
                 pod = pod.full_name(),
                 message = status.message,
-                "a status is refused"
+                "dropping status update: pod was deleted or replaced"
             );
             Ok(())
         }

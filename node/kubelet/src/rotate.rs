@@ -37,7 +37,7 @@ pub(crate) async fn follow(shared: &Shared) {
                 if fs::metadata(&file).is_ok_and(|file| file.len() >= LONGEST)
                     && let Err(error) = rotate(shared, id, &file).await
                 {
-                    tracing::warn!(file = %file.display(), %error, "a log grows too long");
+                    tracing::warn!(file = %file.display(), %error, "failed to rotate container log");
                 }
             }
         }

@@ -47,7 +47,7 @@ fn start(flags: &Flags, mut warnings: Warnings) -> Result<(), String> {
     warnings.log();
     check(&settings)?;
     let kubeconfig = flags.kubeconfig.as_deref();
-    let kubeconfig = kubeconfig.ok_or("--kubeconfig is needed: it says where the API server is")?;
+    let kubeconfig = kubeconfig.ok_or("--kubeconfig is required to connect to the API server")?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -86,11 +86,11 @@ async fn until_told(settings: Settings, kubeconfig: &Path) -> Result<(), String>
 /// A sentence about the first thing.
 pub fn check(settings: &Settings) -> Result<(), String> {
     if !rustix::process::geteuid().is_root() {
-        return Err("it has to run as root: containers, mounts and cgroups need that".to_owned());
+        return Err("must run as root to manage containers, mounts and cgroups".to_owned());
     }
     if settings.cgroups_per_qos && !Path::new("/sys/fs/cgroup").join("").is_dir() {
         return Err(
-            "there are no cgroups at /sys/fs/cgroup: mount them, or give --cgroups-per-qos=false"
+            "no cgroups mounted at /sys/fs/cgroup: mount them, or pass --cgroups-per-qos=false"
                 .to_owned(),
         );
     }

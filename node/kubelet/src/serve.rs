@@ -37,7 +37,7 @@ const PATIENT: u32 = 50;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The address of the runtime is none.
-    #[error("{endpoint:?} is no address of a container runtime: {source}")]
+    #[error("invalid container runtime endpoint {endpoint:?}: {source}")]
     Endpoint {
         /// As it was given.
         endpoint: String,
@@ -45,7 +45,7 @@ pub enum Error {
         source: tonic::transport::Error,
     },
     /// A port cannot be had.
-    #[error("listen on {place}: {source}")]
+    #[error("failed to listen on {place}: {source}")]
     Listen {
         /// Address and port.
         place: std::net::SocketAddr,
@@ -53,7 +53,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// A folder cannot be made.
-    #[error("make {path}: {source}")]
+    #[error("failed to create directory {path}: {source}")]
     Folder {
         /// Its path.
         path: String,
@@ -112,7 +112,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
     let _guard = stop.clone().drop_guard();
     let serving = async {
         if let Err(error) = front::serve(&shared, doors, stop).await {
-            tracing::error!(%error, "the kubelet's server cannot start: there are no logs and no commands");
+            tracing::error!(%error, "failed to start kubelet server: logs and exec are unavailable");
         }
         std::future::pending().await
     };
@@ -139,7 +139,7 @@ async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
             Ok(version) => return (version.runtime_name, version.runtime_version),
             Err(error) if tries % PATIENT == PATIENT - 1 => {
                 let error = error.message();
-                tracing::warn!(endpoint, error, "the container runtime does not answer yet");
+                tracing::warn!(endpoint, error, "waiting for container runtime");
             }
             Err(_) => {}
         }
@@ -210,7 +210,7 @@ async fn follow_node(shared: &Shared, store: Store<Node>) {
             };
             let answer = shared.cri.runtime().update_runtime_config(request).await;
             if let Err(error) = answer {
-                tracing::warn!(%error, "the runtime does not take the addresses of pods");
+                tracing::warn!(%error, "failed to update pod CIDR in container runtime");
             }
         }
     };

@@ -81,7 +81,7 @@ fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
                 pods.insert(pod.uid().to_owned(), Arc::new(pod));
             }
             Err(error) => {
-                tracing::warn!(path = %path.display(), error, "a manifest is no pod");
+                tracing::warn!(path = %path.display(), error, "failed to parse static pod manifest");
             }
         }
     }
@@ -161,7 +161,7 @@ async fn remove(shared: &Shared, key: &Key, copy: &Pod) {
 /// Lets the kernel tell of changes in a folder.
 #[allow(
     deprecated,
-    reason = "what takes its place is unsafe; an owned descriptor stays open as long as it has to"
+    reason = "the replacement is unsafe; this descriptor is owned, so it stays valid"
 )]
 fn watch(folder: &Path) -> Option<AsyncFd<OwnedFd>> {
     let watch = || {
@@ -177,7 +177,7 @@ fn watch(folder: &Path) -> Option<AsyncFd<OwnedFd>> {
     match watch() {
         Ok(watch) => Some(watch),
         Err(error) => {
-            tracing::debug!(%error, "the folder of static pods is read now and then only");
+            tracing::debug!(%error, "failed to watch static pod directory, falling back to polling");
             None
         }
     }

@@ -71,7 +71,7 @@ impl Tokens {
                     self.known.insert(key, token);
                 }
                 Err(error) if known.is_some() => {
-                    tracing::warn!(pod = pod.full_name(), %error, "a token is not renewed yet");
+                    tracing::warn!(pod = pod.full_name(), %error, "failed to refresh service account token, keeping the current one");
                 }
                 Err(error) => return Err(error),
             }

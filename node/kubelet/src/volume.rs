@@ -107,7 +107,7 @@ fn one(
         }
         return Ok(Place::Path(path));
     }
-    let kind = kind(volume).ok_or("this kind of volume is not supported")?;
+    let kind = kind(volume).ok_or("volume type is not supported")?;
     let path = folder.join("volumes").join(kind).join(&volume.name);
     let is_new = !path.exists();
     fs::create_dir_all(&path).map_err(text)?;

@@ -112,7 +112,7 @@ impl Worker {
     pub(crate) async fn run(mut self) {
         loop {
             let next = self.round().await;
-            tracing::trace!(?next, "a round is done");
+            tracing::trace!(?next, "pod sync finished");
             let until = match next {
                 Next::Again => continue,
                 Next::Gone => return,

@@ -13,7 +13,7 @@ pub struct Prefix {
 
 /// A text or a length that makes no network.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a network as in 10.0.0.0/8")]
+#[error("invalid CIDR {0:?}: expected a value such as 10.0.0.0/8")]
 pub struct NoPrefix(String);
 
 impl Prefix {

@@ -24,10 +24,10 @@ const BUFFER: usize = 64 << 10;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// There is no way to the kernel's packet filter.
-    #[error("the packet filter cannot be spoken to: {0}")]
+    #[error("nftables netlink socket error: {0}")]
     Socket(#[source] Errno),
     /// The kernel refused a change, and therefore all.
-    #[error("the kernel refused {object}: {source}")]
+    #[error("kernel rejected {object}: {source}")]
     Refused {
         /// What the change is about, by kind, name and table.
         object: String,
@@ -35,7 +35,7 @@ pub enum Error {
         source: Errno,
     },
     /// The kernel told neither success nor failure.
-    #[error("the kernel did not acknowledge a change of the packet filter")]
+    #[error("kernel did not acknowledge the nftables transaction")]
     Silent,
 }
 
@@ -70,7 +70,7 @@ pub fn apply(batch: &Batch) -> Result<(), Error> {
                 Some(source) => {
                     let object = batch
                         .object(answer.place)
-                        .unwrap_or("the changes as a whole");
+                        .unwrap_or("the nftables transaction");
                     return Err(Error::Refused {
                         object: object.to_owned(),
                         source,

@@ -140,7 +140,7 @@ fn a_refusal_names_its_object_and_nothing_holds() {
     let error = apply(&batch).unwrap_err().to_string();
     assert_eq!(
         error,
-        "the kernel refused rule in chain here of table test: No such file or directory (os error 2)"
+        "kernel rejected rule in chain here of table test: No such file or directory (os error 2)"
     );
     assert_eq!(listed(), "");
 }

@@ -32,6 +32,6 @@ pub(crate) fn forget(datagrams: &Datagrams, ipv6: bool) {
         .map(|flows| stale(flows, datagrams))
         .and_then(|flows| conntrack::forget(&flows));
     if let Err(error) = done {
-        tracing::warn!(%error, "connections over UDP may go to endpoints that are gone");
+        tracing::warn!(%error, "failed to delete stale conntrack entries: UDP traffic may still go to removed endpoints");
     }
 }

@@ -143,7 +143,7 @@ async fn listen(port: u16, answer: Arc<Answer>) {
     };
     if let Err(error) = served {
         let (namespace, name) = (service.namespace, service.name);
-        tracing::warn!(namespace, name, port, %error, "balancers cannot ask for endpoints");
+        tracing::warn!(namespace, name, port, %error, "failed to serve health check node port");
     }
 }
 

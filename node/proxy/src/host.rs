@@ -6,20 +6,20 @@ use std::path::Path;
 const SETTINGS: [(&str, &str); 4] = [
     (
         "net/ipv4/ip_forward",
-        "pods are not reached from other machines",
+        "pods are unreachable from other hosts",
     ),
     (
         "net/ipv6/conf/all/forwarding",
-        "pods are not reached from other machines by IPv6",
+        "pods are unreachable from other hosts over IPv6",
     ),
     // Answers between pods on one bridge would not pass the packet filter, and come from the wrong address.
     (
         "net/bridge/bridge-nf-call-iptables",
-        "pods do not reach Services on the same node",
+        "pods cannot reach Service endpoints on the same node",
     ),
     (
         "net/bridge/bridge-nf-call-ip6tables",
-        "pods do not reach Services on the same node by IPv6",
+        "pods cannot reach Service endpoints on the same node over IPv6",
     ),
 ];
 
@@ -33,7 +33,7 @@ pub(crate) fn prepare() {
         if now.trim() == "0"
             && let Err(error) = std::fs::write(&path, "1")
         {
-            tracing::warn!(name, %error, "{consequence}");
+            tracing::warn!(name, %error, "failed to enable sysctl: {consequence}");
         }
     }
 }

@@ -42,7 +42,7 @@ pub struct Proxy {
     /// Where pods have their addresses, one network for each family. Who comes from elsewhere is masqueraded on
     /// the way to a Service. Without any, nobody is.
     pub pods: Vec<Prefix>,
-    /// Masquerade pods, too.
+    /// Masquerade (SNAT) all traffic to cluster IPs, including traffic from pods.
     pub masquerade_all: bool,
     /// The addresses of this node that have node ports: all but the loopback if empty.
     pub node_ports_at: Vec<Prefix>,

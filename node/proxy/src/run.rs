@@ -18,35 +18,35 @@ use crate::Proxy;
 /// The flags that have no effect.
 const RULES: [Rule; 1] = [no_effect("proxy-mode", "nftables is the only mode").unless("nftables")];
 
-/// The service proxy carries connections to Services on to their endpoints, on each node.
+/// Service proxy: programs nftables on this node to forward Service traffic to endpoints.
 #[derive(Debug, Parser)]
 #[command(name = "kube-proxy", disable_version_flag = true)]
 struct Flags {
-    /// The file that says how the API server is reached; without it, as a pod does
+    /// Kubeconfig for connecting to the API server (default: in-cluster configuration)
     #[arg(long)]
     kubeconfig: Option<PathBuf>,
-    /// The API server, in place of the file's
+    /// API server URL; overrides the one in the kubeconfig
     #[arg(long)]
     master: Option<String>,
-    /// The name of this node, if it is not that of the machine
+    /// Node name (default: the hostname)
     #[arg(long)]
     hostname_override: Option<String>,
-    /// Where pods have their addresses; who comes from elsewhere is masqueraded
+    /// Pod CIDRs of the cluster, comma-separated; Service traffic from outside them is masqueraded
     #[arg(long, value_delimiter = ',')]
     cluster_cidr: Vec<Prefix>,
-    /// Which addresses of this node have node ports: networks, or all but the loopback
+    /// CIDRs of the node addresses that accept node port traffic (default: all but loopback)
     #[arg(long, value_delimiter = ',')]
     nodeport_addresses: Vec<Prefix>,
-    /// Masquerade pods, too
+    /// Masquerade (SNAT) all traffic to cluster IPs, including traffic from pods
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     masquerade_all: bool,
-    /// The proxy mode
+    /// Proxy mode
     #[arg(long, value_parser = ["nftables"], default_value = "nftables")]
     proxy_mode: String,
-    /// Remove the rules of an earlier run, and end
+    /// Remove the nftables rules of a previous run and exit
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]
     cleanup: bool,
-    /// How much is logged
+    /// Log verbosity; higher levels log more
     #[arg(short, long, default_value_t = 0)]
     v: u8,
 }

@@ -48,7 +48,7 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
             let done = write(&mut state, &facts, &settings, whole).await;
             if let Err(error) = &done {
                 if first && state.is_ipv6() {
-                    tracing::info!(%error, "there are no rules for IPv6");
+                    tracing::info!(%error, "failed to program IPv6 rules, continuing with IPv4 only");
                     continue;
                 }
                 let family = if state.is_ipv6() { "IPv6" } else { "IPv4" };
@@ -127,7 +127,7 @@ async fn look(state: &mut State) -> bool {
         Ok(()) => true,
         Err(error) => {
             // An old kernel may need longer; the new table has no such chains.
-            tracing::debug!(%error, "empty chains could not be removed");
+            tracing::debug!(%error, "failed to delete empty chains");
             false
         }
     }
@@ -141,5 +141,5 @@ async fn apply(batch: Batch) -> Result<(), nftables::Error> {
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     tokio::task::spawn_blocking(work)
         .await
-        .expect("it does not panic, and nobody aborts it")
+        .expect("the task neither panics nor is aborted")
 }

@@ -29,7 +29,7 @@ impl Tree {
     /// Of this machine.
     pub(crate) fn find() -> io::Result<Self> {
         Self::read(sys::mount::table()?)
-            .ok_or_else(|| io::Error::other("no control groups are mounted"))
+            .ok_or_else(|| io::Error::other("no cgroup file system is mounted"))
     }
 
     /// Controllers of version 1 win over a unified tree beside them, which then has none that matter.

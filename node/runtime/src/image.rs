@@ -357,6 +357,6 @@ async fn blocking<T: Send + 'static>(
     match spawn_blocking(work).await {
         Ok(outcome) => outcome,
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        Err(_) => Err(Error::Unusable("the process is ending".to_owned())),
+        Err(_) => Err(Error::Unusable("runtime is shutting down".to_owned())),
     }
 }

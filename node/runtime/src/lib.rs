@@ -82,10 +82,10 @@ impl Settings {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The store of images cannot be used.
-    #[error("failed to open the images: {0}")]
+    #[error("failed to open the image store: {0}")]
     Images(#[from] image::Error),
     /// The state of the network cannot be used.
-    #[error("failed to open the network: {0}")]
+    #[error("failed to initialize the pod network: {0}")]
     Network(#[from] network::Error),
     /// Pods and containers cannot be read.
     #[error("failed to read pods and containers: {0}")]
@@ -116,7 +116,7 @@ pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Er
     let images = image::Images::open(&images, settings.images.clone()).await?;
     for archive in &settings.import {
         let names = images.import(archive).await?;
-        tracing::info!(archive = %archive.display(), ?names, "took images in");
+        tracing::info!(archive = %archive.display(), ?names, "imported images");
     }
     let network = network::Network::open(settings.network.clone()).await?;
     let runtime = server::Runtime::open(&settings, images.clone(), network)

@@ -186,7 +186,7 @@ impl Network {
         self.inner.bridge.attach(pod, &given, &ranges).await?;
         match self.inner.rule(&pod.ports) {
             Err(error) if given.ports.is_empty() => {
-                tracing::warn!(%error, "pods may not reach the world");
+                tracing::warn!(%error, "failed to apply masquerade rules: pods may have no external connectivity");
             }
             outcome => outcome?,
         }

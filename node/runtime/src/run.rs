@@ -14,31 +14,31 @@ use crate::Settings;
 #[derive(Debug, Parser)]
 #[command(name = "runtime", version)]
 struct Flags {
-    /// Where CRI is served: a path, or unix://<path>
+    /// Unix socket to serve CRI on: a path or a `unix://` URL
     #[arg(long, default_value = "unix:///run/pintle/runtime.sock")]
     listen: String,
-    /// Images and containers
+    /// Directory for persistent data: images and containers
     #[arg(long, default_value = "/var/lib/pintle/runtime")]
     root: PathBuf,
-    /// What is gone when the machine starts anew
+    /// Directory for runtime state that does not survive a reboot
     #[arg(long, default_value = "/run/pintle/runtime")]
     state: PathBuf,
-    /// CNI configuration; if there is some, it replaces the built-in bridge
+    /// CNI configuration directory; a configuration found there replaces the built-in bridge
     #[arg(long, default_value = "/etc/cni/net.d")]
     cni_conf_dir: PathBuf,
-    /// CNI plugins; can be repeated
+    /// Directory of CNI plugin binaries; can be repeated (default: /opt/cni/bin and /usr/lib/cni)
     #[arg(long)]
     cni_bin_dir: Vec<PathBuf>,
-    /// The range of pods' addresses, if no kubelet tells it
+    /// Pod CIDR to use if the kubelet does not provide one
     #[arg(long)]
     pod_cidr: Option<String>,
-    /// The name of the built-in bridge
+    /// Interface name of the built-in bridge (default: pintle0)
     #[arg(long)]
     bridge: Option<String>,
-    /// An archive of images to take in at the start; can be repeated
+    /// Image archive to import at startup; can be repeated
     #[arg(long)]
     import: Vec<PathBuf>,
-    /// How registries are reached: a directory as containerd's certs.d
+    /// Directory of registry mirror and CA settings, in the format of containerd's certs.d
     #[arg(long, default_value = "/etc/containerd/certs.d")]
     registry_config_dir: PathBuf,
 }

@@ -28,7 +28,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Some("pod") => pod::run(),
         Some("init") => crate::init::run(),
         Some("pause") => crate::init::pause(),
-        _ => Err(std::io::Error::other("this role is for Pintle itself")),
+        _ => Err(std::io::Error::other(
+            "internal command, not meant to be run directly",
+        )),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

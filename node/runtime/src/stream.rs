@@ -14,7 +14,7 @@ impl Stream {
     /// Takes it over; it must be of a kind that can be polled.
     #[expect(
         deprecated,
-        reason = "unsound only for what does not own its descriptor for good; this does"
+        reason = "unsound only for types that do not own their descriptor; this one does"
     )]
     pub(crate) fn new(descriptor: OwnedFd) -> io::Result<Self> {
         let flags = rustix::fs::fcntl_getfl(&descriptor)?;

@@ -135,7 +135,9 @@ fn encode(message: &impl Serialize) -> io::Result<Vec<u8>> {
 fn checked(length: [u8; 4]) -> io::Result<usize> {
     match u32::from_le_bytes(length) as usize {
         length if length <= LENGTH_MAX => Ok(length),
-        length => Err(io::Error::other(format!("a message of {length} bytes"))),
+        length => Err(io::Error::other(format!(
+            "message of {length} bytes exceeds the size limit"
+        ))),
     }
 }
 
@@ -150,7 +152,7 @@ fn write(socket: BorrowedFd<'_>, bytes: &[u8], beside: &[BorrowedFd<'_>]) -> io:
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS_MAX))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     if !beside.is_empty() && !ancillary.push(SendAncillaryMessage::ScmRights(beside)) {
-        return Err(io::Error::other("too many descriptors beside a message"));
+        return Err(io::Error::other("too many file descriptors in one message"));
     }
     let bytes = [IoSlice::new(bytes)];
     Ok(rustix::net::sendmsg(

@@ -206,7 +206,7 @@ async fn streams(
         let kind = stream.headers.get("streamtype");
         match names.iter().position(|name| *name == kind) {
             Some(place) => found[place] = Some(stream.io),
-            None => tracing::debug!(kind, "a stream of no known type"),
+            None => tracing::debug!(kind, "ignoring stream of unknown type"),
         }
     }
     connection.refuse_more();

@@ -82,7 +82,7 @@ fn paired(halves: &mut HashMap<String, Stream>, stream: Stream) -> Option<Forwar
         "data" => true,
         "error" => false,
         kind => {
-            tracing::debug!(kind, "a stream of no known type");
+            tracing::debug!(kind, "ignoring stream of unknown type");
             return None;
         }
     };
@@ -113,7 +113,7 @@ fn port(stream: &Stream) -> Option<u16> {
     let port = stream.headers.get("port").parse();
     let port = port.ok().filter(|port| *port > 0);
     if port.is_none() {
-        tracing::debug!("a stream for no port");
+        tracing::debug!("ignoring stream without a valid port header");
     }
     port
 }

@@ -122,7 +122,7 @@ impl Connection {
             let read = read(&reads, reader, &sender);
             tokio::select! {
                 result = read => if let Err(error) = result {
-                    tracing::debug!(%error, "a connection has broken off");
+                    tracing::debug!(%error, "SPDY connection failed");
                 },
                 () = reads.gone.cancelled() => {}
             }
@@ -132,7 +132,7 @@ impl Connection {
             let write = write(&writes, writer, queue, role);
             tokio::select! {
                 result = write => if let Err(error) = result {
-                    tracing::debug!(%error, "a connection has broken off");
+                    tracing::debug!(%error, "SPDY connection failed");
                 },
                 () = writes.gone.cancelled() => {}
             }

@@ -25,7 +25,7 @@ pub(super) async fn exchange(server: SocketAddr, query: &Query, signed: bool) ->
     if answer.metadata.truncation {
         answer = stream(server, &bytes).await?;
         if !fits(&answer, &message) {
-            return Err(io::Error::other("the answer is to another question"));
+            return Err(io::Error::other("DNS response does not match the query"));
         }
     }
     Ok(Reply {

@@ -14,7 +14,7 @@ use super::{Outcome, address};
 pub async fn check(host: &str, port: u16, service: &str, limit: Duration) -> Outcome {
     let place = address(host, port);
     let Ok(endpoint) = Endpoint::from_shared(format!("http://{place}")) else {
-        return Outcome::bad(format!("{place} is no address"));
+        return Outcome::bad(format!("invalid gRPC probe address {place}"));
     };
     let asking = async {
         let channel = endpoint

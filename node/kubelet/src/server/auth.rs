@@ -115,7 +115,7 @@ impl Auth {
         {
             match authorities.user(shown) {
                 Ok(user) => return Some(user),
-                Err(error) => tracing::debug!(%error, "a certificate does not count"),
+                Err(error) => tracing::debug!(%error, "failed to verify client certificate"),
             }
         }
         let header = parts.headers.get(AUTHORIZATION).map(|it| it.to_str());
@@ -150,7 +150,7 @@ impl Auth {
         let status = match api.create(&PostParams::default(), &review).await {
             Ok(review) => review.status.unwrap_or_default(),
             Err(error) => {
-                tracing::warn!(%error, "nobody says whose token it is");
+                tracing::warn!(%error, "TokenReview request failed");
                 return None;
             }
         };
@@ -199,7 +199,7 @@ impl Auth {
         let status = match api.create(&PostParams::default(), &review).await {
             Ok(review) => review.status.unwrap_or_default(),
             Err(error) => {
-                tracing::warn!(%error, "nobody says who may ask");
+                tracing::warn!(%error, "SubjectAccessReview request failed");
                 return Err(Reply::internal(format!(
                     "Authorization error (user={name}, verb={verb}, resource=nodes, subresource={subresource})"
                 )));

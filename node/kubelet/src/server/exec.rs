@@ -130,7 +130,7 @@ async fn join(parts: &mut Parts, url: &str, wanted: Wanted) -> Result<Response, 
     tokio::spawn(async move {
         let session = match session.await {
             Ok(session) => session,
-            Err(error) => return tracing::debug!(%error, "a stream was not opened"),
+            Err(error) => return tracing::debug!(%error, "failed to open stream"),
         };
         let command = match stream::dial(&url).await {
             Ok(io) => streams::client::exec(io, &url, wanted).await,

@@ -57,7 +57,7 @@ pub(super) async fn answer(
                 // Either side may go away at any time.
                 let _ = tokio::io::copy_bidirectional(&mut client, &mut runtime).await;
             }
-            Err(error) => tracing::debug!(%error, "a stream was not opened"),
+            Err(error) => tracing::debug!(%error, "failed to open stream"),
         }
     });
     Ok(response.map(boxed))

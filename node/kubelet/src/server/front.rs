@@ -46,7 +46,7 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "no connection can be accepted");
+                tracing::warn!(%error, "failed to accept connection");
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -82,7 +82,7 @@ pub(super) async fn serve(
                 .header_read_timeout(HEADERS_WITHIN);
             let io = TokioIo::new(stream);
             if let Err(error) = builder.serve_connection_with_upgrades(io, service).await {
-                tracing::debug!(%error, "a connection has ended early");
+                tracing::debug!(%error, "failed to serve connection");
             }
         }
     })

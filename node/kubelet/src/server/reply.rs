@@ -107,7 +107,7 @@ pub(super) fn text(text: impl Into<String>) -> Response {
 
 /// A document.
 pub(super) fn json(value: &impl serde::Serialize) -> Response {
-    let bytes = serde_json::to_vec(value).expect("maps have texts as keys");
+    let bytes = serde_json::to_vec(value).expect("map keys are strings");
     typed("application/json", full(bytes))
 }
 

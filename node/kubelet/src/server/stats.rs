@@ -83,7 +83,7 @@ pub(super) async fn resource(server: &Server) -> Response {
     let node = Node::read(&server.root);
     let pods = pods::list(server).await;
     if let Err(error) = &pods {
-        tracing::warn!(%error, "the runtime tells no figures");
+        tracing::warn!(%error, "failed to get pod stats from container runtime");
     }
     let both = node.ok().zip(pods.ok());
     metrics(resource::write(
@@ -95,7 +95,7 @@ pub(super) async fn resource(server: &Server) -> Response {
 pub(super) async fn cadvisor(server: &Server) -> Response {
     let node = Node::read(&server.root).unwrap_or_default();
     let pods = pods::list(server).await.unwrap_or_else(|error| {
-        tracing::warn!(%error, "the runtime tells no figures");
+        tracing::warn!(%error, "failed to get pod stats from container runtime");
         Vec::new()
     });
     metrics(cadvisor::write(&node, &pods))

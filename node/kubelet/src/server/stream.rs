@@ -81,7 +81,7 @@ pub(super) async fn pass(parts: &mut Parts, url: &Uri) -> Result<Response, Reply
                 // Either side may go away at any time.
                 let _ = tokio::io::copy_bidirectional(&mut client, &mut runtime).await;
             }
-            Err(error) => tracing::debug!(%error, "a stream was not opened"),
+            Err(error) => tracing::debug!(%error, "failed to open stream"),
         }
     });
     Ok(Response::from_parts(parts, full(Bytes::new())))

@@ -36,17 +36,17 @@ pub(crate) fn is_static(pod: &Pod) -> bool {
 /// The pod of a manifest on a node. Its id changes with the manifest, so that it is another pod then.
 pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, String> {
     let id = builtin().named("io.k8s.api.core.v1.Pod");
-    let id = id.ok_or("there are no pods in this build")?;
+    let id = id.ok_or("built-in schema has no Pod type")?;
     let text = |error: wire::DecodeError| error.to_string();
     let read = wire::yaml::read(builtin(), id, manifest).map_err(text)?;
     let mut tree = read.value;
     if tree.get("kind").and_then(serde_json::Value::as_str) != Some("Pod") {
-        return Err("it is of another kind than Pod".to_owned());
+        return Err("manifest kind is not Pod".to_owned());
     }
     defaults::apply(id, &mut tree);
     let mut pod: Pod = serde_json::from_value(tree).map_err(|error| error.to_string())?;
     if pod.name().is_empty() {
-        return Err("it has no name".to_owned());
+        return Err("manifest has no metadata.name".to_owned());
     }
     let uid = uid(manifest, path, node);
     let metadata = &mut pod.metadata;

@@ -33,7 +33,9 @@ pub(super) fn bind(root: &Path, source: &Path, target: &Path) -> io::Result<()> 
     let opened = rustix::fs::open(source, flags, Mode::empty())?;
     let name = format!("/proc/self/fd/{}", opened.as_raw_fd());
     if !fs::read_link(&name)?.starts_with(root) {
-        return Err(io::Error::other("it is not within its volume any more"));
+        return Err(io::Error::other(
+            "subPath no longer resolves inside its volume",
+        ));
     }
     sys::mount::detach(target)?;
     if let Some(parent) = target.parent() {

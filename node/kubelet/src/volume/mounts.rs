@@ -61,7 +61,10 @@ pub fn mounts(
         fs::set_permissions(&file, fs::Permissions::from_mode(0o666)).map_err(disk)?;
         mounts.push(plain(&file, path));
     }
-    debug_assert!(!pod.uid().is_empty(), "the server gives every pod an id");
+    debug_assert!(
+        !pod.uid().is_empty(),
+        "the API server gives every pod a UID"
+    );
     Ok(mounts)
 }
 

@@ -172,7 +172,7 @@ impl Sources<'_> {
                     },
                 );
             } else {
-                return Err("this kind of projection is not supported yet".to_owned());
+                return Err("projected volume source is not supported yet".to_owned());
             }
         }
         Ok(files)

@@ -46,7 +46,7 @@ impl Worker {
             self.tell(pod, &observed, true);
         }
         if let Err(error) = self.clear(pod, false) {
-            tracing::warn!(pod = pod.full_name(), %error, "volumes are in use");
+            tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(PAUSE)));
         }
         self.is_closed = true;
@@ -77,7 +77,7 @@ impl Worker {
             self.tell(pod, &observed, true);
         }
         if let Err(error) = self.clear(pod, true) {
-            tracing::warn!(pod = pod.full_name(), %error, "volumes are in use");
+            tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(PAUSE)));
         }
         if !is_gone && !self.take_leave(pod).await {
@@ -212,7 +212,7 @@ impl Worker {
         let grace = own.unwrap_or_else(|| grace(pod));
         let stopped = self.stop_one(pod, id, name, message, grace).await;
         stopped.map_err(|error| {
-            tracing::warn!(pod = pod.full_name(), name, %error, "a container cannot be ended");
+            tracing::warn!(pod = pod.full_name(), name, %error, "failed to stop container");
             after(PAUSE)
         })
     }

@@ -142,7 +142,8 @@ impl Worker {
         let path = spec.local.map(|local| local.path);
         let path = path.or_else(|| spec.host_path.map(|host| host.path));
         let path = path.map(PathBuf::from);
-        let path = path.ok_or("volumes of this kind are not supported: only local and hostPath")?;
+        let path =
+            path.ok_or("PersistentVolume type is not supported: only local and hostPath are")?;
         if path.exists() {
             Ok(path)
         } else {

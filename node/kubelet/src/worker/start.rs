@@ -40,14 +40,14 @@ impl Worker {
             let message = "Pod sandbox changed, it will be killed and re-created.";
             events.pod(pod, None, Kind::Normal, "SandboxChanged", message);
             if let Err(error) = self.stop_all(pod, observed, None).await {
-                tracing::warn!(pod = pod.full_name(), %error, "an old sandbox cannot be stopped");
+                tracing::warn!(pod = pod.full_name(), %error, "failed to stop old sandbox");
                 return Err(after(PAUSE));
             }
             self.forget_inits(pod, observed).await;
             // The last one is kept for what its containers left.
             for old in observed.sandboxes.iter().skip(1) {
                 if let Err(error) = self.shared.cri.remove_sandbox(&old.id).await {
-                    tracing::debug!(%error, "an old sandbox stays");
+                    tracing::debug!(%error, "failed to remove old sandbox");
                 }
             }
         }
@@ -108,7 +108,7 @@ impl Worker {
         for member in pod.inits() {
             for found in observed.all(&member.container.name) {
                 if let Err(error) = self.shared.cri.remove_container(&found.status.id).await {
-                    tracing::debug!(%error, "an old init container stays");
+                    tracing::debug!(%error, "failed to remove old init container");
                 }
             }
         }
@@ -273,7 +273,7 @@ impl Worker {
         tracing::info!(
             pod = pod.full_name(),
             text = outcome.text,
-            "a hook has failed"
+            "postStart hook failed"
         );
         let text = "PostStartHook failed";
         self.container_event(pod, member, Kind::Warning, "FailedPostStartHook", text);
@@ -352,7 +352,7 @@ impl Worker {
             .skip(1)
         {
             if let Err(error) = self.shared.cri.remove_container(&found.status.id).await {
-                tracing::debug!(%error, "an old container stays");
+                tracing::debug!(%error, "failed to remove old container");
             }
         }
     }

@@ -18,11 +18,11 @@ const OURS: RouteProtocol = RouteProtocol::Other(80);
 /// Why routes are not as they should be.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("the kernel's routes cannot be reached: {0}")]
+    #[error("failed to open route netlink socket: {0}")]
     Connection(#[from] std::io::Error),
-    #[error("the kernel's routes cannot be read: {0}")]
+    #[error("failed to list routes: {0}")]
     List(#[source] rtnetlink::Error),
-    #[error("no route to {network} through {via}: {source}")]
+    #[error("failed to add route to {network} via {via}: {source}")]
     Add {
         network: Prefix,
         via: IpAddr,
@@ -62,7 +62,7 @@ async fn change(handle: &Handle, wanted: &Routes) -> Result<(), Error> {
             if wanted.get(&network) == Some(&via) {
                 there.insert(network, via);
             } else if let Err(error) = handle.route().del(route).execute().await {
-                tracing::warn!(%network, %error, "a route that is no longer right stays");
+                tracing::warn!(%network, %error, "failed to delete stale route");
             }
         }
     }

@@ -129,7 +129,7 @@ impl Archive {
         }
         let Ok(bytes) = self.document(MANIFEST) else {
             return Err(self.wrong(
-                "it has neither index.json nor manifest.json, so it holds no image; a root file system needs a name to become one",
+                "archive has neither index.json nor manifest.json; to import a root file system, specify an image name",
             ));
         };
         let saved: Vec<Saved> = serde_json::from_slice(&bytes)
@@ -144,7 +144,7 @@ impl Archive {
             false => vec![self.root(machine)?],
         };
         let (Some(image), true) = (found.pop(), found.is_empty()) else {
-            return Err(self.wrong("a name is for one image, and it does not hold just one"));
+            return Err(self.wrong("an image name requires an archive with exactly one image"));
         };
         Ok(Found {
             names: vec![name],
@@ -155,7 +155,7 @@ impl Archive {
     /// An image whose only layer is the archive itself.
     fn root(&self, machine: &Platform) -> Result<Found, Error> {
         let Files::Tar { .. } = self.files else {
-            return Err(self.wrong("a root file system has to be in a tar archive"));
+            return Err(self.wrong("a root file system must be a tar archive"));
         };
         let failed = |error: io::Error| self.wrong(error.to_string());
         let (digest, size, _) = Hashing::new(self.read(WHOLE)?).finish().map_err(failed)?;
@@ -229,7 +229,7 @@ impl Archive {
 
     fn layout(&self, index: &[u8], machine: &Platform) -> Result<Vec<Found>, Error> {
         let Described::Index(entries) = Described::parse(index)? else {
-            return Err(self.wrong("index.json is no index"));
+            return Err(self.wrong("index.json is not an image index"));
         };
         let mut images: Vec<Found> = Vec::new();
         let mut foreign = false;

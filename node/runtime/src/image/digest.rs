@@ -32,7 +32,7 @@ impl Digest {
         let mut text = String::with_capacity(PREFIX.len() + 64);
         text.push_str(PREFIX);
         for byte in hash {
-            write!(text, "{byte:02x}").expect("a string takes everything");
+            write!(text, "{byte:02x}").expect("writing to a String cannot fail");
         }
         Self(text.into())
     }
@@ -71,7 +71,7 @@ impl TryFrom<String> for Digest {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        Self::parse(&text).ok_or_else(|| format!("{text:?} is no sha256 digest"))
+        Self::parse(&text).ok_or_else(|| format!("invalid sha256 digest {text:?}"))
     }
 }
 

@@ -17,7 +17,7 @@ impl Archives for Service {
         let ImportRequest { path, name } = request.into_inner();
         let path = Path::new(&path);
         if !path.is_absolute() {
-            let text = format!("{} is no absolute path", path.display());
+            let text = format!("{} is not an absolute path", path.display());
             return Err(Status::invalid_argument(text));
         }
         let imported = match &*name {

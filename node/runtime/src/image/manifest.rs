@@ -82,7 +82,7 @@ impl Described {
                 "media type \"application/vnd.docker.distribution.manifest.v1+prettyjws\" is no longer supported, please rebuild the image".to_owned(),
             )),
             _ => Err(Error::Unusable(
-                "encountered unknown type; it is neither manifest nor index".to_owned(),
+                "encountered unknown type: not a manifest or an index".to_owned(),
             )),
         }
     }

@@ -99,7 +99,7 @@ impl Images {
         match Described::parse(&document)? {
             Described::Manifest(manifest) => Ok((manifest, document.len() as u64)),
             Described::Index(_) => Err(Error::Unusable(
-                "an index that names indexes is not supported".to_owned(),
+                "nested image indexes are not supported".to_owned(),
             )),
         }
     }

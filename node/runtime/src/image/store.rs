@@ -89,7 +89,7 @@ impl Store {
         let lock = self.lock(FlockOperation::LockShared);
         let mut seen = self.seen.lock();
         if let Err(error) = lock.and_then(|_lock| self.read(&mut seen)) {
-            tracing::warn!(%error, "the table of images cannot be read, going on with what was there");
+            tracing::warn!(%error, "failed to read image table, using the cached copy");
         }
         seen
     }
@@ -290,7 +290,7 @@ impl Store {
             }
             match self.load(id, record, &table, &mut layers) {
                 Ok(image) => drop(seen.images.insert(id.clone(), Arc::new(image))),
-                Err(error) => tracing::warn!(%id, %error, "an image is damaged, and left out"),
+                Err(error) => tracing::warn!(%id, %error, "image is damaged, skipping it"),
             }
         }
         seen.table = Arc::new(table);

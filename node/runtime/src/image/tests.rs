@@ -261,7 +261,7 @@ async fn a_name_makes_an_image_of_a_root_file_system() {
     archive(&path, &[("manifest.json".to_owned(), b"[]".to_vec())]);
     let error = images.import_as(&path, "b:1").await.unwrap_err();
     assert!(
-        error.to_string().ends_with("does not hold just one"),
+        error.to_string().ends_with("with exactly one image"),
         "{error}"
     );
     let error = images.import_as(&path, "B").await.unwrap_err();
@@ -315,7 +315,7 @@ async fn damaged_archives_leave_nothing() {
     assert!(images.import(&path).await.is_err());
     archive(&path, &[("a".to_owned(), vec![])]);
     let error = images.import(&path).await.unwrap_err().to_string();
-    assert!(error.contains("it holds no image"), "{error}");
+    assert!(error.contains("neither index.json nor manifest.json"), "{error}");
 
     assert!(images.list().is_empty());
     images.collect().await.unwrap();

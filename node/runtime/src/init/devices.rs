@@ -27,7 +27,7 @@ pub(super) fn make(spec: &Spec) -> Result<(), Failure> {
         return Ok(());
     }
     for device in &spec.devices {
-        make_one(device).map_err(|error| explain("make", &device.path, error))?;
+        make_one(device).map_err(|error| explain("create device", &device.path, error))?;
     }
     for (link, target) in LINKS {
         match symlink(target, link) {

@@ -33,7 +33,7 @@ pub(super) fn make(
                 devices,
                 ..
             } => {
-                let tree = trees.remove(&index).ok_or("a mount without source")?;
+                let tree = trees.remove(&index).ok_or("bind mount has no source")?;
                 attach(&tree, target)?;
                 let mut flags = MountFlags::empty();
                 flags.set(MountFlags::RDONLY, mount.read_only);
@@ -51,13 +51,14 @@ pub(super) fn make(
                 }
                 if *propagation == Propagation::Private {
                     let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
-                    mount_change(target, private)
-                        .map_err(|error| explain("separate", target.display(), error.into()))?;
+                    mount_change(target, private).map_err(|error| {
+                        explain("set mount propagation of", target.display(), error.into())
+                    })?;
                 }
             }
             Source::Image { .. } => {
                 attach(
-                    &trees.remove(&index).ok_or("an image without files")?,
+                    &trees.remove(&index).ok_or("image mount has no source")?,
                     target,
                 )?;
             }
@@ -75,7 +76,7 @@ pub(super) fn hide(spec: &Spec) -> Result<(), Failure> {
         match result {
             Ok(()) => restrict(Path::new(path), MountFlags::RDONLY)?,
             Err(error) if absent(&error) => {}
-            Err(error) => return Err(explain("protect", path, error)),
+            Err(error) => return Err(explain("restrict mount", path, error)),
         }
     }
     for path in &spec.masked_paths {
@@ -155,7 +156,8 @@ fn place(target: &Path, directory: bool) -> io::Result<()> {
 
 /// Adds flags to those that a mount has.
 pub(super) fn restrict(target: &Path, more: MountFlags) -> Result<(), Failure> {
-    let failed = |error: rustix::io::Errno| explain("protect", target.display(), error.into());
+    let failed =
+        |error: rustix::io::Errno| explain("restrict mount", target.display(), error.into());
     let now = rustix::fs::statvfs(target).map_err(failed)?.f_flag;
     let mut flags = MountFlags::BIND | more;
     for (is, flag) in [

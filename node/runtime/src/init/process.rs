@@ -59,7 +59,7 @@ pub(super) fn run(
     command.arg0(name).args(&process.arguments[1..]).env_clear();
     command.envs(environment.iter().filter_map(|entry| entry.split_once('=')));
     wire::send(socket, &Answer::Ready(who), &borrowed(&master))
-        .map_err(|error| explain("tell", "the shim", error))?;
+        .map_err(|error| explain("notify", "the shim", error))?;
     drop(master);
     for filter in &process.filters {
         let filter: Vec<sock_filter> = filter.iter().copied().map(instruction).collect();
@@ -108,7 +108,7 @@ fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
                 [terminal, terminal, terminal]
             }
             [input, output, errors] => [input, output, errors],
-            _ => return Err(io::Error::other("three descriptors are needed")),
+            _ => return Err(io::Error::other("expected three file descriptors")),
         };
         for stream in [input, output, errors] {
             let found = rustix::fs::fstat(stream)?;
@@ -123,7 +123,7 @@ fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
         rustix::stdio::dup2_stderr(errors.as_fd())?;
         Ok(())
     };
-    take().map_err(|error| explain("take", "the standard streams", error))
+    take().map_err(|error| explain("redirect", "the standard streams", error))
 }
 
 fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
@@ -156,7 +156,7 @@ fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
         }
         Ok(())
     };
-    become_them().map_err(|error| explain("become", format!("user {}", who.uid), error.into()))
+    become_them().map_err(|error| explain("switch to", format!("user {}", who.uid), error.into()))
 }
 
 /// Takes all but these out of reach, for whatever the program becomes.

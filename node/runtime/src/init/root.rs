@@ -41,7 +41,8 @@ pub(super) fn enter(spec: &Spec, host: BorrowedFd<'_>) -> Result<(), Failure> {
     }
     sys::process::unshare(kinds).map_err(|error| explain("unshare", "mounts", error))?;
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
-    mount_change("/", downstream).map_err(|error| explain("separate", "mounts", error.into()))?;
+    mount_change("/", downstream)
+        .map_err(|error| explain("set mount propagation of", "/", error.into()))?;
     trees.extend(pick(spec, |path, propagation| {
         propagation != Propagation::Bidirectional && !is_shm(path)
     })?);

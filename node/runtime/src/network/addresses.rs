@@ -47,7 +47,7 @@ impl Addresses {
         let path = directory.join("addresses.json");
         let table = match fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes).unwrap_or_else(|error| {
-                tracing::warn!(path = %path.display(), %error, "addresses of pods are forgotten");
+                tracing::warn!(path = %path.display(), %error, "failed to parse pod IP allocations, discarding them");
                 Table::default()
             }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Table::default(),

@@ -141,7 +141,7 @@ async fn forward(ranges: &[Prefix]) -> Result<(), Error> {
             .await;
         if !loaded.is_ok_and(|status| status.success()) {
             tracing::warn!(
-                "br_netfilter is missing: pods may not reach services that lead to the same node"
+                "br_netfilter is missing: pods may not reach Service endpoints on the same node"
             );
         }
     }

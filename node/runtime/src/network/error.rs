@@ -29,13 +29,13 @@ pub enum Error {
         why: String,
     },
     /// All CNI plugins did their part, and the pod has no address.
-    #[error("network {0:?} gave the pod no address")]
+    #[error("CNI network {0:?} assigned no IP address to the pod")]
     NoAddress(String),
     /// The kernel does not have ports of the node lead to the pod.
     #[error("failed to set up host ports: {0}")]
     Ports(#[from] nftables::Error),
     /// An interface vanished while it was set up.
-    #[error("interface {0} has vanished")]
+    #[error("interface {0} no longer exists")]
     Gone(String),
     /// The kernel refuses.
     #[error("failed to {what} {name}: {source}")]

@@ -71,7 +71,8 @@ impl Netlink {
             .spawn(work)
             .map_err(failed())?;
         let moved = receiver.await;
-        let moved = moved.unwrap_or_else(|_| Err(io::Error::other("the thread has died")));
+        let moved =
+            moved.unwrap_or_else(|_| Err(io::Error::other("netlink thread exited unexpectedly")));
         moved.map_err(failed())
     }
 
@@ -220,7 +221,7 @@ impl Netlink {
         };
         match added.execute().await {
             Err(error) if errno(&error) != Some(Errno::EXIST) => {
-                Err(failed("add a route by", &gateway.to_string(), error))
+                Err(failed("add a route via", &gateway.to_string(), error))
             }
             _ => Ok(()),
         }

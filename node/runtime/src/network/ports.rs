@@ -81,7 +81,7 @@ impl Rules {
         let lead = self.ports.values().any(|(address, _)| address.is_ipv4());
         let path = format!("/proc/sys/net/ipv4/conf/{}/route_localnet", self.bridge);
         if let Err(error) = set(Path::new(&path), if lead { "1" } else { "0" }) {
-            tracing::warn!(%error, path, "host ports cannot be reached by loopback addresses");
+            tracing::warn!(%error, path, "failed to set route_localnet: host ports are unreachable on loopback addresses");
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ impl Runtime {
                         "failed to exec in container: {text}"
                     )));
                 }
-                None => return Err(Error::failed("the shim is gone")),
+                None => return Err(Error::failed("shim closed the connection")),
             }
             let ended = async { channel.receive::<Ended>().await };
             let drained = async { tokio::join!(read(&output), read(&errors)) };
@@ -56,7 +56,7 @@ impl Runtime {
                 }
             };
             let Some((Ended(exit_code), _)) = code else {
-                return Err(Error::failed("the shim is gone"));
+                return Err(Error::failed("shim closed the connection"));
             };
             Ok(ExecSyncResponse {
                 stdout: stdout.into(),

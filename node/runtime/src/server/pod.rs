@@ -99,7 +99,7 @@ impl Runtime {
         if namespaces(&record.config).network() != NamespaceMode::Node
             && let Err(error) = self.network.detach(&network_of(record)).await
         {
-            tracing::warn!(pod = record.id, %error, "the network of a failed pod stays");
+            tracing::warn!(pod = record.id, %error, "failed to tear down the network of a failed pod");
         }
         let _ = shim::call::<()>(&state, &message::Request::End).await;
         for directory in [state, self.places.pod(&record.id)] {

@@ -49,7 +49,7 @@ impl Runtime {
         }
         // What cannot be removed now can be the next time.
         if let Err(error) = self.images.collect().await {
-            tracing::warn!(%error, "layers stay that nobody needs");
+            tracing::warn!(%error, "failed to garbage collect unused layers");
         }
         for record in pods {
             let id = record.id.clone();
@@ -76,7 +76,7 @@ impl Runtime {
         let state = self.places.state(pod);
         let channel = shim::ask(&state, &Request::Watch, &[]).await?;
         if channel.receive::<Done>().await?.is_none() {
-            return Err(Error::failed("the shim does not answer"));
+            return Err(Error::failed("shim is not responding"));
         }
         // From here on nothing is missed; before, something may have been.
         self.settle(pod);
@@ -174,7 +174,7 @@ impl Runtime {
         }
         let written = store::write(&self.places.pod(pod), &*found.record.lock());
         if let Err(error) = written {
-            tracing::warn!(pod, %error, "failed to note that a pod is not ready");
+            tracing::warn!(pod, %error, "failed to record that a pod is not ready");
         }
         self.tell(pod, pod, ContainerEventType::ContainerStoppedEvent);
     }

@@ -70,7 +70,7 @@ impl Runtime {
         let mut beside = match channel.receive::<Started>().await? {
             Some((Ok(_), beside)) => beside,
             Some((Err(text), _)) => return Err(Error::failed(text)),
-            None => return Err(Error::failed("the shim is gone")),
+            None => return Err(Error::failed("shim closed the connection")),
         };
         let writing = if let Some(master) = beside.pop() {
             let master = Arc::new(Stream::new(master)?);
@@ -98,7 +98,7 @@ impl Runtime {
         reading.abort();
         match ended {
             Some((Ended(code), _)) => Ok(code),
-            None => Err(Error::failed("the shim is gone")),
+            None => Err(Error::failed("shim closed the connection")),
         }
     }
 
@@ -148,7 +148,7 @@ impl Runtime {
         match channel.receive::<Done>().await? {
             Some((Ok(()), _)) => {}
             Some((Err(text), _)) => return Err(Error::failed(text)),
-            None => return Err(Error::failed("the shim is gone")),
+            None => return Err(Error::failed("shim closed the connection")),
         }
         let resizing = async {
             while let Some(size) = sizes.next().await {
@@ -235,13 +235,13 @@ async fn connect(state: &std::path::Path, port: u16) -> Result<tokio::net::TcpSt
         Some((Ok(()), mut beside)) => {
             let stream = beside
                 .pop()
-                .ok_or_else(|| Error::failed("no connection came"))?;
+                .ok_or_else(|| Error::failed("shim returned no socket for the forwarded port"))?;
             let stream = std::net::TcpStream::from(stream);
             stream.set_nonblocking(true)?;
             Ok(tokio::net::TcpStream::from_std(stream)?)
         }
         Some((Err(text), _)) => Err(Error::failed(text)),
-        None => Err(Error::failed("the shim is gone")),
+        None => Err(Error::failed("shim closed the connection")),
     }
 }
 

@@ -23,7 +23,7 @@ const SMALL: [(&str, &str); 1] = [(
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// It is gone, or never was.
-    #[error("the pod's shim does not answer: {0}")]
+    #[error("pod's shim is not responding: {0}")]
     Gone(#[from] io::Error),
     /// It could not.
     #[error("{0}")]
@@ -61,7 +61,10 @@ pub(crate) async fn start(program: Option<&Path>, pod: &Pod) -> Result<i32, Erro
         Some((Err(text), _)) => Err(Error::Refused(text)),
         None => {
             let text = std::fs::read_to_string(pod.state.join("log")).unwrap_or_default();
-            Err(Error::Refused(format!("the shim died: {}", text.trim())))
+            Err(Error::Refused(format!(
+                "shim exited unexpectedly: {}",
+                text.trim()
+            )))
         }
     }
 }

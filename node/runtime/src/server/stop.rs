@@ -91,7 +91,7 @@ impl Runtime {
         }
         let state = self.places.state(&record.id);
         if let Err(error) = shim::call::<()>(&state, &Request::End).await {
-            tracing::debug!(pod = record.id, %error, "the shim was gone already");
+            tracing::debug!(pod = record.id, %error, "shim has already exited");
         }
         pod.record.lock().shim = 0;
         if std::mem::take(&mut pod.record.lock().ready) {

@@ -149,7 +149,7 @@ impl Runtime {
 impl Streams {
     fn promise(&self, kind: &str, promise: Promise) -> Result<String, Error> {
         let Some(address) = self.address.get() else {
-            return Err(Error::failed("streams are not served"));
+            return Err(Error::failed("streaming server is not running"));
         };
         let token = super::new_id();
         let mut promises = self.promises.lock();
@@ -181,6 +181,6 @@ async fn serve(runtime: Arc<Runtime>, connection: tokio::net::TcpStream) {
         .with_upgrades()
         .await;
     if let Err(error) = served {
-        tracing::debug!(%error, at = now(), "a connection for streams broke");
+        tracing::debug!(%error, at = now(), "streaming connection failed");
     }
 }

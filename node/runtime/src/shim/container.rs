@@ -173,7 +173,7 @@ pub(super) async fn launch(
     let child = shim.children.spawn("init", theirs, into)?;
     channel.send(task, beside).await?;
     let launched = match channel.receive().await? {
-        None => Err("the first process died".to_owned()),
+        None => Err("container init process exited unexpectedly".to_owned()),
         Some((Answer::Failed(text), _)) => Err(text),
         Some((Answer::Ready(user), mut beside)) => match channel.receive().await? {
             Some((Answer::Failed(text), _)) => Err(text),
@@ -215,7 +215,7 @@ fn namespace(shim: &Shim, wanted: &PidNamespace) -> io::Result<Option<File>> {
         PidNamespace::Own | PidNamespace::Host => Ok(None),
         PidNamespace::Pod => match &shim.pause {
             Some(pause) => of(pause.pid),
-            None => Err(io::Error::other("the pod does not share its processes")),
+            None => Err(io::Error::other("pod has no shared PID namespace")),
         },
         PidNamespace::Target(id) => match shim.containers.borrow().get(id) {
             Some(live) => of(live.pid),

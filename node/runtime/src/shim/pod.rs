@@ -98,7 +98,7 @@ fn prepare(pod: &Pod) -> Result<File, String> {
     let _ = rustix::process::setsid();
     sys::process::reset().map_err(|error| error.to_string())?;
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
-        .map_err(|error| explain("become a reaper", error.into()))?;
+        .map_err(|error| explain("become a child subreaper", error.into()))?;
     // Best effort: the pod works without this protection.
     let _ = sys::process::set_oom_score_adj(-998);
     let host = File::open("/proc/self/ns/mnt").map_err(|error| explain("open mounts", error))?;
@@ -106,10 +106,10 @@ fn prepare(pod: &Pod) -> Result<File, String> {
     kinds.set(UnshareFlags::NEWNET, pod.network);
     kinds.set(UnshareFlags::NEWUTS, pod.hostname.is_some());
     kinds.set(UnshareFlags::NEWIPC, pod.ipc);
-    sys::process::unshare(kinds).map_err(|error| explain("make namespaces", error))?;
+    sys::process::unshare(kinds).map_err(|error| explain("create namespaces", error))?;
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     rustix::mount::mount_change("/", downstream)
-        .map_err(|error| explain("separate mounts", error.into()))?;
+        .map_err(|error| explain("set mount propagation", error.into()))?;
     if pod.ipc {
         let shm = pod.state.join("shm");
         let mount = || -> io::Result<()> {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use lru::LruCache;
 use parking_lot::Mutex;
 
-const SIZE: NonZeroUsize = NonZeroUsize::new(4096).expect("it is more than none");
+const SIZE: NonZeroUsize = NonZeroUsize::new(4096).expect("the size is not zero");
 
 /// See the module.
 pub(super) struct Cache<K: Eq + Hash, V>(Mutex<LruCache<K, (Instant, V)>>);

@@ -43,7 +43,7 @@ impl Authorities {
     /// Who has shown a chain, their own certificate first: its common name, and its organisations as groups.
     pub(super) fn user(&self, shown: &[CertificateDer<'static>]) -> io::Result<User> {
         let Some((own, between)) = shown.split_first() else {
-            return Err(invalid("there is none"));
+            return Err(invalid("no client certificate presented"));
         };
         let now = UnixTime::now();
         if let Err(why) = self.verifier.verify_client_cert(own, between, now)
@@ -57,7 +57,7 @@ impl Authorities {
         let name = subject.iter_common_name().last();
         let name = name.and_then(|name| name.as_str().ok()).unwrap_or_default();
         if name.is_empty() {
-            return Err(invalid("it names nobody"));
+            return Err(invalid("client certificate has no common name"));
         }
         let groups = subject.iter_organization();
         let groups = groups.filter_map(|group| group.as_str().ok().map(str::to_owned));

@@ -37,7 +37,7 @@ impl Watch {
         inotify::add_watch(&queue, path.parent().unwrap_or(Path::new("/")), events)?;
         #[expect(
             deprecated,
-            reason = "what takes its place is unsafe; this descriptor is owned, so it stays what it is"
+            reason = "the replacement is unsafe; this descriptor is owned, so it stays valid"
         )]
         let queue = AsyncFd::with_interest(queue, Interest::READABLE)?;
         Ok(Self {

@@ -65,7 +65,7 @@ fn enough(disk: &StatVfs) -> io::Result<()> {
     if disk.f_bavail <= reserve || disk.f_files > 0 && disk.f_favail <= disk.f_files / 100 {
         return Err(io::Error::new(
             io::ErrorKind::StorageFull,
-            "no space left on device, but for what is kept in reserve",
+            "no space left on device outside the reserved space",
         ));
     }
     Ok(())

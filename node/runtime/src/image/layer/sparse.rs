@@ -24,7 +24,7 @@ impl Map {
         let from = self.pieces.last().map_or(0, |(at, length)| at + length);
         let to = offset.checked_add(length);
         if offset < from || to.is_none_or(|to| to > self.size) || self.pieces.len() == PIECES {
-            return Err(invalid("the map of a file with holes is wrong"));
+            return Err(invalid("invalid sparse file map"));
         }
         self.pieces.push((offset, length));
         Ok(())
@@ -102,7 +102,7 @@ impl Records {
         };
         for piece in self.numbers.chunks(2) {
             let [offset, length] = piece else {
-                return Err(invalid("the map of a file with holes is wrong"));
+                return Err(invalid("invalid sparse file map"));
             };
             map.push(*offset, *length)?;
         }
@@ -122,7 +122,7 @@ fn numbers(data: &mut impl Read) -> io::Result<Vec<u64>> {
             if byte != b'\n' {
                 line.push(byte);
                 if line.len() > 20 {
-                    return Err(invalid("the map of a file with holes is wrong"));
+                    return Err(invalid("invalid sparse file map"));
                 }
                 continue;
             }
@@ -130,7 +130,7 @@ fn numbers(data: &mut impl Read) -> io::Result<Vec<u64>> {
             line.clear();
             match expected {
                 None if number > PIECES as u64 => {
-                    return Err(invalid("a file has too many holes"));
+                    return Err(invalid("sparse file map has too many entries"));
                 }
                 None => expected = Some(2 * number as usize),
                 Some(_) => numbers.push(number),

@@ -189,7 +189,7 @@ impl<R: Read> Reader<R> {
     fn data(&mut self, size: u64) -> io::Result<()> {
         // Sums with greater ones could overflow.
         if size > i64::MAX as u64 {
-            return Err(invalid("an entry is impossibly large"));
+            return Err(invalid("tar entry size is out of range"));
         }
         self.left = size;
         self.padding = size.next_multiple_of(BLOCK as u64) - size;
@@ -198,7 +198,7 @@ impl<R: Read> Reader<R> {
 
     fn extension(&mut self, size: u64) -> io::Result<Vec<u8>> {
         if size > EXTENSION {
-            return Err(invalid("an extension header is too large"));
+            return Err(invalid("tar extension header is too large"));
         }
         self.data(size)?;
         let mut data = vec![0; size as usize];
@@ -257,10 +257,7 @@ pub(super) fn invalid(text: &'static str) -> io::Error {
 }
 
 fn torn() -> io::Error {
-    io::Error::new(
-        io::ErrorKind::UnexpectedEof,
-        "the archive ends within an entry",
-    )
+    io::Error::new(io::ErrorKind::UnexpectedEof, "tar archive is truncated")
 }
 
 fn until_zero(field: &[u8]) -> &[u8] {
@@ -288,12 +285,12 @@ fn check(header: &[u8; BLOCK]) -> io::Result<()> {
     }
     match number(&header[148..156]) {
         Ok(sum) if sum == unsigned || sum == signed => Ok(()),
-        _ => Err(invalid("this is no tar archive, or it is damaged")),
+        _ => Err(invalid("not a tar archive, or corrupt")),
     }
 }
 
 fn number(field: &[u8]) -> io::Result<i64> {
-    let wrong = || invalid("a header holds a number that is none");
+    let wrong = || invalid("invalid number in tar header");
     if field[0] & 0x80 != 0 {
         // Two's complement of any length; negative ones are read inverted.
         let invert = if field[0] & 0x40 == 0 { 0 } else { 0xff };
@@ -316,19 +313,19 @@ fn number(field: &[u8]) -> io::Result<i64> {
 }
 
 pub(super) fn natural(field: &[u8]) -> io::Result<u64> {
-    u64::try_from(number(field)?).map_err(|_| invalid("a header holds a negative number"))
+    u64::try_from(number(field)?).map_err(|_| invalid("negative number in tar header"))
 }
 
 pub(super) fn decimal(value: &[u8]) -> io::Result<u64> {
     std::str::from_utf8(value)
         .ok()
         .and_then(|text| text.parse().ok())
-        .ok_or_else(|| invalid("an extension header holds a number that is none"))
+        .ok_or_else(|| invalid("invalid number in tar extension header"))
 }
 
 /// Seconds with a fraction; before the epoch the fraction counts away from it.
 fn time(value: &[u8]) -> io::Result<(i64, u32)> {
-    let wrong = || invalid("an extension header holds a time that is none");
+    let wrong = || invalid("invalid timestamp in tar extension header");
     let text = std::str::from_utf8(value).map_err(|_| wrong())?;
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
     let whole: i64 = seconds.parse().map_err(|_| wrong())?;
@@ -344,7 +341,7 @@ fn time(value: &[u8]) -> io::Result<(i64, u32)> {
 }
 
 fn records(mut data: &[u8]) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let wrong = || invalid("an extension header is malformed");
+    let wrong = || invalid("malformed tar extension header");
     let mut records = Vec::new();
     while !data.is_empty() && data[0] != 0 {
         let space = data

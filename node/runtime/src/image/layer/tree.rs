@@ -143,7 +143,7 @@ impl Tree {
                 }
                 continue;
             }
-            let place = places.last().expect("the root stays");
+            let place = places.last().expect("the root is never popped");
             let found = place.kind(&name)?;
             if make && matches!(found, None | Some(Found::Whiteout)) {
                 let path = place.join(&name);
@@ -190,7 +190,7 @@ impl Tree {
                 _ => return Err(Errno::NOTDIR),
             }
         }
-        Ok(places.pop().expect("the root stays"))
+        Ok(places.pop().expect("the root is never popped"))
     }
 
     /// Removes what is there, with all below it.

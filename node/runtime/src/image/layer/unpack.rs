@@ -212,7 +212,7 @@ impl Unpacking {
             let most = left.min(buffer.len() as u64) as usize;
             let n = data.read(&mut buffer[..most])?;
             if n == 0 {
-                return Err(invalid("an entry is shorter than the map of its holes"));
+                return Err(invalid("tar entry is shorter than its sparse map"));
             }
             self.room.bytes(n as u64)?;
             write(&buffer[..n])?;
@@ -275,7 +275,7 @@ fn id(number: u64) -> io::Result<u32> {
     u32::try_from(number)
         .ok()
         .filter(|id| *id != u32::MAX)
-        .ok_or_else(|| invalid("an owner's number is too large"))
+        .ok_or_else(|| invalid("UID or GID is out of range"))
 }
 
 fn uid(entry: &Entry) -> io::Result<Uid> {

@@ -68,7 +68,7 @@ impl Login {
             .and_then(|b| String::from_utf8(b).ok());
         let plain = plain.as_deref().and_then(|plain| plain.split_once(':'));
         let (user, password) = plain.ok_or_else(|| {
-            Error::Unusable("invalid decoded auth: it is no user:password".to_owned())
+            Error::Unusable("invalid decoded auth: expected user:password".to_owned())
         })?;
         Ok(Self::Password(
             user.to_owned(),

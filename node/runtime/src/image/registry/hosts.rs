@@ -122,7 +122,7 @@ fn endpoint(
     let (scheme, rest) = url.split_once("://").unwrap_or(("https", url));
     let (server, path) = rest.split_once('/').unwrap_or((rest, ""));
     if !matches!(scheme, "http" | "https") || server.is_empty() {
-        return Err(format!("{url:?} is no url of a registry"));
+        return Err(format!("invalid registry URL {url:?}"));
     }
     let flag = |name| {
         options

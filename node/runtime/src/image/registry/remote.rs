@@ -69,7 +69,7 @@ impl Remote {
             match asked.await {
                 Ok(found) => return Ok(found),
                 Err(error) => {
-                    tracing::debug!(url = endpoint.url, %error, "no manifest from here");
+                    tracing::debug!(url = endpoint.url, %error, "failed to fetch manifest from registry endpoint");
                     // A refusal says more than an absence, and that more than silence.
                     if worst
                         .as_ref()
@@ -120,7 +120,7 @@ impl Remote {
         while let Some(piece) = response.chunk().await.map_err(|error| silent(&error))? {
             if bytes.len() + piece.len() > DOCUMENT {
                 return Err(Error::Unusable(format!(
-                    "{path} is too large for what it is"
+                    "{path} exceeds the size limit for manifests and configs"
                 )));
             }
             bytes.extend_from_slice(&piece);
@@ -179,7 +179,7 @@ impl Remote {
                     if tries == TRIES || !matches!(error, Error::Silent(_)) {
                         return Err(error);
                     }
-                    tracing::debug!(digest = %descriptor.digest, sent, %error, "a layer goes on");
+                    tracing::debug!(digest = %descriptor.digest, sent, %error, "layer download interrupted, resuming");
                     if tries > 0 {
                         tokio::time::sleep(Duration::from_millis(100 << (2 * tries))).await;
                     }
@@ -216,7 +216,7 @@ impl Remote {
             }
             let length = piece.len() as u64;
             if sender.send(Some(piece)).await.is_err() {
-                return Err(Error::Silent("nobody listens any more".to_owned()));
+                return Err(Error::Silent("layer unpacker stopped reading".to_owned()));
             }
             *sent += length;
         }
@@ -248,7 +248,7 @@ impl Read for Pieces {
                 Some(Some(piece)) => self.current = piece,
                 Some(None) => self.ended = true,
                 None => {
-                    let why = "the pull was given up";
+                    let why = "image pull was aborted";
                     return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
                 }
             }
@@ -269,7 +269,7 @@ fn client(endpoint: &Endpoint) -> Result<Client, Error> {
     }
     let mut headers = HeaderMap::new();
     for (name, value) in &endpoint.headers {
-        let wrong = || Error::Unusable(format!("{name:?} cannot be a header"));
+        let wrong = || Error::Unusable(format!("invalid HTTP header {name:?}"));
         let name = HeaderName::try_from(name).map_err(|_| wrong())?;
         headers.append(name, HeaderValue::try_from(value).map_err(|_| wrong())?);
     }

@@ -75,10 +75,10 @@ fn parse(bytes: &[u8]) -> Result<List, String> {
     };
     let mut list: List = serde_json::from_value(file.into()).map_err(|e| e.to_string())?;
     if list.plugins.is_empty() {
-        return Err("it has no plugins".to_owned());
+        return Err("no plugins listed".to_owned());
     }
     if list.plugins.iter().any(|plugin| kind(plugin).is_none()) {
-        return Err("a plugin has no type, or one that is a path".to_owned());
+        return Err("plugin type is missing or is a path".to_owned());
     }
     let newest = list
         .cni_versions

@@ -65,7 +65,7 @@ fn headers_take_no_more_memory_than_they_need() {
     header.set_cksum();
     let endless = header.as_bytes().chain(std::io::repeat(b'a'));
     let error = Reader::new(endless).next().unwrap_err().to_string();
-    assert_eq!(error, "an extension header is too large");
+    assert_eq!(error, "tar extension header is too large");
 }
 
 #[test]

@@ -175,12 +175,12 @@ fn what_makes_no_sense_is_refused() {
     assert!(
         try_unpack(&whole[..515])
             .unwrap_err()
-            .contains("within an entry")
+            .contains("is truncated")
     );
     assert!(
         try_unpack(&[1; 2000])
             .unwrap_err()
-            .contains("no tar archive")
+            .contains("not a tar archive")
     );
 }
 
