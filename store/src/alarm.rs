@@ -129,8 +129,8 @@ impl Space {
                 automatic: true,
             });
             match proposer.propose(&command).await {
-                Ok(_) => tracing::warn!(?action, "alarm NOSPACE by the quota"),
-                Err(error) => tracing::warn!(%error, ?action, "alarm NOSPACE was not changed"),
+                Ok(_) => tracing::warn!(?action, "NOSPACE alarm updated by the quota check"),
+                Err(error) => tracing::warn!(%error, ?action, "failed to update NOSPACE alarm"),
             }
         }
     }

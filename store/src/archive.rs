@@ -40,15 +40,14 @@ pub enum Error {
         source: io::Error,
     },
     /// A file is none of an archive, or of a later form.
-    #[error("{} is no archive that this release reads", .0.display())]
+    #[error("{} is not an archive file that this release can read", .0.display())]
     Format(PathBuf),
     /// Files of two clusters lie side by side.
-    #[error("{} is of another cluster than the files before it", .0.display())]
+    #[error("{} belongs to a different cluster than the preceding archive files", .0.display())]
     OtherCluster(PathBuf),
     /// The member has been made anew since: its entries would be taken for others.
     #[error(
-        "{} holds the history of this member up to entry {archived}, but its log ends at {own}: it was \
-         restored since; give it an archive directory of its own",
+        "{} holds this member's history up to entry {archived}, but its WAL ends at {own}: the member has been restored since; give it a new archive directory",
         .path.display()
     )]
     OtherHistory {
@@ -60,7 +59,7 @@ pub enum Error {
         own: u64,
     },
     /// Entries are missing.
-    #[error("the archive has no entry {wanted}; the next one is {found:?}")]
+    #[error("archive is missing entry {wanted}; the next entry is {found:?}")]
     Gap {
         /// The first that is missing.
         wanted: u64,

@@ -41,7 +41,7 @@ pub enum Error {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The disk has too little room; nothing was written.
-    #[error("no room for the checkpoint in {path}: {free} bytes are free, {needed} are needed", path = path.display())]
+    #[error("not enough disk space for the checkpoint in {path}: {free} bytes free, {needed} needed", path = path.display())]
     Full {
         /// The engine's directory.
         path: PathBuf,

@@ -128,10 +128,10 @@ pub enum DecodeError {
     #[error("command of {0} bytes is shorter than its header")]
     Short(usize),
     /// Written by a newer release.
-    #[error("command version {0} is unknown to this release")]
+    #[error("unknown command version {0}")]
     Version(u8),
     /// Written by a newer release, or damaged.
-    #[error("command kind {0} is unknown to this release")]
+    #[error("unknown command kind {0}")]
     Kind(u8),
     /// The payload is not what the kind says.
     #[error("command payload of kind {kind} cannot be decoded")]
@@ -142,19 +142,19 @@ pub enum DecodeError {
         source: prost::DecodeError,
     },
     /// Written by a newer release, or damaged.
-    #[error("change {0} of a membership command is unknown to this release")]
+    #[error("unknown change {0} in membership command")]
     Change(usize),
     /// The caller that it says it names cannot be read.
-    #[error("the caller of a command cannot be read")]
+    #[error("cannot decode the caller of a command")]
     Caller,
     /// Written by a newer release, or damaged.
-    #[error("change of the cluster's version is unknown to this release")]
+    #[error("unknown change in cluster version command")]
     VersionChange,
     /// Written by a newer release, or damaged.
-    #[error("method {0} of API 2 is unknown to this release")]
+    #[error("unknown v2 API method {0}")]
     Method(i32),
     /// Written by a newer release, or damaged.
-    #[error("change of an auth command is unknown to this release")]
+    #[error("unknown change in auth command")]
     Auth,
 }
 

@@ -39,8 +39,7 @@ pub enum Error {
     },
     /// It holds the data of another program.
     #[error(
-        "data directory {} holds the data of another etcd ({}): take a snapshot there and restore \
-         it here with `etcdutl snapshot restore`",
+        "data directory {} holds the data of another etcd ({}): take a snapshot there and restore it here with `etcdutl snapshot restore`",
         dir.display(),
         found.display()
     )]
@@ -52,8 +51,7 @@ pub enum Error {
     },
     /// The log of its member is not where it is looked for.
     #[error(
-        "data directory {} holds a member whose log is not in {}: move the log there, or name the \
-         directory that it is in",
+        "data directory {} holds a member whose WAL is not in {}: move the WAL there, or pass its directory with --wal-dir",
         dir.display(),
         wal.display()
     )]

@@ -239,7 +239,7 @@ fn introduce(config: &Config, data: &DataDir) {
             .saturating_mul(1024 * 1024);
         tracing::info!(
             "bootstrap-defrag-threshold-bytes" = bytes,
-            reason = "space is given back as it becomes free",
+            reason = "space is reclaimed as it becomes free",
             "Skipping defragmentation"
         );
     }

@@ -116,7 +116,7 @@ async fn metrics_text(State(shared): State<Shared>) -> Response {
     match shared.metrics.render() {
         Ok(text) => typed(StatusCode::OK, metrics::CONTENT_TYPE, text),
         Err(error) => {
-            tracing::error!(%error, "failed to write the metrics");
+            tracing::error!(%error, "failed to encode metrics");
             plain(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string())
         }
     }

@@ -46,7 +46,7 @@ pub enum Error {
     #[error("failed to find systemd's journal: {}", dial::os_error(.0))]
     Journal(std::io::Error),
     /// The process has a log already.
-    #[error("the log of this process is set up already")]
+    #[error("logging is already initialized")]
     Twice,
 }
 

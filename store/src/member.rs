@@ -45,7 +45,7 @@ pub enum Error {
     Join(#[from] crate::cluster::JoinError),
     /// A member that was removed is to go on alone.
     #[error(
-        "member {0:x} was removed from the cluster, so that it cannot be all that is left of it"
+        "member {0:x} was removed from the cluster and cannot be used with --force-new-cluster"
     )]
     Removed(u64),
     /// An entry of the log cannot be read.
@@ -60,7 +60,7 @@ pub enum Error {
     #[error(transparent)]
     Wal(#[from] crate::wal::Error),
     /// The log's head does not say who this member is.
-    #[error("the log in {path} does not name its member", path = path.display())]
+    #[error("WAL in {path} has no valid member identity", path = path.display())]
     Identity {
         /// The log.
         path: PathBuf,
@@ -88,7 +88,7 @@ pub enum Error {
     #[error(transparent)]
     Archive(#[from] crate::archive::Error),
     /// The checkpoint is ahead of the log: one of them is not this member's.
-    #[error("the checkpoint holds entry {applied}, but the log in {path} ends with {last}", path = path.display())]
+    #[error("checkpoint is at entry {applied}, but the WAL in {path} ends at entry {last}", path = path.display())]
     Ahead {
         /// The checkpoint's last entry.
         applied: u64,
@@ -98,7 +98,7 @@ pub enum Error {
         path: PathBuf,
     },
     /// The log names a newer checkpoint than there is.
-    #[error("the checkpoint in {path} is damaged or was replaced: it holds entry {applied}, but the log goes on behind {named}", path = path.display())]
+    #[error("checkpoint in {path} is damaged or was replaced: it is at entry {applied}, but the WAL continues from entry {named}", path = path.display())]
     Behind {
         /// The checkpoint's last entry.
         applied: u64,

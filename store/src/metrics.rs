@@ -47,10 +47,10 @@ pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8; escapi
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Two metrics have the same name, or one has a name that is none.
-    #[error("the metrics do not fit together")]
+    #[error("failed to register metrics")]
     Register(#[source] prometheus::Error),
     /// The text cannot be written.
-    #[error("the metrics cannot be written")]
+    #[error("failed to encode metrics")]
     Encode(#[source] prometheus::Error),
 }
 

@@ -247,5 +247,5 @@ impl Member {
 
 /// A command answered with another command's reply: apply and rpc disagree.
 fn mismatched(reply: &Reply) -> ! {
-    panic!("apply answered with {reply:?} to a command of another kind");
+    panic!("apply returned {reply:?} for a command of another kind");
 }

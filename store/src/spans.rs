@@ -98,7 +98,7 @@ impl Spans {
     /// Sends what is left.
     pub fn stop(&self) {
         if let Err(error) = self.provider.shutdown_with_timeout(STOP_WITHIN) {
-            tracing::warn!(%error, "the last spans were not sent");
+            tracing::warn!(%error, "failed to flush spans at shutdown");
         }
     }
 }

@@ -279,7 +279,7 @@ async fn a_lost_checkpoint_is_made_again_from_a_whole_log() {
     let image = base.copy();
     fs::remove_dir_all(image.path().join("data/member/wal")).unwrap();
     match outcome(image.path()).await {
-        Outcome::Refused(line) => assert!(line.contains("the checkpoint holds entry"), "{line}"),
+        Outcome::Refused(line) => assert!(line.contains("checkpoint is at entry"), "{line}"),
         other => panic!("{other:?}"),
     }
 }

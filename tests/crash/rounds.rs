@@ -200,7 +200,7 @@ impl Run<'_> {
             .count();
         let torn = log
             .lines()
-            .filter(|line| line.contains("removed the torn end"))
+            .filter(|line| line.contains("truncated torn write"))
             .count();
         let Figures {
             revisions,

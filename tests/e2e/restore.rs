@@ -102,7 +102,7 @@ fn a_log_may_lie_apart() {
     assert!(!dir.path().join("m0/member/wal").exists());
     // Another directory would make it another member.
     let elsewhere = start("other");
-    assert!(elsewhere.says("whose log is not in"), "{}", elsewhere.log());
+    assert!(elsewhere.says("whose WAL is not in"), "{}", elsewhere.log());
     drop(elsewhere);
     let second = start("log");
     is_ready(&second);

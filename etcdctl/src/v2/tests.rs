@@ -138,7 +138,7 @@ fn what_is_no_data_directory_is_not_copied() {
     let line = format!("backup --data-dir {path}/a --backup-dir {path}/b");
     let (code, stdout, stderr) = run(&line);
     assert_eq!((code, stdout.as_str()), (1, ""));
-    let why = format!("{path}/a is no data directory of this etcd\n");
+    let why = format!("{path}/a is not a Pintle data directory\n");
     assert_eq!(stderr, why);
     assert!(!dir.path().join("b").exists());
 }

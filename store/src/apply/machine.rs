@@ -325,7 +325,7 @@ impl Machine {
         let mut present = self.state.write();
         assert!(
             state.applied.0 >= present.applied.0,
-            "a snapshot at {} would take the state back from {}",
+            "snapshot at index {} is older than the applied index {}",
             state.applied.0,
             present.applied.0
         );
@@ -375,7 +375,7 @@ pub fn carry_out(state: &mut State, entry: &Committed, effects: &mut Effects) ->
     if let Err(Error::Mvcc(error)) = &outcome
         && error.is_damage()
     {
-        panic!("log entry {} cannot be carried out: {error}", entry.index);
+        panic!("cannot apply log entry {}: {error}", entry.index);
     }
     Some(outcome)
 }

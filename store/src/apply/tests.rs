@@ -765,7 +765,7 @@ fn a_joint_configuration_is_left_by_an_entry_of_its_own() {
     assert!(fixture.state.conf.is_joint());
     let next = membership(&[MemberChange::Remove(8)]);
     let refused = fixture.refused(next.clone());
-    assert_eq!(refused, "another change of the membership is under way");
+    assert_eq!(refused, "another membership change is in progress");
     leave_joint(&mut fixture.state).unwrap();
     assert_eq!(fixture.state.conf, Conf::of(&fixture.state.members));
     assert!(leave_joint(&mut fixture.state).is_err());
@@ -867,14 +867,14 @@ fn apply_on_damage(request: pb::TxnRequest) {
 }
 
 #[test]
-#[should_panic(expected = "log entry 1 cannot be carried out: the checkpoint is damaged")]
+#[should_panic(expected = "cannot apply log entry 1: the checkpoint is damaged")]
 fn a_compare_that_cannot_be_read_ends_the_member() {
     let write = op_put(put("b", "1"));
     apply_on_damage(txn(vec![value_is("a", "1")], vec![write], Vec::new()));
 }
 
 #[test]
-#[should_panic(expected = "log entry 1 cannot be carried out: the checkpoint is damaged")]
+#[should_panic(expected = "cannot apply log entry 1: the checkpoint is damaged")]
 fn a_range_that_cannot_be_read_ends_the_member() {
     let steps = vec![
         op_put(put("b", "1")),

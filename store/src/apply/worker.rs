@@ -307,13 +307,13 @@ impl Run {
             .name("hash".into())
             .spawn(move || {
                 let hash = job.run().inspect_err(
-                    |error| tracing::warn!(%error, "failed to hash what was compacted"),
+                    |error| tracing::warn!(%error, "failed to compute compaction hash"),
                 );
                 // The worker is gone when the member stops.
                 desk.tell(Task::Hashed(hash.ok()));
             });
         if let Err(error) = spawned {
-            tracing::warn!(%error, "cannot start to hash what was compacted");
+            tracing::warn!(%error, "failed to start compaction hash thread");
             self.worker.machine.hashed(None);
         }
     }
@@ -341,7 +341,7 @@ impl Run {
                 desk.tell(Task::Checkpointed(result, mark));
             });
         if let Err(error) = spawned {
-            tracing::error!(%error, "cannot start a checkpoint");
+            tracing::error!(%error, "failed to start checkpoint");
             self.worker.machine.give_up_checkpoint();
             self.checkpoint_retry.failed(Instant::now());
         }
@@ -375,7 +375,7 @@ impl Run {
             .open(received)
             .unwrap_or_else(|error| {
                 panic!(
-                    "the snapshot received into {} cannot be opened: {error}",
+                    "cannot open received snapshot {}: {error}",
                     received.path.display()
                 )
             });

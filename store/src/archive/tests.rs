@@ -100,7 +100,7 @@ fn a_gap_is_told_and_filled_by_another_member() {
     assert_eq!(found, [1, 2, 3]);
     assert_eq!(
         error.unwrap(),
-        "the archive has no entry 4; the next one is Some(8)"
+        "archive is missing entry 4; the next entry is Some(8)"
     );
     let both = [one.path().to_owned(), two.path().to_owned()];
     assert_eq!(read(&both, 0), ((1..10).collect(), None));
@@ -118,13 +118,13 @@ fn files_of_another_cluster_and_other_files_are_refused() {
     drop(archive);
     let (found, error) = read(&[dir.path().to_owned()], 0);
     assert_eq!(found, [1, 2, 3]);
-    assert!(error.unwrap().contains("of another cluster"));
+    assert!(error.unwrap().contains("different cluster"));
     fs::write(dir.path().join("0000.archive"), "nothing").unwrap();
     assert!(
         read(&[dir.path().to_owned()], 0)
             .1
             .unwrap()
-            .contains("is no archive")
+            .contains("is not an archive file")
     );
 }
 
@@ -136,7 +136,7 @@ fn a_member_that_was_restored_needs_another_directory() {
     assert!(
         refused
             .to_string()
-            .contains("up to entry 8, but its log ends at 3"),
+            .contains("up to entry 8, but its WAL ends at 3"),
         "{refused}"
     );
     assert!(Archive::start(dir.path(), identity(1), 8).is_ok());

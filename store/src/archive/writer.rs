@@ -191,7 +191,7 @@ impl Writer {
     fn give_up(&mut self, error: &Error) {
         self.file = None;
         self.unsynced_since = None;
-        tracing::error!(%error, "the archive has a gap: what was done cannot be written");
+        tracing::error!(%error, "failed to write archive entries, leaving a gap");
     }
 
     fn write(&mut self, entries: &[Entry]) -> Result<(), Error> {

@@ -61,7 +61,7 @@ pub enum Error {
     #[error("token signing attempted with verify-only key")]
     VerifyOnly,
     /// A token cannot be signed.
-    #[error("the token cannot be signed")]
+    #[error("failed to sign token")]
     Signing,
     /// bcrypt takes no more than 72 bytes.
     #[error("bcrypt: password length exceeds 72 bytes")]

@@ -145,7 +145,7 @@ pub(crate) fn letters() -> String {
     while text.len() < LETTERS {
         let mut drawn = [0; LETTERS];
         getrandom::fill(&mut drawn)
-            .unwrap_or_else(|error| panic!("the system gives no random numbers: {error}"));
+            .unwrap_or_else(|error| panic!("failed to get random bytes: {error}"));
         // Numbers beyond the last whole alphabet would favour its first letters.
         let fair = drawn
             .iter()

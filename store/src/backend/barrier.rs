@@ -97,7 +97,7 @@ impl Barrier {
     pub(super) fn sync(&self, flush: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let state = &mut *self.state.lock();
         if let Some(failure) = &state.failure {
-            let text = format!("an earlier sync failed, restart the member: {failure}");
+            let text = format!("an earlier fsync failed, restart the member: {failure}");
             return Err(io::Error::other(text));
         }
         // Blob files first: recovery skips a message whose file is missing, even within a batch.
@@ -160,7 +160,10 @@ mod tests {
         barrier.sync(|| Ok(())).unwrap();
         failing(libc::EIO).unwrap_err();
         let error = barrier.sync(|| Ok(())).unwrap_err();
-        assert!(error.to_string().contains("earlier sync failed"), "{error}");
+        assert!(
+            error.to_string().contains("earlier fsync failed"),
+            "{error}"
+        );
     }
 
     #[test]

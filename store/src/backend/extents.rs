@@ -79,7 +79,7 @@ impl Extents {
     pub(super) fn open(disk: &dyn Disk, dir: &Path, kept: &[(u32, Extent)]) -> io::Result<Self> {
         let path = dir.join(FILE);
         let damaged =
-            |what| io::Error::new(ErrorKind::InvalidData, format!("the file {FILE} {what}"));
+            |what| io::Error::new(ErrorKind::InvalidData, format!("extent file {FILE} {what}"));
         let file = match disk.open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => disk.create(&path, 0)?,
             other => other?,
@@ -89,12 +89,12 @@ impl Extents {
         let mut places = Vec::new();
         for &(slot, extent) in kept {
             if extent.offset.saturating_add(extent.len) > size {
-                return Err(damaged(format!("ends before slot {slot} does")));
+                return Err(damaged(format!("is truncated in slot {slot}")));
             }
             *place_mut(&mut places, slot) = Some(extent);
         }
         let space = Space::around(kept.iter().map(|(_, extent)| extent.sectors()).collect());
-        let space = space.ok_or_else(|| damaged("has two slots in one place".to_owned()))?;
+        let space = space.ok_or_else(|| damaged("has overlapping slots".to_owned()))?;
         Ok(Self {
             file,
             places: RwLock::new(places),

@@ -80,7 +80,7 @@ impl LazyBackend {
         Ok(self
             .engine
             .get()
-            .expect("it was set above, or by who held the lock before"))
+            .expect("the backend was opened above or by the previous lock holder"))
     }
 }
 

@@ -55,7 +55,7 @@ impl Images {
             None => Ok(()),
             Some(0) => Err(Error::Engine {
                 step,
-                source: "the disk was told to fail".into(),
+                source: "injected disk failure".into(),
             }),
             Some(left) => {
                 *left -= 1;

@@ -185,9 +185,7 @@ fn open_extents(dir: &Path, places: &sled::Tree) -> sled::Result<Extents> {
     for pair in places {
         let (key, place) = pair?;
         let place = slot_of(&key).zip(Extent::decode(&place));
-        kept.push(
-            place.ok_or_else(|| std::io::Error::other("the place of an extent is malformed"))?,
-        );
+        kept.push(place.ok_or_else(|| std::io::Error::other("malformed extent location"))?);
     }
     Ok(Extents::open(&Real::buffered(), dir, &kept)?)
 }

@@ -128,7 +128,7 @@ impl Reader {
         let damaged = |what| self.damaged(id, what);
         let header = Header::decode(&bytes).map_err(damaged)?;
         if header.id != id {
-            return Err(damaged(format!("says it is page {}", header.id)));
+            return Err(damaged(format!("header has page id {}", header.id)));
         }
         let pages = u64::from(header.overflow) + 1;
         if pages > self.meta.end - id {

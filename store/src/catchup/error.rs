@@ -10,10 +10,10 @@ use crate::{backend, mvcc};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The other end is gone.
-    #[error("the stream ended before the transfer did")]
+    #[error("stream ended before the snapshot transfer completed")]
     Broken,
     /// Nothing moved for too long.
-    #[error("nothing moved for {0:?}")]
+    #[error("snapshot transfer made no progress for {0:?}")]
     Stalled(Duration),
     /// A frame is not what was sent, or was not to be sent.
     #[error("frame {number}: {what}")]
@@ -24,16 +24,16 @@ pub enum Error {
         what: String,
     },
     /// The other end says why it does not go on.
-    #[error("the receiver refused: {0}")]
+    #[error("receiver rejected the snapshot: {0}")]
     Refused(String),
     /// The sender is of another cluster.
     #[error("cluster ID mismatch")]
     OtherCluster,
     /// The sender speaks a form of this protocol that is not known here.
-    #[error("format {0} is not known")]
+    #[error("unknown snapshot transfer format {0}")]
     Format(u32),
     /// What arrived is not what was sent, though each frame was; it is thrown away.
-    #[error("{what}: {ours} arrived, {theirs} were sent")]
+    #[error("{what} mismatch: received {ours}, sender reported {theirs}")]
     Mismatch {
         /// Of what.
         what: &'static str,
@@ -43,13 +43,13 @@ pub enum Error {
         theirs: String,
     },
     /// A newer transfer takes the place of this one.
-    #[error("another transfer began")]
+    #[error("superseded by another snapshot transfer")]
     Superseded,
     /// An older transfer does not let go.
-    #[error("another transfer did not end within {0:?}")]
+    #[error("previous snapshot transfer did not finish within {0:?}")]
     Busy(Duration),
     /// A snapshot of this index lies there already.
-    #[error("there is a checkpoint in {path} already", path = .0.display())]
+    #[error("checkpoint already exists in {path}", path = .0.display())]
     Exists(PathBuf),
     /// The sender's state cannot be read, or the receiver's not be written.
     #[error(transparent)]

@@ -72,7 +72,7 @@ impl Site for Folder {
 
     fn discard(&self, path: &Path) {
         if let Err(error) = remove(&self.member, path) {
-            tracing::warn!(%error, path = %path.display(), "cannot remove a snapshot that is not wanted");
+            tracing::warn!(%error, path = %path.display(), "failed to remove discarded snapshot");
         }
     }
 }

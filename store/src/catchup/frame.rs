@@ -169,7 +169,7 @@ impl Frame {
         }
         envelope
             .frame
-            .ok_or_else(|| wrong("it is of no known kind".into()))
+            .ok_or_else(|| wrong("unknown frame kind".into()))
     }
 
     /// What kind it is, for errors.

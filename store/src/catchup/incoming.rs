@@ -138,7 +138,7 @@ impl Incoming {
             (Stage::Pieces(told), Frame::Piece(piece)) => self.piece(told, piece, number)?,
             (Stage::Pieces(told), Frame::End(end)) => return self.end(&told, end),
             (_, frame) => {
-                let what = format!("{} was not to be sent now", frame.name());
+                let what = format!("unexpected {} frame", frame.name());
                 return Err(Error::Frame { number, what });
             }
         }
@@ -173,13 +173,13 @@ impl Incoming {
         let needs_roll = last != Revision::default() && self.settled != Some(told.compacted);
         let wrong = if told.index < self.index || told.index == 0 {
             Some(format!(
-                "it is of entry {}, older than {}",
+                "view is at entry {}, older than {}",
                 told.index, self.index
             ))
         } else if told.revision < last.main.max(1) {
             Some(format!("revision {} is before {last:?}", told.revision))
         } else if needs_roll && !told.calls_roll {
-            Some("the roll is to be called first".to_owned())
+            Some("the live revision list must be sent first".to_owned())
         } else {
             None
         };
@@ -248,12 +248,15 @@ impl Incoming {
             return Err(mismatch("hash", ours, theirs));
         }
         let meta = Meta::decode(end.meta.clone())
-            .map_err(|error| mismatch("state", error.to_string(), "a state".into()))?;
+            .map_err(|error| mismatch("state", error.to_string(), "valid state metadata".into()))?;
         if (meta.applied_index, meta.applied_term) != (told.index, told.term) {
-            let ours = format!("of entry {}", meta.applied_index);
-            return Err(mismatch("state", ours, format!("of entry {}", told.index)));
+            let ours = format!("entry {}", meta.applied_index);
+            return Err(mismatch("state", ours, format!("entry {}", told.index)));
         }
-        let intake = self.intake.take().expect("a stream past its hello has one");
+        let intake = self
+            .intake
+            .take()
+            .expect("a stream has an importer after its hello frame");
         let extra = vec![(Bytes::from_static(META_KEY), end.meta)];
         intake
             .finish(told.revision, told.compacted, extra)
@@ -279,7 +282,7 @@ impl Incoming {
     fn intake(&mut self) -> &mut Intake {
         self.intake
             .as_mut()
-            .expect("a stream past its hello has one")
+            .expect("a stream has an importer after its hello frame")
     }
 
     fn frame(&mut self, frame: Frame) -> Bytes {

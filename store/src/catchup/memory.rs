@@ -56,7 +56,7 @@ impl Site for MemorySite {
             return Err(Error::Exists(path));
         }
         let backend = inner.underway.take();
-        let backend = backend.expect("only what was begun is published");
+        let backend = backend.expect("publish is called only after begin");
         inner.published.insert(path.clone(), backend);
         Ok(path)
     }

@@ -133,7 +133,7 @@ impl Outgoing {
                 Stage::View(0)
             }
             (_, frame) => {
-                let what = format!("{} was not to be sent now", frame.name());
+                let what = format!("unexpected {} frame", frame.name());
                 return Err(Error::Frame { number, what });
             }
         };
@@ -143,7 +143,7 @@ impl Outgoing {
     fn resume(&mut self, position: &Position, number: u64) -> Result<(), Error> {
         let hash = <[u8; 32]>::try_from(&position.hash[..]).map_err(|_| Error::Frame {
             number,
-            what: "it has no hash".into(),
+            what: "position has no valid hash".into(),
         })?;
         self.reached = Revision {
             main: position.main,

@@ -28,6 +28,6 @@ pub enum Error {
     #[error("unhealthy cluster")]
     Unhealthy,
     /// Another change is not completed yet.
-    #[error("another change of the membership is under way")]
+    #[error("another membership change is in progress")]
     Pending,
 }

@@ -121,7 +121,7 @@ pub fn join(initial: &Initial, remote: &Remote, learners_max: i64) -> Result<Joi
         }
     }
     let Some(member_id) = own else {
-        return Err(other("it does not have this member".into()));
+        return Err(other("the cluster does not contain this member".into()));
     };
     check_learners(&members, learners_max, 0).map_err(|_| JoinError::TooManyLearners)?;
     Ok(Joined {

@@ -12,18 +12,19 @@ pub const USAGE: &str = "Usage:
     Starts a server.
 
   etcd --version
-    Prints the version and ends.
+    Prints the version and exits.
 
   etcd -h | --help
-    Prints this help and ends.
+    Prints this help and exits.
 
   etcd --config-file FILE
-    Starts a server by a YAML or JSON file; all other flags and the environment are then ignored.
+    Starts a server from a YAML or JSON file; all other flags and the environment are then ignored.
     Durations in the file are whole numbers of nanoseconds (600000000000 for 10m).
 ";
 
-/// A line that tells where the flags of the help come from.
-pub const FLAGS: &str = "Every flag can be given as a variable too: --data-dir is ETCD_DATA_DIR.";
+/// Closing line of the help: how flags map to environment variables.
+pub const FLAGS: &str =
+    "Every flag can also be set by an environment variable: --data-dir is ETCD_DATA_DIR.";
 
 /// The list of all settings.
 #[must_use]
@@ -39,7 +40,7 @@ pub fn full() -> String {
         let _ = writeln!(text, "  --{} '{}'", flag.name, flag.default);
         let _ = match flag.status {
             Status::Works => writeln!(text, "    {}", flag.help),
-            Status::NoEffect(why) => writeln!(text, "    {} Without effect: {why}.", flag.help),
+            Status::NoEffect(why) => writeln!(text, "    {} No effect: {why}.", flag.help),
         };
         if flag.kind == Kind::Gates {
             for (name, stage, default) in KNOWN {

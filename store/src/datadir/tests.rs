@@ -96,7 +96,7 @@ fn a_log_apart_is_locked_and_missed() {
     for elsewhere in [None, Some(log.path().join("other"))] {
         let missed = DataDir::open(data.path(), elsewhere.as_deref()).unwrap_err();
         assert!(
-            missed.to_string().contains("whose log is not in"),
+            missed.to_string().contains("whose WAL is not in"),
             "{missed}"
         );
     }

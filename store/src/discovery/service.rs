@@ -214,7 +214,7 @@ impl Session<'_> {
                 Some(Ok(response)) if !response.canceled => response,
                 Some(Ok(response)) => return Err(response.cancel_reason),
                 Some(Err(why)) => return Err(why.message().to_owned()),
-                None => return Err("the watch ended".to_owned()),
+                None => return Err("watch closed".to_owned()),
             };
             let pairs = response.events.iter().filter_map(|event| event.kv.as_ref());
             for pair in pairs {

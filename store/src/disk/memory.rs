@@ -409,7 +409,9 @@ impl MemoryFile {
     fn with<T>(&self, act: impl FnOnce(&mut State, usize) -> io::Result<T>) -> io::Result<T> {
         let mut state = self.disk.state.lock();
         if state.life != self.life {
-            return Err(io::Error::other("the disk crashed since this was opened"));
+            return Err(io::Error::other(
+                "the disk crashed after this file was opened",
+            ));
         }
         act(&mut state, self.file)
     }

@@ -33,7 +33,7 @@ fn end(panic: &PanicHookInfo<'_>, data_dir: &Path) {
         std::process::exit(1);
     }
     let stack = Backtrace::force_capture();
-    let message = "a broken invariant ends the process";
+    let message = "invariant violated, aborting";
     tracing::error!(fatal = true, error, place, stacktrace = %stack, "{message}");
     std::process::abort();
 }

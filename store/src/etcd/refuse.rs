@@ -54,7 +54,7 @@ fn logged(error: &Error, arguments: &[String]) {
 
 /// The member ran and ended by itself with an error.
 pub(super) fn running(error: &str) -> ExitCode {
-    tracing::error!(fatal = true, error, "the member ended with an error");
+    tracing::error!(fatal = true, error, "member stopped with an error");
     ExitCode::FAILURE
 }
 

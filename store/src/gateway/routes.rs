@@ -109,13 +109,13 @@ pub(super) struct Calls(HashMap<&'static str, MethodDescriptor>);
 impl Calls {
     /// Looks all of them up in the .proto files.
     pub(super) fn new() -> Self {
-        let pool = DescriptorPool::decode(proto::DESCRIPTORS)
-            .expect("what the build has compiled can be read");
+        let pool =
+            DescriptorPool::decode(proto::DESCRIPTORS).expect("the compiled descriptors are valid");
         let found = ROUTES.into_iter().map(|(path, service, method)| {
             let service = pool.get_service_by_name(service);
-            let service = service.expect("the services of the table exist");
+            let service = service.expect("every routed service has a descriptor");
             let method = service.methods().find(|known| known.name() == method);
-            (path, method.expect("the methods of the table exist"))
+            (path, method.expect("every routed method has a descriptor"))
         });
         Self(found.collect())
     }

@@ -138,7 +138,7 @@ impl Refusal {
 
     /// What went wrong inside is told to the log alone.
     fn internal(error: &dyn std::fmt::Display) -> Self {
-        tracing::warn!(%error, "failed to answer a request of API 2");
+        tracing::warn!(%error, "failed to handle v2 API request");
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal Server Error")
     }
 
@@ -190,7 +190,7 @@ impl Second {
         let outcome = self.member.proposer.propose(&Command::V2(request)).await;
         match outcome.map_err(Status::from)? {
             Ok(Reply::V2(event)) => Ok(*event),
-            Ok(other) => panic!("apply answered with {other:?} to a write of API 2"),
+            Ok(other) => panic!("apply returned {other:?} for a v2 API write"),
             Err(apply::Error::V2(error)) => Err(error.into()),
             Err(error) => Err(Status::from(error).into()),
         }

@@ -179,7 +179,7 @@ impl Keeper {
         if !leases.is_empty() {
             let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
             if let Err(error) = proposer.propose(&command).await {
-                tracing::debug!(%error, "lease checkpoint was not written");
+                tracing::debug!(%error, "failed to write lease checkpoint");
             }
         }
         stream::iter(ends)

@@ -61,13 +61,15 @@ pub(super) fn read_meta(backend: &dyn Backend) -> Result<Option<Meta>, Error> {
 impl Snapshots for Checkpoints {
     fn open(&self, received: &Received) -> Result<State, Box<dyn std::error::Error + Send + Sync>> {
         let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(&received.path)?);
-        let meta = read_meta(&*backend)?.ok_or("it is not complete")?;
+        let meta = read_meta(&*backend)?.ok_or("checkpoint is incomplete")?;
         let store = self.store(&received.path, backend)?;
         let state = meta.restore(store)?;
         if state.applied != (received.index, received.term) {
-            return Err(
-                format!("it is of entry {}, not {}", state.applied.0, received.index).into(),
-            );
+            return Err(format!(
+                "checkpoint is at entry {}, expected {}",
+                state.applied.0, received.index
+            )
+            .into());
         }
         Ok(state)
     }
@@ -84,7 +86,7 @@ impl Snapshots for Checkpoints {
                 }
             });
         if let Err(error) = removing {
-            tracing::warn!(%error, "cannot remove the checkpoint that was replaced");
+            tracing::warn!(%error, "failed to remove replaced checkpoint");
         }
     }
 

@@ -45,7 +45,7 @@ pub struct Copy<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
     /// There is nothing of a member to copy.
-    #[error("{} is no data directory of this etcd", .0.display())]
+    #[error("{} is not a Pintle data directory", .0.display())]
     NoMember(PathBuf),
     /// Files cannot be read or written.
     #[error("cannot copy {}: {why}", path.display())]
@@ -169,7 +169,7 @@ impl Copy<'_> {
             match outcome {
                 Err(error @ CopyError::NoMember(_)) => return Err(error),
                 Err(error) if attempt == ATTEMPTS => return Err(error),
-                Err(error) => tracing::debug!(%error, attempt, "the files are copied again"),
+                Err(error) => tracing::debug!(%error, attempt, "retrying data directory copy"),
                 Ok(opened) => return Ok(opened),
             }
         }

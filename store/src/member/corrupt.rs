@@ -260,8 +260,8 @@ async fn raise(member: &Member, id: u64) {
     let id = format_args!("{id:x}").to_string();
     match member.proposer.propose(&command).await {
         Ok(Ok(_)) => tracing::warn!("member-id" = id, "alarm CORRUPT raised"),
-        Ok(Err(error)) => tracing::warn!("member-id" = id, %error, "alarm CORRUPT was not raised"),
-        Err(error) => tracing::warn!("member-id" = id, %error, "alarm CORRUPT was not raised"),
+        Ok(Err(error)) => tracing::warn!("member-id" = id, %error, "failed to raise CORRUPT alarm"),
+        Err(error) => tracing::warn!("member-id" = id, %error, "failed to raise CORRUPT alarm"),
     }
 }
 
@@ -308,7 +308,7 @@ async fn ask(member: &Member, revision: i64, patience: Duration) -> Vec<Peer> {
 async fn ask_one(member: &Member, id: u64, revision: i64) -> Result<Answer, Status> {
     let asking = member.others.hash_kv(id, revision);
     let answer = tokio::time::timeout(member.limits.request_timeout, asking).await;
-    let answer = answer.map_err(|_| Status::deadline_exceeded("no answer in time"))??;
+    let answer = answer.map_err(|_| Status::deadline_exceeded("request timed out"))??;
     Ok(Answer {
         revision: answer.header.map_or(0, |header| header.revision),
         hash: answer.hash,

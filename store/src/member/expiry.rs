@@ -26,7 +26,7 @@ pub(super) async fn run(state: Shared, proposer: Proposer, raft: Handle) {
         }
         let sync = Command::V2(Request::new(Method::Sync, "/", now));
         if let Err(error) = proposer.propose(&sync).await {
-            tracing::debug!(%error, "keys of API 2 that ran out are removed later");
+            tracing::debug!(%error, "failed to expire v2 API keys, will retry");
         }
     }
 }

@@ -151,7 +151,7 @@ impl peer::Local for Local {
     ) -> BoxFuture<'_, Result<pb::HashKvResponse, Status>> {
         async move {
             if !self.is_hashing.load(Ordering::Acquire) {
-                let why = "the member has not compared its own data yet";
+                let why = "member has not finished its initial corruption check";
                 return Err(Status::failed_precondition(why));
             }
             let hash = self.member.hash_kv(request.revision).await?;

@@ -59,7 +59,7 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
         other => other?,
     };
     datadir::note_log(&directory, config.wal_dir.as_deref())
-        .map_err(Error::io("note the place of the log in", &directory))?;
+        .map_err(Error::io("record the WAL directory in", &directory))?;
     let identity =
         Identity::decode(summary.metadata.clone()).map_err(|source| Error::Identity {
             path: log_dir.clone(),
@@ -158,7 +158,7 @@ fn check_mark(
     }
     tracing::warn!(
         path = %path.display(),
-        "the checkpoint is lost; the log still holds everything, and is carried out again"
+        "checkpoint is missing, rebuilding the state from the complete WAL"
     );
     Ok(())
 }
@@ -180,7 +180,7 @@ fn read_log(disk: &Arc<dyn Disk>, dir: &Path, options: &wal::Options) -> Result<
     if summary.torn_bytes > 0 {
         tracing::warn!(
             bytes = summary.torn_bytes,
-            "removed the torn end of the log, which was never acknowledged"
+            "truncated torn write at the end of the WAL; it was never acknowledged"
         );
     }
     Ok((wal, summary, entries))

@@ -285,7 +285,7 @@ impl Running {
         let progress = self.raft.progress().await;
         let is_reached = |id| self.member.others.active_since(id).is_some();
         let Some(to) = successor(own, &progress, is_reached) else {
-            tracing::warn!("leadership cannot be handed over: no other voter is heard of");
+            tracing::warn!("skipped leadership transfer: no other voter is active");
             return;
         };
         tracing::info!(
@@ -297,7 +297,7 @@ impl Running {
         let began = Instant::now();
         while link.is_leader() || link.leader() == 0 {
             if began.elapsed() > election_timeout {
-                tracing::warn!("leadership was not handed over in time");
+                tracing::warn!("leadership transfer timed out");
                 return;
             }
             tokio::time::sleep(LEADER_POLL).await;
@@ -347,7 +347,7 @@ fn random(directory: &Path) -> Result<u64, Error> {
 fn no_random(directory: &Path) -> impl FnOnce(getrandom::Error) -> Error {
     move |error| {
         let error = std::io::Error::other(error.to_string());
-        Error::io("draw random numbers for", directory)(error)
+        Error::io("get random bytes for", directory)(error)
     }
 }
 

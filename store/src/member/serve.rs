@@ -140,7 +140,7 @@ pub async fn serve(given: Start) -> Result<(), Failure> {
     drop(data);
     stopped?;
     match end {
-        End::LogBroken => Err("the log cannot be written any more".into()),
+        End::LogBroken => Err("WAL is no longer writable".into()),
         End::Asked | End::Removed => Ok(()),
     }
 }

@@ -69,7 +69,7 @@ const HISTOGRAMS: &[(&str, f64, usize)] = &[
     ("etcd_snap_db_save_total_duration_seconds", 0.1, 10),
 ];
 
-const HELP: &str = "Always zero: this part of etcd does not exist here.";
+const HELP: &str = "Always zero: Pintle has no equivalent of this etcd component.";
 
 /// Registers all of them.
 pub(super) fn register(r: &mut Register) -> Result<(), Error> {
@@ -88,10 +88,13 @@ pub(super) fn register(r: &mut Register) -> Result<(), Error> {
     };
     let gc: HistogramVec = r.add(HistogramVec::new(gc, &[]))?;
     gc.with_label_values::<&str>(&[]);
-    let info = r.gauges("go_info", "What the server was built with.", &["version"])?;
+    let info = r.gauges("go_info", "Toolchain that built the server.", &["version"])?;
     info.with_label_values(&[crate::version::TOOLCHAIN]).set(1);
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get());
-    let processors = r.gauge("go_sched_gomaxprocs_threads", "Processors that are used.")?;
+    let processors = r.gauge(
+        "go_sched_gomaxprocs_threads",
+        "Number of CPUs available to the process.",
+    )?;
     processors.set(i64::try_from(threads).unwrap_or(1));
     let requests = "promhttp_metric_handler_requests_total";
     let requests = r.counters(requests, HELP, &["code"])?;

@@ -166,17 +166,17 @@ pub struct Grpc {
 impl Grpc {
     pub(super) fn new(r: &mut Register, extensive: bool) -> Result<Self, Error> {
         let labels = ["grpc_type", "grpc_service", "grpc_method"];
-        let started = r.counters("grpc_server_started_total", "Calls started.", &labels)?;
+        let started = r.counters("grpc_server_started_total", "gRPC calls started.", &labels)?;
         let received = r.counters(
             "grpc_server_msg_received_total",
-            "Messages received.",
+            "gRPC messages received.",
             &labels,
         )?;
-        let sent = r.counters("grpc_server_msg_sent_total", "Messages sent.", &labels)?;
+        let sent = r.counters("grpc_server_msg_sent_total", "gRPC messages sent.", &labels)?;
         let with_code = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
         let handled = r.counters(
             "grpc_server_handled_total",
-            "Calls ended, by outcome.",
+            "gRPC calls completed, by status code.",
             &with_code,
         )?;
         let seconds = extensive.then(|| seconds(r, &labels)).transpose()?;
@@ -220,7 +220,10 @@ impl Grpc {
 
 fn seconds(r: &mut Register, labels: &[&str]) -> Result<HistogramVec, Error> {
     // The default bounds of the crate are those of Go's client.
-    let options = HistogramOpts::new("grpc_server_handling_seconds", "The time of calls.");
+    let options = HistogramOpts::new(
+        "grpc_server_handling_seconds",
+        "Latency of gRPC calls, in seconds.",
+    );
     r.add(HistogramVec::new(options, labels))
 }
 

@@ -21,12 +21,12 @@ impl Health {
             failures: r.counter("etcd_server_health_failures", "Health checks that failed.")?,
             check: r.gauges(
                 "etcd_server_healthcheck",
-                "The last result of each check.",
+                "Latest result of each health check.",
                 &["type", "name"],
             )?,
             checks: r.counters(
                 "etcd_server_healthchecks_total",
-                "The results of each check.",
+                "Health check results, by check and status.",
                 &["type", "name", "status"],
             )?,
         })

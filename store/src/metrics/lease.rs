@@ -21,10 +21,10 @@ impl Lease {
         Ok(Self {
             granted: r.counter("etcd_debugging_lease_granted_total", "Leases granted.")?,
             revoked: r.counter("etcd_debugging_lease_revoked_total", "Leases revoked.")?,
-            renewed: r.counter("etcd_debugging_lease_renewed_total", "Leases kept alive.")?,
+            renewed: r.counter("etcd_debugging_lease_renewed_total", "Lease renewals.")?,
             ttl: r.histogram(
                 "etcd_debugging_lease_ttl_total",
-                "The times to live asked for, in seconds.",
+                "TTLs of granted leases, in seconds.",
                 1.0,
                 24,
             )?,

@@ -27,7 +27,7 @@ impl Network {
             )?,
             known_peers: r.gauges(
                 "etcd_network_known_peers",
-                "The members this one knows.",
+                "Cluster members known to this member.",
                 &["Local", "Remote"],
             )?,
         })

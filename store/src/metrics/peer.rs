@@ -66,37 +66,37 @@ impl Peer {
         Ok(Self {
             active: r.gauges(
                 "etcd_network_active_peers",
-                "The members that are reached.",
+                "1 for each peer with an active connection.",
                 &pair,
             )?,
             disconnected: r.counters(
                 "etcd_network_disconnected_peers_total",
-                "Times a member was reached no more.",
+                "Disconnections from each peer.",
                 &pair,
             )?,
             sent_bytes: r.counters(
                 "etcd_network_peer_sent_bytes_total",
-                "Bytes sent to members.",
+                "Bytes sent to peers.",
                 &["To"],
             )?,
             received_bytes: r.counters(
                 "etcd_network_peer_received_bytes_total",
-                "Bytes received from members.",
+                "Bytes received from peers.",
                 &["From"],
             )?,
             sent_failures: r.counters(
                 "etcd_network_peer_sent_failures_total",
-                "Messages to members that were dropped.",
+                "Messages to peers that were dropped.",
                 &["To"],
             )?,
             received_failures: r.counters(
                 "etcd_network_peer_received_failures_total",
-                "Streams of members that ended in the middle of a message.",
+                "Peer streams that ended in the middle of a message.",
                 &["From"],
             )?,
             round_trip: r.histograms(
                 "etcd_network_peer_round_trip_time_seconds",
-                "The time until a member answers.",
+                "Round-trip time to peers, in seconds.",
                 0.0001,
                 16,
                 &["To"],
@@ -108,17 +108,17 @@ impl Peer {
             )?,
             snapshot_sending: r.gauges(
                 "etcd_network_snapshot_send_inflights_total",
-                "Snapshots that are being sent.",
+                "Snapshot sends in flight.",
                 &["To"],
             )?,
             snapshot_send_failures: r.counters(
                 "etcd_network_snapshot_send_failures",
-                "Snapshots that could not be sent.",
+                "Failed snapshot sends.",
                 &["To"],
             )?,
             snapshot_send_seconds: r.histograms(
                 "etcd_network_snapshot_send_total_duration_seconds",
-                "The time to send a snapshot.",
+                "Duration of snapshot sends, in seconds.",
                 0.1,
                 10,
                 &["To"],
@@ -130,17 +130,17 @@ impl Peer {
             )?,
             snapshot_receiving: r.gauges(
                 "etcd_network_snapshot_receive_inflights_total",
-                "Snapshots that are being received.",
+                "Snapshot receives in flight.",
                 &["From"],
             )?,
             snapshot_receive_failures: r.counters(
                 "etcd_network_snapshot_receive_failures",
-                "Snapshots that could not be received.",
+                "Failed snapshot receives.",
                 &["From"],
             )?,
             snapshot_receive_seconds: r.histograms(
                 "etcd_network_snapshot_receive_total_duration_seconds",
-                "The time to receive a snapshot.",
+                "Duration of snapshot receives, in seconds.",
                 0.1,
                 10,
                 &["From"],

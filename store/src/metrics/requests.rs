@@ -39,21 +39,21 @@ impl Requests {
     pub(super) fn new(r: &mut Register) -> Result<Self, Error> {
         let durations = r.histograms(
             "etcd_server_request_duration_seconds",
-            "The time of a request inside the server.",
+            "Server-side latency of requests, in seconds.",
             0.001,
             14,
             &["type", "success"],
         )?;
         let ranges = r.histograms(
             "etcd_server_range_duration_seconds",
-            "The time of a range.",
+            "Latency of range requests, in seconds.",
             0.0001,
             20,
             &["success"],
         )?;
         let by_version = r.counters(
             "etcd_server_client_requests_total",
-            "Requests by kind and version of the client.",
+            "Client requests, by type and client API version.",
             &["type", "client_api_version"],
         )?;
         let outcomes = [false, true];

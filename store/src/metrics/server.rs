@@ -49,92 +49,93 @@ impl Server {
     pub(super) fn new(r: &mut Register) -> Result<Self, Error> {
         let version = r.gauges(
             "etcd_server_version",
-            "The version of the server.",
+            "Server version, as a label.",
             &["server_version"],
         )?;
         version.with_label_values(&[version::SERVER]).set(1);
         let toolchain = "etcd_server_go_version";
         let toolchain = r.gauges(
             toolchain,
-            "What the server was built with.",
+            "Toolchain that built the server, as a label.",
             &["server_go_version"],
         )?;
         toolchain.with_label_values(&[version::TOOLCHAIN]).set(1);
         Ok(Self {
-            has_leader: r.gauge("etcd_server_has_leader", "1 while there is a leader.")?,
-            is_leader: r.gauge("etcd_server_is_leader", "1 while this member leads.")?,
+            has_leader: r.gauge(
+                "etcd_server_has_leader",
+                "1 if the cluster has a leader, otherwise 0.",
+            )?,
+            is_leader: r.gauge(
+                "etcd_server_is_leader",
+                "1 if this member is the leader, otherwise 0.",
+            )?,
             is_learner: r.gauge(
                 "etcd_server_is_learner",
-                "1 while this member is a learner.",
+                "1 if this member is a learner, otherwise 0.",
             )?,
             leader_changes_seen: r.counter(
                 "etcd_server_leader_changes_seen_total",
-                "Changes of the leader seen.",
+                "Leader changes seen by this member.",
             )?,
             proposals_committed: r.gauge(
                 "etcd_server_proposals_committed_total",
-                "The highest index committed.",
+                "Highest committed Raft index.",
             )?,
             proposals_applied: r.gauge(
                 "etcd_server_proposals_applied_total",
-                "The highest index applied.",
+                "Highest applied Raft index.",
             )?,
-            proposals_pending: r.gauge(
-                "etcd_server_proposals_pending",
-                "Proposals that wait for their outcome.",
-            )?,
-            proposals_failed: r.counter(
-                "etcd_server_proposals_failed_total",
-                "Proposals that failed.",
-            )?,
+            proposals_pending: r.gauge("etcd_server_proposals_pending", "Proposals in flight.")?,
+            proposals_failed: r
+                .counter("etcd_server_proposals_failed_total", "Failed proposals.")?,
             slow_apply: r.counter(
                 "etcd_server_slow_apply_total",
                 "Entries that took too long to apply.",
             )?,
             slow_read_indexes: r.counter(
                 "etcd_server_slow_read_indexes_total",
-                "Read indexes that took too long.",
+                "ReadIndex requests that were slow.",
             )?,
             read_indexes_failed: r.counter(
                 "etcd_server_read_indexes_failed_total",
-                "Read indexes that failed.",
+                "ReadIndex requests that failed.",
             )?,
             snapshot_apply_in_progress: r.gauge(
                 "etcd_server_snapshot_apply_in_progress_total",
-                "1 while a snapshot is applied.",
+                "1 while a Raft snapshot is being applied, otherwise 0.",
             )?,
             quota_backend_bytes: r.gauge(
                 "etcd_server_quota_backend_bytes",
-                "The quota of the data in bytes.",
+                "Storage quota, in bytes.",
             )?,
             lease_expired: r.counter(
                 "etcd_debugging_server_lease_expired_total",
-                "Leases that ran out.",
+                "Expired leases.",
             )?,
             apply_duration: r.histograms(
                 "etcd_server_apply_duration_seconds",
-                "The time to apply an entry.",
+                "Latency of applying an entry, in seconds.",
                 0.0001,
                 20,
                 &["version", "op", "success"],
             )?,
             auth_revision: r.gauge(
                 "etcd_debugging_auth_revision",
-                "The revision of the auth tables.",
+                "Current revision of the auth store.",
             )?,
             id: r.gauges(
                 "etcd_server_id",
-                "The identity of this member.",
+                "ID of this member, as a label.",
                 &["server_id"],
             )?,
             cluster_version: r.gauges(
                 "etcd_cluster_version",
-                "The version the cluster agreed on.",
+                "Cluster version, as a label.",
                 &["cluster_version"],
             )?,
             feature_enabled: r.gauges(
                 "etcd_server_feature_enabled",
-                "1 for each feature gate that is on.",
+                "1 for each enabled feature gate, otherwise 0.",
                 &["name", "stage"],
             )?,
         })

@@ -32,15 +32,16 @@ impl Watch {
         };
         let send_loop = send(
             "watch_stream_duration",
-            "The time to send a reply with events.",
+            "Time to send a watch response with events, in seconds.",
         )?;
-        let per_event = "The time to send a reply, divided by its events.";
+        let per_event =
+            "Time to send a watch response divided by its number of events, in seconds.";
         let send_loop_per_event = send("watch_stream_duration_per_event", per_event)?;
-        let control = "The time to send a created or cancelled reply.";
+        let control = "Time to send a created or canceled watch response, in seconds.";
         let send_loop_control = send("control_stream_duration", control)?;
         let send_loop_progress = send(
             "progress_duration",
-            "The time to send a progress notification.",
+            "Time to send a progress notification, in seconds.",
         )?;
         Ok(Self {
             streams: r.gauge(
@@ -50,11 +51,11 @@ impl Watch {
             watchers: r.gauge("etcd_debugging_mvcc_watcher_total", "Watchers.")?,
             slow_watchers: r.gauge(
                 "etcd_debugging_mvcc_slow_watcher_total",
-                "Watchers that catch up.",
+                "Unsynced watchers that are catching up.",
             )?,
             pending_events: r.gauge(
                 "etcd_debugging_mvcc_pending_events_total",
-                "Events that wait to be sent.",
+                "Events waiting to be sent.",
             )?,
             send_loop,
             send_loop_per_event,

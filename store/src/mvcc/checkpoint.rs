@@ -102,7 +102,7 @@ impl Store {
     pub fn begin_checkpoint(&mut self, extra: Vec<(Bytes, Option<Bytes>)>) -> CheckpointJob {
         assert!(
             !self.underway.is_running(),
-            "a checkpoint is under way already"
+            "a checkpoint is already in progress"
         );
         assert!(
             !self.is_exporting(),
@@ -140,7 +140,7 @@ impl Store {
         } = done;
         assert!(
             Arc::ptr_eq(&self.underway.token, &token),
-            "only the checkpoint under way can be finished"
+            "only the checkpoint in progress can be finished"
         );
         token.lock().clear();
         slots.abandon(std::mem::take(&mut self.underway.leaked));

@@ -266,7 +266,7 @@ pub(super) fn read_headers(entry: &[u8], mut visit: impl FnMut(&Header)) -> Resu
     }
     match cursor.is_empty() {
         true => Ok(()),
-        false => Err("bytes behind the last header"),
+        false => Err("trailing bytes after the last header"),
     }
 }
 

@@ -173,7 +173,7 @@ impl HashJob {
         })?;
         assert!(
             wanted.peek().is_none(),
-            "the index names a record that the view lacks"
+            "index refers to a record that is missing from the view"
         );
         Ok(HashKv {
             hash,

@@ -104,10 +104,10 @@ impl Intake {
     /// there cannot be read back.
     pub fn call(&mut self, roll: &Roll) -> Result<(), IntakeError> {
         let present =
-            decode(roll, self.called).ok_or_else(|| refused("a roll call is malformed"))?;
+            decode(roll, self.called).ok_or_else(|| refused("malformed live revision list"))?;
         if roll.upto <= self.called || roll.upto > self.last {
             return Err(refused(format!(
-                "a roll call up to {:?} does not follow one up to {:?}",
+                "live revision list up to {:?} does not follow the one up to {:?}",
                 roll.upto, self.called
             )));
         }
@@ -157,7 +157,7 @@ impl Intake {
     ) -> Result<(), IntakeError> {
         if revision < self.last.main.max(1) || compacted > revision || compacted < -1 {
             return Err(refused(format!(
-                "revision {revision} and compaction {compacted} do not fit {:?}",
+                "revision {revision} and compact revision {compacted} are inconsistent with {:?}",
                 self.last
             )));
         }
@@ -224,7 +224,7 @@ fn add(chunk: &mut Chunk, header: &Header, values: &Values) -> Result<(), String
         && u32::try_from(header.value_len).is_ok()
         && !header.key.is_empty();
     if !within {
-        return Err(format!("the record at {rev:?} is beyond the limits"));
+        return Err(format!("record at {rev:?} is out of range"));
     }
     let value = values.get(rev, header.value_len);
     if !value.is_ok_and(|(_, lease)| lease == header.lease) {

@@ -38,7 +38,7 @@ impl Store {
     fn chunk_of(&self, rev: Revision) -> &Chunk {
         self.chunks
             .find(rev)
-            .unwrap_or_else(|| panic!("the index names {rev:?}, of which there is no record"))
+            .unwrap_or_else(|| panic!("index refers to {rev:?}, which has no record"))
     }
 
     /// The records of all hits, in their order.

@@ -187,7 +187,7 @@ fn put_run(out: &mut Vec<u8>, held: &mut Vec<Bytes>, run: &[Record]) {
             Value::Inline(_, Some(place)) | Value::Log(place) => {
                 assert!(
                     place.len as usize == value_len && value_len > SMALL_VALUE_BYTES,
-                    "a place in the log is as long as its value"
+                    "a WAL reference has the length of its value"
                 );
                 put_place(out, last_place, *place);
                 last_place = *place;

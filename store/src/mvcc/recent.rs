@@ -139,14 +139,14 @@ impl Block {
     fn plain(&self) -> &[Record] {
         match &self.records {
             Records::Plain(records) => records,
-            Records::Packed(_) => panic!("a packed block is asked for its plain records"),
+            Records::Packed(_) => panic!("plain records requested from a packed block"),
         }
     }
 
     fn plain_mut(&mut self) -> &mut Vec<Record> {
         match &mut self.records {
             Records::Plain(records) => records,
-            Records::Packed(_) => panic!("a packed block takes and gives no records"),
+            Records::Packed(_) => panic!("a packed block is immutable"),
         }
     }
 

@@ -69,7 +69,10 @@ pub(super) fn restore(backend: &dyn Backend) -> Result<Restored, Error> {
     if let Some(chunk) = directory.last()
         && chunk.last.main > manifest.revision
     {
-        return Err(chunk.damaged(format!("it goes beyond revision {}", manifest.revision)));
+        return Err(chunk.damaged(format!(
+            "chunk extends beyond revision {}",
+            manifest.revision
+        )));
     }
     let mut chunks = Chunks::default();
     chunks.publish(directory, slots);
@@ -197,10 +200,10 @@ impl Load {
         self.headers(&mut chunk, &entry)
             .map_err(|detail| damaged(&format!("headers: {detail}")))?;
         if chunk::checksum(&entry) != checksum {
-            return Err(damaged("headers: of another chunk"));
+            return Err(damaged("headers: belong to another chunk"));
         }
         if chunk.records == 0 {
-            return Err(damaged("it holds no record"));
+            return Err(damaged("chunk has no records"));
         }
         self.directory.push(chunk);
         Ok(())
@@ -215,7 +218,7 @@ impl Load {
             if chunk.records == 0 {
                 chunk.first = header.rev;
                 if before >= Some(header.rev) {
-                    contradiction = Some("it overlaps the one before");
+                    contradiction = Some("chunk overlaps the previous one");
                 }
             }
             if contradiction.is_some() {
@@ -234,7 +237,7 @@ impl Load {
             }
         })?;
         if contradiction.is_none() && dead_seen < dead.len() {
-            contradiction = Some("a record that the manifest calls dead is not there");
+            contradiction = Some("a record that the manifest marks as dead is missing");
         }
         contradiction.map_or(Ok(()), Err)
     }

@@ -206,7 +206,7 @@ impl<'a> Import<'a> {
         assert!(rev > self.last, "{rev:?} does not follow {:?}", self.last);
         assert!(
             tombstone || (1..=rev.main).contains(&pair.create_revision) && pair.version > 0,
-            "the put at {rev:?} has no beginning"
+            "put at {rev:?} has an invalid create revision or version"
         );
         let (create, number, lease) = match tombstone {
             true => (0, 0, 0),
@@ -246,7 +246,7 @@ impl<'a> Import<'a> {
     ) -> Result<(), Error> {
         assert!(
             revision >= self.last.main.max(1) && compacted <= revision,
-            "revision {revision} and compaction {compacted} do not fit {:?}",
+            "revision {revision} and compact revision {compacted} are inconsistent with {:?}",
             self.last
         );
         self.out.end_chunk()?;

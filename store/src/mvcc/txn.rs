@@ -266,7 +266,7 @@ impl Drop for WriteTxn<'_> {
                 assert_eq!(
                     last.rev(),
                     record.rev,
-                    "only the newest version is taken back"
+                    "only the newest version is rolled back"
                 );
                 bytes = record.key.len() + last.value_len();
                 versions.keep(0, versions.as_slice().len() - 1)

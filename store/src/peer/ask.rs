@@ -19,7 +19,7 @@ pub enum AskError {
     #[error("{}", .0.message())]
     Status(Status),
     /// No answer in time.
-    #[error("no answer within {0:?}")]
+    #[error("no response within {0:?}")]
     Timeout(Duration),
 }
 

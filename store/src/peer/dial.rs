@@ -253,7 +253,7 @@ async fn speak(
     };
     let task = tokio::spawn(together.run(async move {
         if let Err(error) = connection.await {
-            tracing::debug!(%error, "a connection to a member ended with an error");
+            tracing::debug!(%error, "peer connection closed with an error");
         }
     }));
     let caller = Caller {

@@ -55,9 +55,9 @@ enum Lost {
     Ended,
     #[error("i/o timeout")]
     Silent,
-    #[error("the member has other URLs now")]
+    #[error("peer URLs changed")]
     Moved,
-    #[error("the member was heard of, so it is tried again")]
+    #[error("peer is reachable again, reconnecting")]
     Heard,
 }
 

@@ -57,7 +57,7 @@ pub trait Local: Send + Sync + 'static {
     /// Why the other member did not get it.
     fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), String> {
         let _ = (to, message, frames);
-        Err("this member sends no snapshots".into())
+        Err("this member does not send snapshots".into())
     }
 
     /// Receives the state of another member. Called on a thread of its own, and ends with the
@@ -67,7 +67,7 @@ pub trait Local: Send + Sync + 'static {
     /// Why it is not of use; the sender is told.
     fn receive_snapshot(&self, from: u64, frames: Frames) -> Result<(), String> {
         let _ = (from, frames);
-        Err("this member receives no snapshots".into())
+        Err("this member does not receive snapshots".into())
     }
 
     /// Renews leases; only a leader does.
@@ -115,7 +115,7 @@ pub trait Local: Send + Sync + 'static {
 }
 
 fn unimplemented() -> Status {
-    Status::unimplemented("this member does not offer it")
+    Status::unimplemented("not implemented by this member")
 }
 
 fn not_offered<T: Send + 'static>() -> BoxFuture<'static, Result<T, Status>> {

@@ -82,7 +82,7 @@ impl Renewals {
                     Ok(ttls) => ttls
                         .get(at)
                         .copied()
-                        .ok_or_else(|| Status::internal("the leader left out a lease")),
+                        .ok_or_else(|| Status::internal("leader's response is missing a lease")),
                     Err(status) => Err(status.clone()),
                 };
                 // Who no longer waits needs no answer.

@@ -39,7 +39,7 @@ pub(super) fn to_raft(entry: &wal::Entry) -> Entry {
         KIND_CONF_CHANGE => EntryType::EntryConfChange,
         KIND_CONF_CHANGE_V2 => EntryType::EntryConfChangeV2,
         // The WAL's checksums hold, so no release wrote this.
-        other => panic!("log entry {} is of kind {other}", entry.index),
+        other => panic!("log entry {} has unknown kind {other}", entry.index),
     };
     Entry {
         entry_type,
@@ -83,11 +83,15 @@ pub(super) fn change_to_raft(changes: &[Change], command: Bytes) -> Entry {
 pub(super) fn change_from_raft(entry: &Entry) -> ConfChangeV2 {
     assert!(
         entry.get_entry_type() == EntryType::EntryConfChangeV2,
-        "entry {} changes the configuration in a form that is never written",
+        "entry {} has an unsupported form of configuration change",
         entry.index
     );
-    ConfChangeV2::parse_from_carllerche_bytes(&entry.data)
-        .unwrap_or_else(|error| panic!("entry {} is no change: {error}", entry.index))
+    ConfChangeV2::parse_from_carllerche_bytes(&entry.data).unwrap_or_else(|error| {
+        panic!(
+            "entry {} is not a configuration change: {error}",
+            entry.index
+        )
+    })
 }
 
 pub(super) fn conf_to_raft(conf: &Conf) -> ConfState {
@@ -125,7 +129,7 @@ pub(super) fn message_to_bytes(message: &Message) -> Bytes {
 
 pub(super) fn message_from_bytes(bytes: &Bytes) -> Option<Message> {
     Message::parse_from_carllerche_bytes(bytes)
-        .inspect_err(|error| tracing::warn!(%error, "dropped a message that is none of raft's"))
+        .inspect_err(|error| tracing::warn!(%error, "dropped undecodable Raft message"))
         .ok()
 }
 

@@ -316,7 +316,7 @@ impl Driver {
                     self.quorum.answered(message.from);
                 }
                 if let Err(error) = self.raw.step(message) {
-                    tracing::debug!(%error, "raft passed over a message");
+                    tracing::debug!(%error, "failed to step Raft message");
                 }
             }
         }

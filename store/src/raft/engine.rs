@@ -303,7 +303,7 @@ impl Rounds {
             tracing::info!(
                 term = standing.term,
                 leader = %format_args!("{:x}", standing.leader),
-                "raft leadership as seen here"
+                "raft leader status changed"
             );
         }
         self.send(actions.messages);

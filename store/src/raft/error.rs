@@ -19,7 +19,7 @@ pub enum ProposeError {
     #[error("server stopped")]
     Stopped,
     /// The disk has no room for the log; nothing was ordered.
-    #[error("no space for the log")]
+    #[error("no disk space for the WAL")]
     NoSpace,
 }
 

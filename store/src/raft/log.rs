@@ -282,7 +282,7 @@ impl Log {
                 data,
             })),
             Err(error) => {
-                tracing::warn!(%error, index, "an old entry cannot be read back for a member that lags");
+                tracing::warn!(%error, index, "failed to read WAL entry for a lagging follower");
                 Err(StorageError::Compacted)
             }
         }

@@ -150,7 +150,7 @@ impl Persister {
             }
             if let Some(before) = gathered.cut_before {
                 let removed = self.wal.cut(before)?;
-                tracing::debug!(removed, before, "cut the log");
+                tracing::debug!(removed, before, "truncated WAL");
             }
             if gathered.stop {
                 return Ok(false);
@@ -172,7 +172,9 @@ impl Persister {
             Ok(positions) => positions,
             Err(wal::Error::NoSpace { .. }) => {
                 if !self.is_full.swap(true, Ordering::Relaxed) {
-                    tracing::warn!("no space left for the log; writes wait until there is");
+                    tracing::warn!(
+                        "no space left for the WAL; writes are blocked until space is freed"
+                    );
                 }
                 return Ok(false);
             }

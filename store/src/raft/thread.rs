@@ -99,7 +99,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
             let Some(error) = error.lock().take() else {
                 return Ok(());
             };
-            tracing::error!(%error, "the log cannot be written any more");
+            tracing::error!(%error, "WAL is no longer writable");
             // Who no longer listens is stopping already.
             let _ = failed.send(());
             Err(error)

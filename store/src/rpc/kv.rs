@@ -239,7 +239,7 @@ async fn apart<T: Send + 'static>(
     match task.join_next().await {
         Some(Ok(outcome)) => outcome,
         Some(Err(error)) => Err(Status::internal(error.to_string())),
-        None => Err(Status::cancelled("nobody is at work")),
+        None => Err(Status::cancelled("request task is not running")),
     }
 }
 
@@ -302,7 +302,7 @@ async fn send(sender: &Pieces, piece: pb::RangeResponse) -> Result<(), Status> {
     sender
         .send(Ok(message))
         .await
-        .map_err(|_| Status::cancelled("the client has gone"))
+        .map_err(|_| Status::cancelled("client disconnected"))
 }
 
 /// The smallest key behind the last one.

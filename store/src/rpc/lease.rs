@@ -143,5 +143,5 @@ async fn renew(
 }
 
 fn rand_u64() -> u64 {
-    getrandom::u64().unwrap_or_else(|error| panic!("the system gives no random numbers: {error}"))
+    getrandom::u64().unwrap_or_else(|error| panic!("failed to get random bytes: {error}"))
 }

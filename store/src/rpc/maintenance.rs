@@ -247,7 +247,7 @@ impl Member {
         sender: &mpsc::Sender<Result<pb::SnapshotResponse, Status>>,
     ) -> Result<(), Status> {
         let failed = |error: &dyn std::error::Error| {
-            tracing::warn!(%error, "a snapshot could not be sent");
+            tracing::warn!(%error, "failed to send database snapshot to client");
             Status::internal(error.to_string())
         };
         let mut spool =
@@ -265,7 +265,7 @@ impl Member {
                 version: storage.clone(),
             };
             if sender.blocking_send(Ok(piece)).is_err() {
-                tracing::info!("the client left before it had the whole snapshot");
+                tracing::info!("client disconnected before the snapshot was complete");
                 return Ok(());
             }
         }

@@ -151,7 +151,7 @@ impl Member {
             tracing::warn!(
                 "local-member-id" = %format_args!("{:x}", view.own),
                 %error,
-                "rejecting a change of the membership"
+                "rejecting membership change"
             );
         })
     }

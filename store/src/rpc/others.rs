@@ -77,7 +77,7 @@ impl Others for Peers {
     fn hash_kv(&self, id: u64, revision: i64) -> BoxFuture<'_, Result<pb::HashKvResponse, Status>> {
         let client = self.client(id);
         async move {
-            let not_connected = || Status::unavailable("the member is not connected");
+            let not_connected = || Status::unavailable("peer is not connected");
             let mut client = client.ok_or_else(not_connected)?;
             Ok(client
                 .hash_kv(pb::HashKvRequest { revision })

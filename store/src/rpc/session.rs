@@ -76,7 +76,7 @@ impl Drop for Waiting {
         if let Some((member, by, request)) = self.given_up.take() {
             tokio::spawn(async move {
                 if let Err(error) = member.write(&by, request).await {
-                    tracing::debug!(%error, "the key of a waiter that went away was not removed");
+                    tracing::debug!(%error, "failed to delete the key of a canceled waiter");
                 }
             });
         }

@@ -64,7 +64,7 @@ errors! {
     /// etcd has no code for it, nor for the three behind it.
     no_password_user = Unknown, "auth: authentication failed, password was given for no password user";
     verify_only = Unknown, "auth: token signing attempted with verify-only key";
-    token_not_signed = Unknown, "auth: the token cannot be signed";
+    token_not_signed = Unknown, "auth: failed to sign token";
     password_too_long = Unknown, "bcrypt: password length exceeds 72 bytes";
     no_space = ResourceExhausted, "etcdserver: mvcc: database space exceeded";
     no_leader = Unavailable, "etcdserver: no leader";

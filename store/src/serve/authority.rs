@@ -357,7 +357,7 @@ impl Frames {
     /// `h2` could no longer read them, because earlier blocks did not reach it as they were.
     fn give_up(&mut self, header: &[u8], out: &mut BytesMut) -> io::Result<()> {
         if self.rewrites {
-            let why = "a header block cannot be decoded";
+            let why = "cannot decode HTTP/2 header block";
             return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }
         self.done = true;

@@ -350,7 +350,7 @@ async fn attend<C: Future<Output = hyper::Result<()>>>(
         }
     };
     if let Err(error) = result {
-        tracing::debug!(%error, "a client connection ended with an error");
+        tracing::debug!(%error, "client connection closed with an error");
     }
 }
 

@@ -65,7 +65,7 @@ impl Plain {
             match again(&self.stream) {
                 Ok(stream) => self.stream = stream,
                 // It goes on as it is, only that other threads are woken first.
-                Err(error) => tracing::debug!(%error, "a socket stays where it was"),
+                Err(error) => tracing::debug!(%error, "failed to move socket to another runtime"),
             }
         }
         Pin::new(&mut self.stream)

@@ -52,7 +52,9 @@ pub enum Error {
     #[error(transparent)]
     Log(#[from] wal::Error),
     /// A checkpoint or another backup took too long.
-    #[error("no view of the store within {0:?}: a checkpoint or another snapshot is under way")]
+    #[error(
+        "no consistent view of the store within {0:?}: a checkpoint or another snapshot is in progress"
+    )]
     Busy(Duration),
     /// The data directory to be made is there and holds something.
     #[error("data-dir {0:?} not empty or could not be read")]
@@ -64,7 +66,7 @@ pub enum Error {
     #[error("{0}")]
     State(String),
     /// The leap leads beyond the greatest revision.
-    #[error("--bump-revision {0} leads beyond the greatest revision")]
+    #[error("--bump-revision {0} overflows the maximum revision")]
     BumpTooLarge(u64),
 }
 

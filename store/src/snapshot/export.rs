@@ -162,5 +162,5 @@ fn meta(description: &Description) -> Pairs {
 }
 
 fn json<T: Serialize>(value: &T) -> Vec<u8> {
-    serde_json::to_vec(value).expect("structs of numbers, strings and lists have a JSON form")
+    serde_json::to_vec(value).expect("plain structs serialize to JSON")
 }

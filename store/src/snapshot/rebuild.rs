@@ -95,7 +95,7 @@ fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(),
             }
             if revision > wanted {
                 return Err(Error::Moment(format!(
-                    "revision {wanted} lies before the backup, which is of revision {revision}"
+                    "revision {wanted} is older than the backup, which is at revision {revision}"
                 )));
             }
         }
@@ -111,7 +111,7 @@ fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(),
             return Ok(());
         }
         let index = entry.index;
-        let unknown = || Error::Moment(format!("entry {index} is of a later release"));
+        let unknown = || Error::Moment(format!("entry {index} was written by a newer release"));
         let committed = entry.committed().ok_or_else(unknown)?;
         know_lease(state, &committed, base);
         carry_out(state, &committed, &mut effects);

@@ -79,7 +79,7 @@ pub(super) fn parse_revision(bytes: &[u8]) -> Result<(i64, i64), String> {
     }
     let number = |from: usize| {
         let eight = bytes[from..from + 8].try_into();
-        i64::from_be_bytes(eight.expect("eight bytes were cut"))
+        i64::from_be_bytes(eight.expect("the slice has eight bytes"))
     };
     let (main, sub) = (number(0), number(9));
     if main < 0 || sub < 0 {

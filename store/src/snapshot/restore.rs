@@ -113,7 +113,7 @@ impl Restore<'_> {
         let staging = staging_in(parent(wal))?;
         let log = staging.path().join("wal");
         self.fill_log(&log)?;
-        fs::rename(&log, wal).map_err(Error::io("move the restored log to", wal))?;
+        fs::rename(&log, wal).map_err(Error::io("move the restored WAL to", wal))?;
         sync_ancestors(wal).map_err(Error::io("sync", wal))?;
         Ok(parents)
     }

@@ -43,11 +43,11 @@ fn checked(file: &Path, record: &Record, last: Revision) -> Result<Option<KeyVal
     }
     if record.main < 1 || (record.main, record.sub) <= (last.main, last.sub) {
         return Err(wrong(
-            "the revision does not follow that of the record before",
+            "revision does not follow that of the previous record",
         ));
     }
     if u32::try_from(record.sub).is_err() || u32::try_from(pair.value.len()).is_err() {
-        return Err(wrong("beyond the limits of a transaction"));
+        return Err(wrong("revision or size is out of range"));
     }
     let begins = (1..=record.main).contains(&pair.create_revision) && pair.version > 0;
     if !record.tombstone && !begins {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 pub enum Error {
     /// What is on disk is not what was written. The member must not start: it may have promised
     /// what it can no longer read.
-    #[error("log segment {file} is damaged at offset {offset}: {reason}", file = file.display())]
+    #[error("WAL segment {file} is damaged at offset {offset}: {reason}", file = file.display())]
     Corrupt {
         /// The damaged segment.
         file: PathBuf,
@@ -18,13 +18,13 @@ pub enum Error {
         reason: String,
     },
     /// A segment in the middle of the log is not there.
-    #[error("log segment {file} is missing", file = file.display())]
+    #[error("WAL segment {file} is missing", file = file.display())]
     Missing {
         /// The segment that should be there.
         file: PathBuf,
     },
     /// The log was written by a later version.
-    #[error("log segment {file} has format {found}, this version reads up to {known}", file = file.display())]
+    #[error("WAL segment {file} has format {found}, this version reads up to {known}", file = file.display())]
     Format {
         /// The segment.
         file: PathBuf,
@@ -34,7 +34,7 @@ pub enum Error {
         known: u64,
     },
     /// The disk is full. Nothing was added; the same batch may be tried again.
-    #[error("no space left to write log segment {file}", file = file.display())]
+    #[error("no space left to write WAL segment {file}", file = file.display())]
     NoSpace {
         /// The segment that was to be written or created.
         file: PathBuf,
@@ -50,31 +50,31 @@ pub enum Error {
         source: io::Error,
     },
     /// An earlier write or sync failed, so nothing more can be promised.
-    #[error("the log stopped after an earlier error: {cause}")]
+    #[error("WAL stopped after an earlier error: {cause}")]
     Stopped {
         /// The earlier error.
         cause: String,
     },
     /// A log is there already.
-    #[error("a log exists already in {dir}", dir = dir.display())]
+    #[error("WAL already exists in {dir}", dir = dir.display())]
     Exists {
         /// The directory.
         dir: PathBuf,
     },
     /// No log is there: the directory holds no complete frame.
-    #[error("no log in {dir}", dir = dir.display())]
+    #[error("no WAL in {dir}", dir = dir.display())]
     Empty {
         /// The directory.
         dir: PathBuf,
     },
     /// A batch breaks the order of the log; nothing was written.
-    #[error("batch refused: {reason}")]
+    #[error("batch rejected: {reason}")]
     Order {
         /// Which rule it breaks.
         reason: String,
     },
     /// A position names a segment that was cut.
-    #[error("log segment {segment:016x} was cut")]
+    #[error("WAL segment {segment:016x} was removed by truncation")]
     Gone {
         /// The segment's number.
         segment: u64,

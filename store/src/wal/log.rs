@@ -291,14 +291,12 @@ impl Wal {
         let commit = batch.hard_state.unwrap_or(self.hard_state).commit;
         if commit > span.last() {
             return Err(refuse(format!(
-                "commit {commit} lies behind the last entry {}",
+                "commit index {commit} is beyond the last entry {}",
                 span.last()
             )));
         }
         if body.len > PAYLOAD_BYTES_MAX {
-            return Err(refuse(format!(
-                "it has more than {PAYLOAD_BYTES_MAX} bytes"
-            )));
+            return Err(refuse(format!("payload exceeds {PAYLOAD_BYTES_MAX} bytes")));
         }
         Ok(span)
     }

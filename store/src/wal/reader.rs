@@ -69,7 +69,7 @@ impl Reader {
             Error::corrupt(
                 &self.path(segment),
                 offset,
-                "a position lies outside a body",
+                "position is outside a sector body",
             )
         })?;
         Ok(Place {
@@ -92,7 +92,7 @@ impl Reader {
         for (number, sector) in (place.first..).zip(raw.chunks_exact(SECTOR).take(place.sectors)) {
             let Sector::Valid(_, body) = sector::inspect(sector, position.segment, number) else {
                 let (path, at) = (self.path(position.segment), number * SECTOR as u64);
-                return Err(Error::corrupt(&path, at, "a sector fails its checksum"));
+                return Err(Error::corrupt(&path, at, "sector checksum mismatch"));
             };
             let take = (BODY - skip).min(len - data.len());
             data.extend_from_slice(&body[skip..skip + take]);

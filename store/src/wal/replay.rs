@@ -124,7 +124,7 @@ fn check_behind_end(before: &Segment, found: &Segment) -> Result<(), Error> {
     let reason = match (&before.end.torn, before.is_empty()) {
         (Some(_), _) => "an incomplete frame is not the last one of the log",
         (None, true) if found.is_empty() && found.end.torn.is_none() => {
-            "more than one segment behind the end of the log is blank"
+            "more than one blank segment follows the end of the log"
         }
         (None, _) => "a blank segment is not the last one of the log",
     };
@@ -184,7 +184,7 @@ impl Reading<'_> {
             return Err(self.damage(format!("found frame {sequence} instead of {expected}")));
         }
         if sequence == u64::MAX {
-            return Err(self.damage("a frame has the highest sequence number there is"));
+            return Err(self.damage("frame sequence number overflows"));
         }
         let mut left = self.frame.payload;
         if self.frame.offset == 0 {
@@ -200,7 +200,7 @@ impl Reading<'_> {
                     self.snapshot(record::mark(index, term, conf), visit)?;
                 }
                 Record::Metadata(_) | Record::Head { .. } => {
-                    return Err(self.damage("a record stands where it must not"));
+                    return Err(self.damage("unexpected record type"));
                 }
             }
         }
@@ -215,7 +215,7 @@ impl Reading<'_> {
             segment_bytes,
         } = self.decode(left)?
         else {
-            return Err(self.damage("a segment does not begin with its head"));
+            return Err(self.damage("segment does not begin with a head record"));
         };
         if format != FORMAT {
             return Err(Error::Format {
@@ -235,7 +235,7 @@ impl Reading<'_> {
         };
         match &self.state.metadata {
             Some(known) if known != found => {
-                return Err(self.damage("a segment has other metadata than the one before it"));
+                return Err(self.damage("segment metadata differs from the previous segment's"));
             }
             Some(_) => {}
             None => self.state.metadata = Some(Bytes::copy_from_slice(found)),
@@ -248,12 +248,12 @@ impl Reading<'_> {
         let (Record::HardState(hard_state), Record::Snapshot(index, term, conf)) =
             (self.decode(left)?, self.decode(left)?)
         else {
-            return Err(self.damage("a segment lacks the state at its beginning"));
+            return Err(self.damage("segment lacks its initial hard state or snapshot mark"));
         };
         let snapshot = (index > 0).then(|| record::mark(index, term, conf));
         if self.state.sequence.is_some() {
             if hard_state != self.state.hard_state || snapshot != self.state.snapshot {
-                return Err(self.damage("a segment contradicts the one before it"));
+                return Err(self.damage("segment is inconsistent with the previous one"));
             }
             return Ok(());
         }
@@ -302,7 +302,7 @@ impl Reading<'_> {
     }
 
     fn decode<'b>(&self, left: &mut &'b [u8]) -> Result<Record<'b>, Error> {
-        Record::decode(left).ok_or_else(|| self.damage("a record cannot be read"))
+        Record::decode(left).ok_or_else(|| self.damage("cannot decode record"))
     }
 
     fn damage(&self, reason: impl Into<String>) -> Error {

@@ -71,7 +71,7 @@ pub(super) fn frames(
         let (sequence, length) = frame::header(body);
         let extent = frame::disk_bytes(length);
         if offset + extent > place.size {
-            return Err(place.damage(offset, "a frame reaches past the end of the file"));
+            return Err(place.damage(offset, "frame extends past the end of the file"));
         }
         payload.clear();
         payload.extend_from_slice(&body[HEADER..]);
@@ -114,12 +114,12 @@ fn rest(
         while at < window_end {
             match window.inspect(at)? {
                 Sector::Blank => {}
-                Sector::Damaged => return Err(place.damage(at, "a sector fails its checksum")),
+                Sector::Damaged => return Err(place.damage(at, "sector checksum mismatch")),
                 Sector::Valid(Kind::First, _) if at != tail => {
-                    return Err(place.damage(tail, "a frame is lost before another one"));
+                    return Err(place.damage(tail, "frame is missing before a later frame"));
                 }
                 Sector::Valid(Kind::Next, _) if at == tail => {
-                    return Err(place.damage(tail, "a frame has lost its first sector"));
+                    return Err(place.damage(tail, "frame is missing its first sector"));
                 }
                 Sector::Valid(..) => until = Some(at + SECTOR as u64),
             }
@@ -128,7 +128,7 @@ fn rest(
     }
     let within = header.is_none_or(|(_, extent)| until.is_none_or(|until| until <= tail + extent));
     if !within {
-        return Err(place.damage(tail, "a frame goes on past its end"));
+        return Err(place.damage(tail, "frame continues past its declared length"));
     }
     Ok(End {
         tail,

@@ -59,7 +59,7 @@ impl Span {
             self.last = self.base;
         } else if self.floating && self.first > self.base + 1 {
             return Err(format!(
-                "the log begins with entry {}, but only entries up to {} are behind a snapshot",
+                "the log begins with entry {}, but a snapshot covers only entries up to {}",
                 self.first, self.base
             ));
         }
@@ -70,12 +70,12 @@ impl Span {
     /// Takes the next entry; the error says which rule it breaks.
     pub(super) fn entry(&mut self, index: u64, term: u64) -> Result<Effect, String> {
         if index == u64::MAX {
-            return Err("an entry has the highest index there is".to_owned());
+            return Err("entry index overflows".to_owned());
         }
         if self.floating && (self.runs.is_empty() || index < self.first) {
             if index <= self.base {
                 return Err(format!(
-                    "entry {index} lies behind the snapshot mark {}",
+                    "entry {index} is at or before the snapshot mark {}",
                     self.base
                 ));
             }
@@ -90,7 +90,7 @@ impl Span {
         }
         if index < self.first || index > self.last + 1 {
             return Err(format!(
-                "entry {index} does not fit a log that may go on from {} to {}",
+                "entry {index} is out of order: the next index must be from {} to {}",
                 self.first,
                 self.last + 1
             ));
@@ -105,7 +105,7 @@ impl Span {
             Some(&(_, before)) if before == term => {}
             Some(&(_, before)) if before > term => {
                 return Err(format!(
-                    "entry {index} has term {term}, the one before it {before}"
+                    "entry {index} has term {term}, lower than the previous entry's {before}"
                 ));
             }
             _ => self.runs.push((index, term)),
@@ -117,7 +117,7 @@ impl Span {
     /// Takes a snapshot mark; the error says which rule it breaks.
     pub(super) fn mark(&mut self, mark: &SnapshotMark) -> Result<Effect, String> {
         if mark.index == u64::MAX {
-            return Err("a snapshot mark has the highest index there is".to_owned());
+            return Err("snapshot mark index overflows".to_owned());
         }
         let before_first = mark.index + 1 < self.first;
         if self.floating && (self.runs.is_empty() || before_first) && mark.index >= self.base {
@@ -126,7 +126,7 @@ impl Span {
         }
         if before_first || mark.index < self.base {
             return Err(format!(
-                "snapshot mark {} lies behind the one at {}",
+                "snapshot mark {} is older than the one at {}",
                 mark.index,
                 self.base.max(self.first - 1)
             ));

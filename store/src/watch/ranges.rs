@@ -93,7 +93,7 @@ impl<T: Default> Ranges<T> {
             let (before, after) = split(self.root.take(), range);
             self.root = join(join(before, Some(node)), after);
         }
-        self.get_mut(range).expect("it was just put there")
+        self.get_mut(range).expect("the range was just inserted")
     }
 
     pub(super) fn remove(&mut self, range: &Range) {

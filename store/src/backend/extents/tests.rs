@@ -114,9 +114,9 @@ fn places_that_cannot_be_are_refused() {
         let kept = Kept::from([(0, place(0)), (1, place(offset))]);
         open(&disk, &kept).err().unwrap().to_string()
     };
-    assert_eq!(refusal(512), "the file extents has two slots in one place");
+    assert_eq!(refusal(512), "extent file extents has overlapping slots");
     assert_eq!(
         refusal(u64::MAX),
-        "the file extents ends before slot 1 does"
+        "extent file extents is truncated in slot 1"
     );
 }

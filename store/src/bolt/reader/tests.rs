@@ -129,7 +129,7 @@ fn errors_name_file_and_page() {
     let error = read_all(&scratch.path).unwrap_err().to_string();
     assert_eq!(
         error,
-        format!("{}: page 3: says it is page 99", scratch.path.display())
+        format!("{}: page 3: header has page id 99", scratch.path.display())
     );
 }
 

@@ -154,7 +154,7 @@ async fn a_newer_transfer_takes_the_place_of_one_that_hangs() {
     let error = sending.await.unwrap().unwrap_err();
     assert_eq!(
         error.to_string(),
-        "the receiver refused: another transfer began"
+        "receiver rejected the snapshot: superseded by another snapshot transfer"
     );
 }
 

@@ -105,7 +105,7 @@ fn refused(failure: Failure) -> Response {
     let mut error = match failure {
         Failure::Refused(error) => error,
         Failure::Cluster(why) => {
-            tracing::warn!(error = why, "a request of API 2 was not carried out");
+            tracing::warn!(error = why, "failed to execute v2 API request");
             Error::of_request(Code::RaftInternal, why)
         }
     };
@@ -121,7 +121,7 @@ fn refused(failure: Failure) -> Response {
 pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<Wish, Error> {
     let path = path::clean(&format!("{KEYS}{key}"));
     if path.matches('/').count() > PARTS_MAX {
-        let why = format!("a key of more than {PARTS_MAX} parts");
+        let why = format!("key has more than {PARTS_MAX} path segments");
         return Err(Error::of_request(Code::InvalidForm, why));
     }
     let index = |name: &str| {

@@ -22,7 +22,7 @@ const BLOCK_RECORDS: usize = 32;
 /// An LZ4 block never unpacks to more times its length.
 const LZ4_RATIO_MAX: usize = 255;
 
-const MALFORMED: Damage = "the table of blocks is malformed";
+const MALFORMED: Damage = "malformed block table";
 
 /// Collects the values of records in revision order.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ impl Packer {
                 .push((rev, Vec::with_capacity(BLOCK_BYTES + value.len())));
             (self.records, self.last) = (0, rev);
         }
-        let (_, block) = self.blocks.last_mut().expect("one was just ensured");
+        let (_, block) = self.blocks.last_mut().expect("a block was just added");
         put_rev(block, self.last, rev);
         block.push(lease_flag(lease));
         put(block, value.len() as u64);
@@ -252,7 +252,7 @@ impl Values {
 
     /// The value and lease of `rev`, a value of `len` bytes; it shares the memory of its neighbours.
     pub(in crate::mvcc) fn get(&self, rev: Revision, len: usize) -> Result<(Bytes, i64), Damage> {
-        const MISSING: Damage = "a record is not as its header says";
+        const MISSING: Damage = "record does not match its header";
         let after = self.blocks.partition_point(|block| block.row.first <= rev);
         let block = self.blocks[..after].last().ok_or(MISSING)?;
         let records = self.records(block)?;
@@ -322,10 +322,10 @@ impl Place {
 /// An LZ4 block of `len` bytes.
 pub(super) fn unpack(packed: &[u8], len: usize, dictionary: &[u8]) -> Result<Vec<u8>, Damage> {
     if len > packed.len().saturating_mul(LZ4_RATIO_MAX) {
-        return Err("values are not as long as they should be");
+        return Err("values have the wrong length");
     }
     match lz4_flex::block::decompress_with_dict(packed, len, dictionary) {
         Ok(values) if values.len() == len => Ok(values),
-        _ => Err("values cannot be unpacked"),
+        _ => Err("cannot decompress values"),
     }
 }

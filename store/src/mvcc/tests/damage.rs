@@ -104,7 +104,7 @@ fn chunks_in_the_wrong_slot_are_noticed() {
         backend.put_blob(family, 1, first).unwrap();
     }
     let text = refusal(&backend);
-    assert!(text.ends_with("it overlaps the one before"), "{text}");
+    assert!(text.ends_with("overlaps the previous one"), "{text}");
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_sound_chunk_that_is_not_the_one_named_stops_the_opening() {
     let headers = other.get_blob(Blob::Headers, last).unwrap().unwrap();
     backend.put_blob(Blob::Headers, last, headers).unwrap();
     let text = refusal(&backend);
-    assert!(text.ends_with("headers: of another chunk"), "{text}");
+    assert!(text.ends_with("headers: belong to another chunk"), "{text}");
 }
 
 #[test]

@@ -305,7 +305,7 @@ fn what_is_damaged_or_out_of_order_is_refused() {
     for late in [&first, &second] {
         assert!(refusal(intake.take(late)).contains("does not follow"));
     }
-    assert!(refusal(intake.finish(2, -1, Vec::new())).contains("do not fit"));
+    assert!(refusal(intake.finish(2, -1, Vec::new())).contains("are inconsistent"));
 }
 
 #[test]

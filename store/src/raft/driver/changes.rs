@@ -17,20 +17,19 @@ impl Driver {
         let (at, change) = self
             .changing
             .pop_front()
-            .expect("a decision follows a change that was handed out");
+            .expect("a configuration change is pending when its result arrives");
         assert!(
             at == index,
-            "the change at {at} was handed out, but the one at {index} was decided on"
+            "configuration change at {at} is pending, but the result is for {index}"
         );
         let Some(conf) = conf else { return };
-        let state = self
-            .raw
-            .apply_conf_change(&change)
-            .unwrap_or_else(|error| panic!("raft refuses the change at {index}: {error}"));
+        let state = self.raw.apply_conf_change(&change).unwrap_or_else(|error| {
+            panic!("raft rejected the configuration change at {index}: {error}")
+        });
         let raft_conf = convert::conf_from_raft(&state);
         assert!(
             raft_conf == conf,
-            "after the change at {index} raft has {raft_conf:?}, the state {conf:?}"
+            "after the configuration change at {index}, raft has {raft_conf:?} but the state machine has {conf:?}"
         );
         self.raw.mut_store().set_conf_state(state);
         self.conf = conf;

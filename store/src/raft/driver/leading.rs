@@ -34,7 +34,7 @@ impl Driver {
             && raft.lead_transferee.is_none()
             && let Some(best) = self.most_advanced_voter()
         {
-            tracing::warn!("the log's disk stands still; leadership goes to {best:x}, if it can");
+            tracing::warn!("WAL disk is stalled, attempting to transfer leadership to {best:x}");
             self.disk.given_away();
             self.raw.transfer_leader(best);
         }

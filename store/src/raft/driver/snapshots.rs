@@ -22,7 +22,7 @@ impl Driver {
         };
         self.offered = Some(received);
         if let Err(error) = self.raw.step(message) {
-            tracing::debug!(%error, "raft passed over a snapshot");
+            tracing::debug!(%error, "failed to step Raft snapshot message");
         }
         // What raft accepts comes with the next ready, before anything else is taken in.
         while self.raw.has_ready() {

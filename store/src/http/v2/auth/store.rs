@@ -168,7 +168,7 @@ impl Store<'_> {
             self.create_role(&Role::of_everything(GUEST)).await?;
         }
         self.write("enabled", &true, true).await.map_err(of)?;
-        tracing::info!("enabled auth of API 2");
+        tracing::info!("enabled v2 API auth");
         Ok(())
     }
 
@@ -178,7 +178,7 @@ impl Store<'_> {
             return Err(refused(StatusCode::CONFLICT, "already disabled"));
         }
         self.write("enabled", &false, true).await.map_err(of)?;
-        tracing::info!("disabled auth of API 2");
+        tracing::info!("disabled v2 API auth");
         Ok(())
     }
 
