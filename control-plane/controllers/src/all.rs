@@ -1,4 +1,4 @@
-//! All controllers, each with the service account that upstream gives it.
+//! The controller registry: every built-in controller, with the ServiceAccount that it runs as in Kubernetes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Numbers of pods that are given as such or as a part of all.
+//! Resolves an `IntOrString` pod count, such as `maxSurge` or `maxUnavailable`: an absolute number or a percentage.
 
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,9 @@
-//! As many pods as it takes to do the work, by what they use.
+//! HorizontalPodAutoscaler (HPA) controller: scales a workload by the resource usage of its pods.
 //!
-//! What pods use is told by `metrics.k8s.io`. It is asked for every 15 s, for as long as there are autoscalers.
+//! Usage comes from `metrics.k8s.io`, which is queried every 15 s while any HPA exists.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/podautoscaler`. Only resources count yet; metrics of pods, of
-//! objects and of other systems are refused in the status.
+//! Source of the rules: Kubernetes, `pkg/controller/podautoscaler`. Only resource metrics are supported; Pods, Object
+//! and External metrics are reported as failures in the status.
 
 pub mod pace;
 mod status;

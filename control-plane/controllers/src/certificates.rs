@@ -1,4 +1,4 @@
-//! Requests for certificates: those of kubelets are approved, those that are approved are signed, old ones go.
+//! CertificateSigningRequest (CSR) controllers: auto-approve kubelet CSRs, sign approved CSRs and delete old ones.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/certificates`.
 

@@ -1,4 +1,4 @@
-//! ClusterRoles that name others by labels have the rules of those.
+//! ClusterRole aggregation controller: gives a ClusterRole with an `aggregationRule` the rules of the roles it selects.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/clusterroleaggregation`.
 

@@ -1,4 +1,4 @@
-//! Jobs at their times.
+//! CronJob controller: creates Jobs on a cron schedule, and applies the concurrency policy and the history limits.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/cronjob`.
 

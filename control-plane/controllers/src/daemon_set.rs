@@ -1,10 +1,10 @@
-//! One pod on each node that is fit for it.
+//! DaemonSet controller: runs one pod on each eligible node.
 //!
 //! ```text
-//! nodes, pods ─▶ fit ─▶ plan: what is missing, what is too much, what is old ─▶ pods ─▶ status
+//! nodes, pods ─▶ fit ─▶ plan: missing, surplus and outdated pods ─▶ pods ─▶ status
 //! ```
 //!
-//! Pods are bound to their nodes by the scheduler: each is made with an affinity to the name of one.
+//! The scheduler binds the pods: each is created with a node affinity for the name of its node.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/daemon`.
 

@@ -1,13 +1,13 @@
-//! One template of pods at a time: Deployments roll from one ReplicaSet to the next.
+//! Deployment controller: rolls out pod template changes by moving replicas from old ReplicaSets to a new one.
 //!
 //! ```text
-//! deployment, its sets ─▶ new and old ones ─▶ steps: create, resize, forget ─▶ status
+//! Deployment, its ReplicaSets ─▶ new and old ones ─▶ steps: create, scale, clean up ─▶ status
 //! ```
 //!
-//! Each look at a deployment makes one step; what comes of it leads to the next look.
+//! Each reconcile makes one step; the resulting watch events trigger the next reconcile.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/deployment`. The annotation by which the API
-//! `extensions/v1beta1` rolled back is not read.
+//! Source of the rules: Kubernetes, `pkg/controller/deployment`. The rollback annotation of `extensions/v1beta1` is
+//! not read.
 
 mod bounds;
 mod conditions;

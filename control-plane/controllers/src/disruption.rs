@@ -1,4 +1,4 @@
-//! How many of the pods that a PodDisruptionBudget watches may be evicted now.
+//! Disruption controller: computes how many of a PodDisruptionBudget's (PDB) pods may be evicted now.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/disruption`.
 

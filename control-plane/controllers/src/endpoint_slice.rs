@@ -1,11 +1,11 @@
-//! Where services lead: EndpointSlices of the pods that their selectors choose.
+//! EndpointSlice controller: publishes the pods that a Service selects as EndpointSlices.
 //!
 //! ```text
-//! service, pods, nodes ─▶ endpoint: one for each pod ─▶ pack: slices of up to 100 ─▶ writes
+//! Service, pods, nodes ─▶ endpoint: one per pod ─▶ pack: slices of up to 100 ─▶ writes
 //! ```
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/endpointslice` and `k8s.io/endpointslice`. The time that led
-//! to a change is not noted, and hints by the annotation `topology-mode` are not made.
+//! Source of the rules: Kubernetes, `pkg/controller/endpointslice` and `k8s.io/endpointslice`. The last-change trigger
+//! time is not recorded, and the `topology-mode` annotation produces no hints.
 
 pub(crate) mod endpoint;
 pub(crate) mod pack;

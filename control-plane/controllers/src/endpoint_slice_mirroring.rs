@@ -1,4 +1,5 @@
-//! Endpoints that people write for services without selectors, as slices: only those are followed nowadays.
+//! EndpointSlice mirroring controller: copies the user-managed Endpoints of selectorless Services into EndpointSlices,
+//! which are all that consumers watch today.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/endpointslicemirroring`.
 

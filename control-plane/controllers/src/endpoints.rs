@@ -1,6 +1,6 @@
-//! Where services lead, in the old form: one `Endpoints` object for each.
+//! Endpoints controller: maintains the legacy `Endpoints` object of each Service.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/endpoint`. The time that led to a change is not noted.
+//! Source of the rules: Kubernetes, `pkg/controller/endpoint`. The last-change trigger time is not recorded.
 
 pub mod subsets;
 

@@ -1,4 +1,4 @@
-//! Claims for volumes that come and go with their pod.
+//! Generic ephemeral volume controller: creates a pod-owned PersistentVolumeClaim (PVC) for each `ephemeral` volume.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/volume/ephemeral`.
 

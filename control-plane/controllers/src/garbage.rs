@@ -1,8 +1,8 @@
-//! Objects are collected when their owners are gone, or before, or are let go of, as the deletion asks.
+//! Garbage collector: cascading deletion by `ownerReferences`, with background, foreground and orphan propagation.
 //!
-//! Informers of metadata, one for each resource, tell the [graph](graph::Graph) what they see. It answers
-//! what to examine. Whether an object is deleted is decided by reads of the server, never by the graph
-//! alone: an owner is absent only if no object with its UID is there under its name.
+//! One metadata informer per resource feeds the dependency [graph](graph::Graph), which returns the objects to
+//! examine. Whether an object is deleted is decided by live reads from the API server, never by the graph alone: an
+//! owner is absent only if no object with its UID exists under its name.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/garbagecollector`.
 

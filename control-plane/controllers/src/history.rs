@@ -1,7 +1,7 @@
-//! Old templates of DaemonSets and StatefulSets, as ControllerRevisions, to go back to.
+//! ControllerRevision history: the past pod templates of DaemonSets and StatefulSets, for rollbacks.
 //!
-//! A revision holds the template as a patch that `kubectl rollout undo` applies. It is known by the template and
-//! not by its bytes, so that those of other controllers are found again.
+//! A revision holds the template as a patch that `kubectl rollout undo` applies. Revisions are matched by template
+//! rather than by bytes, so that those written by another controller manager are recognized.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/history` and `pkg/controller/daemon/update.go`.
 

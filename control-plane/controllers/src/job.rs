@@ -1,11 +1,10 @@
-//! Pods that run to their end, as many as are wanted.
+//! Job controller: runs pods until the required number of completions is reached.
 //!
 //! ```text
-//! job, pods ─▶ look: verdict, actions ─▶ pods ─▶ look again: status, and which pods are counted ─▶ finalizers
+//! Job, pods ─▶ evaluate: verdict, actions ─▶ pods ─▶ evaluate again: status, counted pods ─▶ finalizers
 //! ```
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/job`. Groups of pods that are scheduled together are not
-//! made.
+//! Source of the rules: Kubernetes, `pkg/controller/job`. Pod groups for gang scheduling are not created.
 
 pub mod indexes;
 pub mod look;

@@ -1,31 +1,31 @@
-//! The controllers of Kubernetes: loops that bring what is there to what is wanted, one file for each.
+//! The built-in Kubernetes controllers (`kube-controller-manager`), one module each.
 //!
-//! Each is a [`reconcile::Loop`]; what they share with other components (starting, queues, elections) is in the
-//! crate `reconcile`. What many of them follow comes to them by [`feeds`]: one watch for all. [`all()`] has the
-//! list, [`run`] is the program `kube-controller-manager`.
+//! Each is a [`reconcile::Loop`]; the machinery shared with other components (supervision, work queues, leader
+//! election) is in the `reconcile` crate. Kinds that several controllers need come from shared informers, with one
+//! watch per kind. [`all()`] lists the controllers, and [`run`] is the `kube-controller-manager` program.
 //!
-//! | Loop | Keeps |
+//! | Controller | Reconciles |
 //! |---|---|
-//! | [`namespace`] | terminating namespaces emptied and finalised |
-//! | [`garbage`] | dependents collected when their owners are gone |
-//! | [`service_account`] | the account `default` in every active namespace |
+//! | [`namespace`] | terminating Namespaces: deletes their content and finalizes them |
+//! | [`garbage`] | dependents of deleted owners |
+//! | [`service_account`] | the ServiceAccount `default` in every active namespace |
 //! | [`root_ca`] | the ConfigMap `kube-root-ca.crt` in every namespace |
 //! | [`cluster_role_aggregation`] | the rules of aggregated ClusterRoles |
-//! | [`resource_quota`] | `status` of ResourceQuotas |
-//! | [`ttl_after_finished`] | finished Jobs deleted after their time |
-//! | [`replica_set`] | as many pods as ReplicaSets and ReplicationControllers want |
-//! | [`deployment`] | ReplicaSets of Deployments, from one template to the next |
-//! | [`daemon_set`] | one pod on each fit node |
-//! | [`stateful_set`] | pods with names and volumes of their own |
-//! | [`autoscaler`] | the size of Deployments by what their pods use |
-//! | [`job`], [`cron_job`] | pods that run to their end, and that at their times |
-//! | [`endpoint_slice`], [`endpoints`], [`endpoint_slice_mirroring`] | where services lead |
-//! | [`node_lifecycle`], [`taint_eviction`] | nodes that are heard no more, and their pods |
-//! | [`node_ipam`] | ranges of addresses for the pods of nodes |
-//! | [`pod_gc`] | pods that nobody ends any more |
-//! | [`disruption`] | how many pods may be evicted |
-//! | [`volume_binder`], [`volume_protection`], [`ephemeral_volume`] | claims and the volumes that serve them |
-//! | [`certificates`] | requests for certificates approved and signed |
+//! | [`resource_quota`] | the `status` of ResourceQuotas |
+//! | [`ttl_after_finished`] | finished Jobs with a TTL |
+//! | [`replica_set`] | the pods of ReplicaSets and ReplicationControllers |
+//! | [`deployment`] | the ReplicaSets of Deployments |
+//! | [`daemon_set`] | one DaemonSet pod on each eligible node |
+//! | [`stateful_set`] | the pods and PVCs of StatefulSets |
+//! | [`autoscaler`] | HorizontalPodAutoscalers |
+//! | [`job`], [`cron_job`] | the pods of Jobs, and the Jobs of CronJobs |
+//! | [`endpoint_slice`], [`endpoints`], [`endpoint_slice_mirroring`] | the endpoints of Services |
+//! | [`node_lifecycle`], [`taint_eviction`] | nodes that miss their heartbeats, and their pods |
+//! | [`node_ipam`] | the pod CIDRs of nodes |
+//! | [`pod_gc`] | orphaned and terminated pods |
+//! | [`disruption`] | the `status` of PodDisruptionBudgets |
+//! | [`volume_binder`], [`volume_protection`], [`ephemeral_volume`] | PVCs and PVs |
+//! | [`certificates`] | CertificateSigningRequests |
 
 pub mod all;
 mod amount;

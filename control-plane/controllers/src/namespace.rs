@@ -1,7 +1,7 @@
-//! Terminating namespaces are emptied, and are finalised when nothing is left in them.
+//! Namespace controller: deletes the content of terminating namespaces and finalizes them once they are empty.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/namespace`. Unlike upstream, the conditions name the pods
-//! that hold back all else.
+//! Source of the rules: Kubernetes, `pkg/controller/namespace`. Unlike in Kubernetes, the conditions name the pods
+//! that block the deletion of everything else.
 
 pub mod conditions;
 mod content;

@@ -1,4 +1,4 @@
-//! Each node has a range of addresses for its pods.
+//! Node IPAM controller: allocates each node's pod CIDR from the cluster CIDR.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/nodeipam/ipam/range_allocator.go`.
 

@@ -1,8 +1,9 @@
-//! Nodes that are heard no more are told so, tainted, and their pods count as not ready.
+//! Node lifecycle controller: marks nodes that miss their heartbeats as Unknown, taints them, and marks their pods as
+//! not ready.
 //!
 //! ```text
-//! conditions ─▶ taints NoSchedule, at once
-//! leases, heartbeats ─▶ silent for too long? ─▶ conditions Unknown ─▶ taints NoExecute, zone by zone, slowly
+//! conditions ─▶ NoSchedule taints, immediately
+//! Leases, heartbeats ─▶ grace period over? ─▶ conditions Unknown ─▶ NoExecute taints, rate-limited per zone
 //! ```
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/nodelifecycle`.

@@ -1,5 +1,5 @@
-//! Who controls an object: an owner has what it made, takes what matches its selector and belongs to nobody,
-//! and lets go of what does not match any more.
+//! Controller ownerReferences, adoption and release: a controller keeps the objects it created, adopts orphans that
+//! match its selector, and releases those that no longer match.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/controller_ref_manager.go`.
 

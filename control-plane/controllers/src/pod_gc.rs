@@ -1,5 +1,5 @@
-//! Pods that nobody ends any more: those of nodes that are gone or out of service, those that were deleted
-//! before they had a node, and the oldest of very many that have finished.
+//! Pod garbage collector (PodGC): deletes pods of deleted or out-of-service nodes, terminating pods that were never
+//! scheduled, and the oldest terminated pods above the threshold.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/podgc`.
 

@@ -1,4 +1,4 @@
-//! What controllers want to know of pods, and how they make and end them.
+//! Pod helpers for the workload controllers: phase, readiness and availability, creation, deletion and slow start.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/controller_utils.go` and `pkg/api/v1/pod`.
 

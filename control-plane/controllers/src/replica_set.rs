@@ -1,4 +1,4 @@
-//! As many pods as wanted: `ReplicaSets`, and `ReplicationControllers` by the same rules.
+//! ReplicaSet and ReplicationController controller: keeps the desired number of pods running.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/replicaset` and `pkg/controller/replication`.
 

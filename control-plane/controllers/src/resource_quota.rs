@@ -1,9 +1,9 @@
-//! The status of ResourceQuotas: what is used of what they limit, by what is there.
+//! ResourceQuota controller: keeps `status.used` in line with the objects in the namespace.
 //!
-//! Only the resources that some quota names are followed, from the first such quota on.
+//! Only resources that some quota names are watched, starting with the first such quota.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/resourcequota` and `pkg/quota`. Devices of ResourceClaims
-//! and scopes of volume attributes are not calculated.
+//! Source of the rules: Kubernetes, `pkg/controller/resourcequota` and `pkg/quota`. ResourceClaim devices and
+//! VolumeAttributesClass scopes are not calculated.
 
 mod pod;
 mod scope;

@@ -1,4 +1,4 @@
-//! Every namespace has a ConfigMap with the certificates by which pods know the server.
+//! Root CA publisher: keeps the ConfigMap `kube-root-ca.crt`, with the API server's CA bundle, in every namespace.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/certificates/rootcacertpublisher`.
 

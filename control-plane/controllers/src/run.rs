@@ -1,6 +1,6 @@
-//! `kube-controller-manager` as a process: from its flags to its exit code.
+//! Entry point of `kube-controller-manager`: parses the flags, runs leader election and starts the controllers.
 //!
-//! It serves neither health nor metrics yet.
+//! It has no health or metrics endpoint.
 
 mod account;
 

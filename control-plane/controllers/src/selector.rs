@@ -1,4 +1,4 @@
-//! Selectors of labels, as objects have them.
+//! Label selectors: matches a `LabelSelector` or a selector map against an object's labels.
 
 use std::collections::BTreeMap;
 

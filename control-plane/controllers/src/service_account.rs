@@ -1,4 +1,4 @@
-//! Every active namespace has the account `default`.
+//! ServiceAccount controller: ensures that every active namespace has the ServiceAccount `default`.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/serviceaccount/serviceaccounts_controller.go`.
 

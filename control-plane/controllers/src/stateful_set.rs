@@ -1,11 +1,11 @@
-//! Pods with names, places and volumes of their own, one after the other.
+//! StatefulSet controller: manages pods with stable names, ordinals and PersistentVolumeClaims (PVCs), in order.
 //!
 //! ```text
-//! set, its revisions, pods ─▶ plan: the next steps, one at a time unless all may go at once ─▶ pods, claims ─▶ status
+//! StatefulSet, revisions, pods ─▶ plan: the next steps, one at a time unless Parallel ─▶ pods, PVCs ─▶ status
 //! ```
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/statefulset`. The strategy `Recreate`, which is an alpha
-//! feature, is not known.
+//! Source of the rules: Kubernetes, `pkg/controller/statefulset`. The alpha update strategy `Recreate` is not
+//! supported.
 
 pub mod claims;
 pub mod plan;

@@ -1,7 +1,7 @@
-//! Templates of pods: whether two are the same, and the name of one.
+//! Pod template comparison, and the `pod-template-hash`.
 //!
-//! Upstream's hash is that of a dump of its own types, and other in each of its releases; so its controllers
-//! know a set by the template itself, and so do these. The hash only has to be the same for the same template.
+//! Kubernetes hashes a dump of its Go types, which differs between releases, so its controllers match a ReplicaSet by
+//! the template itself, and so do these. The hash only has to be stable for a given template.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Jobs that say so are deleted some time after they have finished.
+//! TTL-after-finished controller: deletes finished Jobs once their `ttlSecondsAfterFinished` has passed.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/ttlafterfinished`.
 

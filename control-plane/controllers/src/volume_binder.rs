@@ -1,14 +1,14 @@
-//! Claims and the volumes that serve them.
+//! PersistentVolume controller: binds PersistentVolumeClaims (PVCs) to PersistentVolumes (PVs).
 //!
 //! ```text
-//! claim ─▶ a volume that fits ─▶ the volume knows the claim ─▶ the claim knows the volume ─▶ both are Bound
-//!       └▶ none: its class has one made, by whoever does that
+//! PVC ─▶ a matching PV ─▶ set the PV's claimRef ─▶ set the PVC's volumeName ─▶ both are Bound
+//!     └▶ none: its StorageClass's external provisioner creates one
 //! ```
 //!
-//! Each step can be the last before a crash: the next look goes on from there.
+//! A crash may follow any step: the next reconcile resumes from there.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/volume/persistentvolume`. Volumes are neither made nor
-//! deleted nor emptied here; that is for provisioners, which are told.
+//! Source of the rules: Kubernetes, `pkg/controller/volume/persistentvolume`. Volumes are not provisioned, deleted or
+//! recycled here; that is left to external provisioners, which are notified through the objects.
 
 mod claim;
 pub mod matching;

@@ -1,4 +1,4 @@
-//! Claims that pods use, and volumes that claims use, do not go before them.
+//! PVC and PV protection controllers: finalizers keep a PVC while a pod uses it, and a PV while it is bound.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/volume/pvcprotection` and `pvprotection`.
 

@@ -1,4 +1,4 @@
-//! Working on what a queue hands out, until the loop is stopped.
+//! The worker loop shared by the controllers: reconciles keys from a work queue, and requeues failures with backoff.
 
 use std::fmt::Debug;
 use std::future::Future;

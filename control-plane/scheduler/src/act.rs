@@ -1,4 +1,5 @@
-//! What decisions lead to: requests to the API server.
+//! The binding cycle: the API requests that follow a scheduling decision (binding, volume binding, pod status updates
+//! and preemption).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! `KubeSchedulerConfiguration`, as far as what it asks for exists. What does not is refused by name, or
-//! yields a warning.
+//! Parses the supported subset of `KubeSchedulerConfiguration`. An unsupported setting is rejected by name or yields a
+//! warning.
 
 mod ignored;
 #[cfg(test)]

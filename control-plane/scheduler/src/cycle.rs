@@ -1,7 +1,7 @@
-//! The decision: where does a pod go? Pure; chance and the node to begin with are handed in.
+//! The scheduling cycle: selects a node for one pod. Pure; the random source and the starting node are passed in.
 //!
 //! ```text
-//! prepare ─▶ filter, until enough nodes are found ─▶ score ─▶ the best, by chance among equals
+//! prepare (PreFilter) ─▶ filter, until enough nodes are feasible ─▶ score ─▶ the best, at random among ties
 //! ```
 
 mod checks;

@@ -1,4 +1,4 @@
-//! Clusters for tests, written as objects of the API.
+//! Test fixtures for the scheduler: pods, nodes and snapshots built from API objects.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What has happened that may make a pod fit which did not before.
+//! Cluster events: changes that may make an unschedulable pod schedulable, and so requeue it.
 
 use crate::view::storage::Claim;
 use crate::view::{Node, Pod};

@@ -1,8 +1,8 @@
-//! What decides where pods go: one file for each rule, under upstream's names and in upstream's words.
+//! The scheduling framework's plugin interface and default plugins, with the same names and messages as in Kubernetes.
 //!
-//! A plugin is asked in this order: what has to be checked for a pod ([`Plugin::prepare`]), whether a node
-//! passes ([`Check::fits`]), how good the nodes are that passed ([`Plugin::score`]); and, for a pod that it
-//! has refused, whether something that has happened since may help ([`Plugin::helps`]).
+//! A plugin is called in this order: PreFilter ([`Plugin::prepare`]), Filter ([`Check::fits`]) for each node, and Score
+//! ([`Plugin::score`]) for the feasible nodes. For a pod that it has rejected, its queueing hint ([`Plugin::helps`])
+//! says whether a cluster event may make the pod schedulable.
 
 mod arguments;
 mod dynamic_resources;

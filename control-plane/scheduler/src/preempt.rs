@@ -1,5 +1,5 @@
-//! Making room: which less important pods would have to go so that a pod fits, and on which node that does the
-//! least harm. Pure; source of the rules: Kubernetes, `pkg/scheduler/framework/preemption`.
+//! Preemption: finds the lower-priority victims whose removal lets a pod fit, and the node where that does the least
+//! harm. Pure; source of the rules: Kubernetes, `pkg/scheduler/framework/preemption`.
 
 #[cfg(test)]
 mod tests;

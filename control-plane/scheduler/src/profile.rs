@@ -1,4 +1,4 @@
-//! By which rules pods find their nodes: those that ask for a scheduler of this name.
+//! Scheduling profiles: the plugins and settings that apply to the pods with a given `schedulerName`.
 
 use crate::plugin::{self, Entry};
 

@@ -1,16 +1,16 @@
-//! The pods that want a node, each in one of these places:
+//! The scheduling queue: every pending pod, in one of these states:
 //!
 //! ```text
-//!          ┌────────────── something helps ──────────────┐
+//!          ┌─────────── a cluster event helps ───────────┐
 //!          ▼                                             │
-//! new ─▶ ready ─▶ taken (a decision is made) ─▶ waiting (refused) ─▶ backing off ─▶ ready
-//!          ▲                    └─▶ gone: it has a node                   │
-//!          └── gates are lifted ── gated           nothing else is ready ─┘
+//! new ─▶ ready ─▶ taken (being scheduled) ─▶ waiting (unschedulable) ─▶ backoff ─▶ ready
+//!          ▲                    └─▶ removed: it is bound                  │
+//!          └── gates are removed ── gated          nothing else is ready ─┘
 //! ```
 //!
-//! The most important pod is first, then the one that has been there longest. What was refused waits until
-//! something happens that may help, and then for its pause: 1 s after the first refusal, twice as long after
-//! each more, 10 s at most. The pause is cut short if nobody else wants to be served. Time is handed in.
+//! Pods are ordered by priority, then by time in the queue. An unschedulable pod waits for a cluster event that may
+//! help, and then for its backoff: 1 s after the first failure, doubling up to 10 s. The backoff is cut short when no
+//! other pod is ready. The current time is passed in.
 //!
 //! Source of the rules: Kubernetes, `pkg/scheduler/backend/queue`.
 

@@ -1,4 +1,4 @@
-//! The loop: follows the API server, decides, and has done what was decided.
+//! The scheduler's main loop: runs the informers and scheduling cycles, and executes each decision concurrently.
 
 use std::sync::Arc;
 

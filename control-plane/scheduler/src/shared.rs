@@ -1,4 +1,4 @@
-//! The state, for those who follow the API server and those who work.
+//! The scheduler state behind a mutex, shared by the informers and the scheduling loop.
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};

@@ -1,8 +1,8 @@
-//! The cluster as decisions see it: nodes with the sums of their pods, kept as changes come.
+//! The scheduler cache: a snapshot of all nodes with their pods' summed requests, updated incrementally.
 //!
-//! Invariants: the sums of a [`Host`] are those of its pods; a pod is on one host at most; pods whose node is
-//! not known wait for it aside and count for nothing. What is derived (the order of nodes, the values of
-//! labels) is made when it is asked for first, and forgotten or mended when nodes change.
+//! Invariants: the sums of a [`Host`] are those of its pods; a pod is on at most one node; pods whose node is unknown
+//! are set aside until it appears, and count for nothing. Derived data (node order, label values) is built on first
+//! use, and invalidated or updated when nodes change.
 
 mod families;
 mod host;

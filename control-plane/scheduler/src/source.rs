@@ -1,4 +1,4 @@
-//! Following the API server: each kind that decisions depend on, and what its changes do to the state.
+//! The scheduler's informers and event handlers: watches each kind that decisions depend on, and updates the state.
 
 use std::fmt::Debug;
 use std::sync::Arc;

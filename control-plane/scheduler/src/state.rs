@@ -1,7 +1,7 @@
-//! The scheduler without its clock and its requests: changes go in, work comes out.
+//! The scheduler's state machine, without a clock or I/O: informer events go in, work items come out.
 //!
-//! A pod for which a node was found counts there from that moment on. If it does not get there, that is taken
-//! back ([`State::not_bound`]); if it does, the API server says so.
+//! A pod is assumed on its node as soon as the node is chosen. If the binding fails, that is undone
+//! ([`State::not_bound`]); if it succeeds, the pod's watch event confirms it.
 
 #[cfg(test)]
 mod tests;

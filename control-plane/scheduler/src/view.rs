@@ -1,5 +1,5 @@
-//! What the scheduler knows of objects: only what decisions ask for, read once when an object comes, in the
-//! form in which it is asked for.
+//! The scheduler's projections of API objects: only the fields that scheduling needs, parsed once when an object
+//! arrives.
 
 pub mod affinity;
 pub mod budget;

@@ -1,4 +1,4 @@
-//! Two points of each node and container, between which their usage is known.
+//! Metrics storage: the last two samples of each node and container, from which the CPU usage rate is computed.
 
 use std::collections::BTreeMap;
 

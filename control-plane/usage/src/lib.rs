@@ -1,11 +1,11 @@
-//! What nodes and pods use: the API `metrics.k8s.io/v1beta1`, by which `kubectl top` and autoscalers live.
+//! The resource metrics API `metrics.k8s.io/v1beta1`, a built-in metrics-server for `kubectl top` and HPAs.
 //!
 //! ```text
-//! kubelets: /metrics/resource ─▶ sample ─▶ figures: two points of each node and container ─┐
-//! API server: names and labels of what is asked for ────────────────────────────────────────┴▶ objects ─▶ answer
+//! kubelets: /metrics/resource ─▶ sample ─▶ storage: two points per node and container ─┐
+//! API server: names and labels of the requested objects ───────────────────────────────┴▶ objects ─▶ response
 //! ```
-//! Kubelets are asked when somebody asks here, and no more often than every 15 s; nothing is done for nobody.
-//! `sample`, `figures` and `objects` are pure. Their rules are those of metrics-server (`pkg/storage`).
+//! Kubelets are scraped on demand, at most every 15 s; without requests nothing runs.
+//! `sample`, `storage` and `objects` are pure. Their rules are those of metrics-server (`pkg/storage`).
 
 mod figures;
 mod objects;

@@ -1,4 +1,4 @@
-//! `NodeMetrics` and `PodMetrics`, without their kind.
+//! Builds `NodeMetrics` and `PodMetrics` objects, without `kind` and `apiVersion`.
 
 use api::quantity::{Format, Quantity};
 use api::wire::print_duration;

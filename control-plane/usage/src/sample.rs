@@ -1,4 +1,4 @@
-//! What a kubelet tells at `/metrics/resource`, in Prometheus' text form.
+//! Parses a kubelet's `/metrics/resource` response, which is in the Prometheus text format.
 
 use std::collections::BTreeMap;
 

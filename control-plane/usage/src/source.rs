@@ -1,4 +1,4 @@
-//! Asks the kubelets of all nodes, on the API server's own way to them.
+//! Scrapes the kubelets of all nodes through the API server's `nodes/proxy` subresource.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Requests to the server, with objects as they come: no field is lost that this build does not know.
+//! Untyped API requests (get, list, create, update, delete) on JSON values, so that unknown fields are preserved.
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
-//! The kinds that the server has, by its discovery documents, and their changes.
+//! API discovery: reads the resources that the API server serves, and follows changes to them.
 //!
-//! The documents cannot be watched. What changes them can: CustomResourceDefinitions and APIServices. Each
-//! change of those makes the documents be read again, a few times, since they follow a moment later.
+//! Discovery documents cannot be watched, but the CRDs and APIServices that change them can. Each change to those
+//! triggers a few re-reads, because the documents lag by a moment.
 
 pub mod catalog;
 

@@ -1,7 +1,7 @@
-//! One among several processes works: who holds a Lease, renews it, and stops when it cannot.
+//! Leader election on a Lease: the holder does the work, renews the Lease, and stops when it cannot renew.
 //!
-//! The rules are client-go's, `tools/leaderelection`: a Lease that nobody was seen to renew for its duration
-//! may be taken, by the local clock from the moment the last renewal was seen, so that clocks need not agree.
+//! The rules are those of client-go's `tools/leaderelection`: a Lease may be taken over once no renewal has been
+//! observed for its duration. That is measured on the local clock, so clock skew does not matter.
 
 mod record;
 #[cfg(test)]

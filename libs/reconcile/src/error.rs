@@ -1,4 +1,4 @@
-//! What can go wrong in a loop.
+//! The error type of controllers and API requests, with predicates for NotFound, Conflict and other status reasons.
 
 use std::error::Error as _;
 

@@ -1,7 +1,6 @@
-//! How long what failed waits before it is tried again: twice as long after each failure of the same key,
-//! and all keys together not more often than a bucket of tokens allows.
+//! The work queue's rate limiter: exponential backoff per key, and a token bucket across all keys.
 //!
-//! The numbers are upstream's: client-go, `util/workqueue`, the default limiter of controllers.
+//! The numbers are those of the default controller rate limiter in client-go's `util/workqueue`.
 
 #[cfg(test)]
 mod tests;

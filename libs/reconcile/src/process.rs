@@ -1,4 +1,4 @@
-//! A component as a process of its own: its log, its client, its end.
+//! Process setup for a standalone component: logging, the client from a kubeconfig, signal handling and the exit code.
 
 use std::future::Future;
 use std::io::Write as _;

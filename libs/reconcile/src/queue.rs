@@ -1,6 +1,6 @@
-//! Keys that wait for work: each at most once, never two workers on the same, and later where that is asked.
+//! The controller work queue: deduplicates keys, never gives one key to two workers, and supports delayed requeues.
 //!
-//! A key that is added while a worker has it comes again when the worker is done, so that no change is lost.
+//! A key that is added while a worker has it is requeued when the worker is done, so that no change is lost.
 //! Source of the rules: client-go, `util/workqueue`.
 
 #[cfg(test)]

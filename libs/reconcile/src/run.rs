@@ -1,4 +1,4 @@
-//! Starting loops and starting them again.
+//! The controller trait, and a supervisor that restarts failed controllers with backoff.
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,7 @@
-//! Nodes that run nothing: many of them in one process, for tests of size.
+//! Hollow nodes, as in Kubemark: many simulated nodes in one process, for scale tests.
 //!
-//! To the API server they are as real as any: they register, renew their leases, say that their pods run and
-//! let them go when they are deleted. One watch serves all of them, so that a thousand nodes cost hardly more
-//! requests than their leases.
+//! To the API server they look real: they register, renew their Leases, report their pods as running and remove them
+//! when they are deleted. They share one watch, so a thousand nodes cost few requests beyond their Lease renewals.
 
 mod fleet;
 mod node;

@@ -1,4 +1,4 @@
-//! What a node says of itself.
+//! The Node and Lease objects of a hollow node: name, address, capacity and conditions.
 
 use std::net::Ipv4Addr;
 

@@ -1,4 +1,5 @@
-//! What has to be said of a pod, by what is known of it. Little is kept: there may be many.
+//! Simulated pod lifecycle on hollow nodes: the status update or deletion that each pod needs. Little is stored per
+//! pod, because there may be many.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,5 @@
-//! How fast a size may change: not by every whim of what is measured, nor by too much at once.
+//! HPA scaling `behavior`: stabilization windows that damp fluctuating metrics, and policies that limit the scaling
+//! rate.
 
 #[cfg(test)]
 mod tests;

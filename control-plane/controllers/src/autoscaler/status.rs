@@ -1,4 +1,4 @@
-//! What autoscalers tell of metrics and of themselves.
+//! HPA status: metric targets, `currentMetrics` and conditions.
 
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{

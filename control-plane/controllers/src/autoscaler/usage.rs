@@ -1,7 +1,7 @@
-//! How many pods it takes so that each uses as much as it should.
+//! HPA replica calculator: the replica count at which average pod usage meets the target.
 //!
-//! Pods that are not ready yet use nothing, and those that nobody knows of use whatever speaks against a change,
-//! so that neither a start nor a gap makes the size swing.
+//! Unready pods count as using nothing, and pods without metrics count as using whatever argues against a change, so
+//! that neither a pod's startup nor a gap in the metrics makes the replica count flap.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Which requests for certificates are granted, and which are refused.
+//! CSR validation: parses the PKCS#10 request and checks its subject, SANs and usages against each built-in signer.
 //!
 //! Source of the rules: Kubernetes, `pkg/apis/certificates/helpers.go` and `pkg/controller/certificates`.
 

@@ -1,8 +1,8 @@
-//! Certificates for requests that have been approved.
+//! CSR signer: issues X.509 certificates for approved CSRs with the cluster CA.
 //!
 //! ```text
-//! version serial algorithm issuer validity subject key [ usages, no authority, whose, names ]  algorithm signature
-//!                          └ the authority's          └────── as requested, byte by byte ──────┘
+//! version serial algorithm issuer validity subject key [ usages, CA:FALSE, key ID, SANs ]  algorithm signature
+//!                          └ the CA's      └ subject, key and SANs are copied from the CSR, byte by byte
 //! ```
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/certificates/authority`.

@@ -1,4 +1,4 @@
-//! The union of rules, without I/O.
+//! Computes the union of the PolicyRules of aggregated ClusterRoles, without I/O.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Which time of a schedule has come.
+//! Computes a CronJob's most recent missed schedule time and its next one.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,5 @@
-//! What is to be done so that each node has its daemon, in the version that is wanted.
+//! DaemonSet reconcile plan: the pods to create and delete so that each node runs the current revision, including
+//! rolling updates. Pure.
 
 #[cfg(test)]
 mod tests;

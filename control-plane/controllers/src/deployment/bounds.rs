@@ -1,4 +1,4 @@
-//! How many pods a deployment may have and miss while it rolls.
+//! A Deployment's rolling update bounds (`maxSurge`, `maxUnavailable`) and replica counts.
 
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;

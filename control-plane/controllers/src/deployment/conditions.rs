@@ -1,4 +1,4 @@
-//! Conditions of deployments, in upstream's words.
+//! Deployment status conditions, with the same reasons and messages as Kubernetes.
 
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentCondition, DeploymentStatus};

@@ -1,4 +1,4 @@
-//! The set of a new template.
+//! Builds the new ReplicaSet for a Deployment's current pod template.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Revisions of a deployment, and what else its sets carry in annotations.
+//! Deployment revision numbers, and the other annotations that a Deployment sets on its ReplicaSets.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The next step from old sets to the new one, never with too many pods nor with too few.
+//! The RollingUpdate strategy: the next step from the old ReplicaSets to the new one, within `maxSurge` and
+//! `maxUnavailable`.
 
 use std::sync::Arc;
 

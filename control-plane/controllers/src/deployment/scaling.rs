@@ -1,5 +1,5 @@
-//! A deployment that is scaled while it rolls: all its sets grow or shrink by their part, so that a bad new one
-//! does not get more than its share.
+//! Proportional scaling of a Deployment during a rollout: each ReplicaSet grows or shrinks by its share, so that a
+//! broken new one does not get all the added replicas.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The status of a deployment: the sum of its sets, and whether it comes along.
+//! Deployment status: replica counts summed over its ReplicaSets, rollout progress and the progress deadline.
 
 use std::sync::Arc;
 use std::time::Duration;

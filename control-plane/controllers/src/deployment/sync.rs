@@ -1,4 +1,4 @@
-//! One look at a deployment.
+//! Reconciles one Deployment: claims its ReplicaSets, makes the next rollout step and updates the status.
 
 use std::sync::Arc;
 

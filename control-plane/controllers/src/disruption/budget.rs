@@ -1,4 +1,4 @@
-//! The status of a budget.
+//! Computes the status of a PodDisruptionBudget: healthy and desired pods, `disruptionsAllowed` and conditions.
 
 #[cfg(test)]
 mod tests;

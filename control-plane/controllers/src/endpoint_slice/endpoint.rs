@@ -1,4 +1,4 @@
-//! What a service tells of its pods.
+//! Converts a Service's pods to EndpointSlice endpoints: addresses, ports, conditions and topology hints.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Spreading endpoints over slices, so that a change of one pod changes as little as it can.
+//! Packs endpoints into EndpointSlices, so that a change to one pod rewrites as few slices as possible.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,5 @@
-//! Addresses by the ports that they serve, in one order, so that the same pods make the same object.
+//! Builds the `subsets` of an Endpoints object: addresses grouped by port, in a canonical order, so that the same pods
+//! always yield the same object.
 
 #[cfg(test)]
 mod tests;

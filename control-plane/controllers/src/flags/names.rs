@@ -1,4 +1,4 @@
-//! The names that `--controllers` takes, and the flags of `kube-controller-manager` that have no effect.
+//! The controller names that `--controllers` accepts, and the `kube-controller-manager` flags that have no effect.
 
 use unenforced::{Rule, Warnings, no_effect};
 

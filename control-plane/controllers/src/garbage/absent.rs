@@ -1,4 +1,4 @@
-//! Owners that are known not to exist, so that each is asked for once and not for each dependent.
+//! The garbage collector's LRU cache of absent owners, so that each is looked up once rather than once per dependent.
 
 use std::num::NonZeroUsize;
 

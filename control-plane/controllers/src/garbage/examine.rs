@@ -1,4 +1,4 @@
-//! Whether an object is to be deleted, by what the server says of it and its owners.
+//! The garbage collector's deletion check: decides from live reads of an object and its owners whether to delete it.
 
 use serde_json::Value;
 

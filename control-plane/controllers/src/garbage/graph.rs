@@ -1,9 +1,9 @@
-//! Who depends on whom, without I/O: informers tell what they see, the graph answers what is to be done.
+//! The garbage collector's owner-dependent graph, without I/O: informer events go in, work items come out.
 //!
-//! An owner that is named but has not been seen is a virtual node, under the identity by which the first
-//! dependent names it. It becomes real when it is seen, and goes when a read of the server shows that it is
-//! absent. Dependents may name an owner wrongly, by a kind, a name or a namespace that is not its own, so
-//! that the absence of one identity says nothing of the others with the same UID.
+//! An owner that is referenced but not yet observed is a virtual node, with the identity that the first dependent gives
+//! it. It becomes real when it is observed, and is removed when a live read shows that it is absent. An ownerReference
+//! may have the wrong kind, name or namespace, so the absence of one identity says nothing about others with the same
+//! UID.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/garbagecollector/graph_builder.go`.
 

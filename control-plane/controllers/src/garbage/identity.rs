@@ -1,4 +1,4 @@
-//! What the graph knows of objects: who they are and whom they name as owners.
+//! Object identities and ownerReferences, as the garbage collector's graph stores them.
 
 use std::fmt;
 use std::sync::Arc;

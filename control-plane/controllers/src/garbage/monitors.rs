@@ -1,4 +1,4 @@
-//! An informer for each resource, started and stopped as discovery changes.
+//! The garbage collector's monitors: one metadata informer per resource, started and stopped as discovery changes.
 
 #[cfg(test)]
 mod tests;

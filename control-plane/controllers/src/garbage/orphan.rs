@@ -1,4 +1,4 @@
-//! Changes of objects that are let go of: references and finalizers that are taken out.
+//! Orphan deletion: the garbage collector's updates that remove ownerReferences and finalizers.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Events that tell of owners which are not in the namespace of their dependents.
+//! Emits `OwnerRefInvalidNamespace` Events for ownerReferences whose owner is not in the dependent's namespace.
 
 #[cfg(test)]
 mod tests;

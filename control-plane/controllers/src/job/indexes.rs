@@ -1,4 +1,4 @@
-//! Sets of completion indexes, in the form in which jobs tell them: `0-3,5,7,8`.
+//! Sets of completion indexes of an Indexed Job, in the format of `status.completedIndexes`: `0-3,5,7,8`.
 
 #[cfg(test)]
 mod tests;

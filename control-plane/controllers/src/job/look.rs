@@ -1,7 +1,8 @@
-//! A job and its pods: how it stands, what its pods lack, and what its status says.
+//! The state of a Job and its pods for one reconcile, from which the verdict, pod actions and status are derived.
 //!
-//! A pod is counted once: its UID is written to the status first, then its finalizer goes, and only then the
-//! UID becomes a number. So neither a crash nor a deletion in between loses or doubles one.
+//! Finalizer-based tracking counts each pod exactly once: its UID is written to the status first, then its finalizer is
+//! removed, and only then is the UID turned into a count. So neither a crash nor a deletion in between loses a pod or
+//! counts it twice.
 
 mod actions;
 mod status;

@@ -1,4 +1,4 @@
-//! The pods of a job: their indexes, whether they have failed, and how they are made.
+//! Job pods: building them, and reading their completion index, tracking finalizer and failure state.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{Job, JobSpec};

@@ -1,4 +1,4 @@
-//! What a job says of pods that fail, and of when enough have succeeded.
+//! Evaluates a Job's `podFailurePolicy` and `successPolicy`.
 
 #[cfg(test)]
 mod tests;

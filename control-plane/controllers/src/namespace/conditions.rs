@@ -1,4 +1,4 @@
-//! The conditions of a terminating namespace, in upstream's words.
+//! Status conditions of a terminating namespace, with the same reasons and messages as Kubernetes.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Deleting what is in a namespace: pods first, and nothing else before they are gone.
+//! Ordered namespace deletion: deletes the pods first, and no other resource until no pod is left.
 
 #[cfg(test)]
 mod tests;

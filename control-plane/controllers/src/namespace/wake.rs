@@ -1,4 +1,4 @@
-//! Looking at a namespace again as soon as a resource in it has no objects left, rather than after a while.
+//! Requeues a terminating namespace as soon as one of its remaining resources is empty, rather than after a delay.
 
 use std::collections::HashSet;
 use std::time::Duration;

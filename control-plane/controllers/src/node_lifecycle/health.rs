@@ -1,6 +1,6 @@
-//! When a node was heard last, and what its conditions say once that is too long ago.
+//! Node heartbeat tracking: when a node's status or Lease last changed, and its conditions after the grace period.
 //!
-//! By the local clock, from the moment that something new was seen, so that clocks need not agree.
+//! Times are taken from the local clock when a change is observed, so clock skew does not matter.
 
 #[cfg(test)]
 mod tests;

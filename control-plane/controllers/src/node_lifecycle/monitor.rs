@@ -1,4 +1,4 @@
-//! The look at all nodes that comes again and again. It asks the server for nothing while all are well.
+//! The periodic node health monitor. It sends no request to the API server while all nodes are healthy.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;

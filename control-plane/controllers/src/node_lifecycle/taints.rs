@@ -1,4 +1,4 @@
-//! Which taints a node has by its conditions.
+//! Maps node conditions to `NoSchedule` and `NoExecute` taints.
 
 #[cfg(test)]
 mod tests;

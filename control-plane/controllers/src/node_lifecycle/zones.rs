@@ -1,5 +1,5 @@
-//! How fast nodes may be emptied: a node at a time, and none at all where so many are silent that it is more
-//! likely that nobody hears them.
+//! Per-zone rate limits for node eviction: one node at a time, and none where so many nodes are down that a network
+//! partition is the likelier cause.
 
 #[cfg(test)]
 mod tests;

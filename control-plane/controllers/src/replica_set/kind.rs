@@ -1,4 +1,4 @@
-//! What is different between both kinds.
+//! The adapter that lets one controller reconcile both ReplicaSets and ReplicationControllers.
 
 use k8s_openapi::api::apps::v1::{
     ReplicaSet, ReplicaSetCondition, ReplicaSetSpec, ReplicaSetStatus,

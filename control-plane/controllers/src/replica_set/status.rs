@@ -1,4 +1,4 @@
-//! The status of a set, by its pods.
+//! Computes a ReplicaSet's status from its pods: replica counts and the `ReplicaFailure` condition.
 
 #[cfg(test)]
 mod tests;

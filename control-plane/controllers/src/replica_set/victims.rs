@@ -1,4 +1,4 @@
-//! Which pods go first when there are too many: those that have done least and will be missed least.
+//! ReplicaSet scale-down order: ranks pods so that the least advanced and cheapest to lose are deleted first.
 
 #[cfg(test)]
 mod tests;

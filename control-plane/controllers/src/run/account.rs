@@ -1,8 +1,8 @@
-//! Controllers that act as service accounts of their own, so that each may only do what it has to.
+//! Per-controller ServiceAccount credentials (`--use-service-account-credentials`), for least privilege.
 //!
-//! Upstream's bootstrap roles divide the rights as its code does: the manager may list and watch everything, for
-//! the informers that controllers share, but get almost nothing; an account may get and write what its controller
-//! needs. So lists, watches and discovery go as the manager, and all other requests as the account.
+//! The Kubernetes bootstrap roles split permissions the way its code does: the controller manager may list and watch
+//! everything, for the shared informers, but get almost nothing; a ServiceAccount may get and write what its controller
+//! needs. So lists, watches and discovery use the manager's identity, and all other requests the ServiceAccount's.
 
 #[cfg(test)]
 mod tests;

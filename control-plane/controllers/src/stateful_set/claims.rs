@@ -1,4 +1,4 @@
-//! The claims for volumes that the pods of a set have, and who they go with.
+//! StatefulSet PVCs: builds them from `volumeClaimTemplates`, and sets their owners by the retention policy.
 
 #[cfg(test)]
 mod tests;

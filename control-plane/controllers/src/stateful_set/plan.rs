@@ -1,4 +1,4 @@
-//! What is to be done next with the pods of a set.
+//! StatefulSet reconcile plan: the next pod creations, deletions and updates, and the status. Pure.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The pods of a set: their names, numbers and volumes.
+//! StatefulSet pod identity: names, ordinals, labels and volumes.
 
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};

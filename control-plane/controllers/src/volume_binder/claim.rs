@@ -1,4 +1,4 @@
-//! One look at a claim.
+//! Reconciles one PersistentVolumeClaim: binds it, requests dynamic provisioning, or marks it Pending or Lost.
 
 use std::sync::Arc;
 

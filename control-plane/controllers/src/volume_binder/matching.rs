@@ -1,4 +1,4 @@
-//! Which volume serves a claim.
+//! Finds the PersistentVolume that best matches a PersistentVolumeClaim.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! One look at a volume.
+//! Reconciles one PersistentVolume: its phase, unbinding, and the reclaim policy once its PVC is deleted.
 
 use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::ResourceExt;

@@ -1,4 +1,4 @@
-//! What a `KubeSchedulerConfiguration` may say without effect.
+//! Warnings for `KubeSchedulerConfiguration` settings that are accepted but have no effect.
 
 use serde_json::Value;
 use unenforced::{Rule, Warnings, no_effect};

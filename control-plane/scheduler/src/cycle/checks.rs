@@ -1,4 +1,4 @@
-//! All that is checked of nodes for one pod.
+//! Runs the PreFilter and Filter stages of a profile's plugins for one pod.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

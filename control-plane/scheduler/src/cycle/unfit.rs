@@ -1,4 +1,4 @@
-//! Why a pod can go nowhere, in upstream's words.
+//! `FitError`: why a pod is unschedulable on every node, with the same message as Kubernetes.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Plugins as configuration files describe them: `pluginConfig` of a `KubeSchedulerConfiguration`.
+//! Plugin arguments: builds plugins from the `pluginConfig` of a `KubeSchedulerConfiguration`.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Devices by way of resource claims. Nobody gives them out here yet, so that pods which want them wait
-//! instead of starting without.
+//! The DynamicResources plugin (DRA). Device allocation is not implemented, so pods with ResourceClaims stay Pending
+//! instead of starting without their devices.
 
 use super::{Plugin, Refusal, Scope};
 use crate::news::News;

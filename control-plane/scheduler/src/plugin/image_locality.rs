@@ -1,5 +1,5 @@
-//! Nodes that have the pod's images are better, the more so the larger those are; an image that few nodes have
-//! counts less, so that not all its pods end there.
+//! The ImageLocality score plugin: prefers nodes that already have the pod's images, weighted by image size. An image
+//! on few nodes counts less, so that its pods do not all land on them.
 
 use super::{BEST, Plugin};
 use crate::snapshot::{Host, Snapshot};

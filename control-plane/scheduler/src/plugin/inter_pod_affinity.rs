@@ -1,6 +1,6 @@
-//! Pods want to be near others, or apart from them, where others say how near is near by labels of nodes.
+//! The InterPodAffinity plugin: pod affinity and anti-affinity within the topology domains of a node label.
 //!
-//! What is wanted counts both ways: others may not want this pod near them.
+//! Terms apply in both directions: an existing pod's anti-affinity can exclude the incoming pod.
 
 mod filter;
 mod score;

@@ -1,4 +1,4 @@
-//! Pods choose nodes by labels and names.
+//! The NodeAffinity plugin: `nodeSelector`, and required and preferred node affinity.
 
 use super::{Check, Plugin, Refusal, Scope, normalize};
 use crate::news::News;

@@ -1,4 +1,4 @@
-//! Pods that name their node go there.
+//! The NodeName plugin: restricts a pod with `spec.nodeName` to that node.
 
 use super::{Plugin, Refusal, Scope};
 use crate::news::News;

@@ -1,4 +1,4 @@
-//! A port of a node can be had once.
+//! The NodePorts plugin: filters out nodes on which one of the pod's `hostPort`s is in use.
 
 use super::{Check, Plugin, Refusal, Scope};
 use crate::news::News;

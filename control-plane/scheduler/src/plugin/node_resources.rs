@@ -1,5 +1,5 @@
-//! A node has to have what a pod asks for; emptier nodes are better ([`Fit`]), and so are those whose CPU and
-//! memory are used evenly ([`Balanced`]).
+//! The NodeResourcesFit ([`Fit`]) and NodeResourcesBalancedAllocation ([`Balanced`]) plugins. A node must have the
+//! pod's requests free; by default less allocated nodes score higher, as do those with even CPU and memory use.
 
 use std::borrow::Cow;
 

@@ -1,6 +1,7 @@
-//! Pods are spread evenly over zones, nodes or whatever else labels tell apart.
+//! The PodTopologySpread plugin: spreads pods evenly over topology domains such as zones or nodes.
 //!
-//! Pods that do not say how are spread with those of the same services and owner, as a wish.
+//! A pod without constraints gets the default ones, as preferences (`ScheduleAnyway`), over the pods of the same
+//! Services and owner.
 
 mod filter;
 mod score;

@@ -1,7 +1,7 @@
-//! A pod can only go where its volumes are, or where they can be had. Claims that wait for their first user get
-//! their volumes with the decision: one that is there, or one that is made for the node.
+//! The VolumeBinding plugin: a pod fits only where its PersistentVolumes are reachable or can be provisioned. A
+//! `WaitForFirstConsumer` PVC gets its volume with the decision: an existing PV, or one provisioned for the node.
 //!
-//! The capacity that storage drivers tell is not looked at.
+//! CSIStorageCapacity is not considered.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Some disks can be used by one pod at a time, on one node or at all.
+//! The VolumeRestrictions plugin: disks that one pod per node may mount, and `ReadWriteOncePod` PVCs.
 
 use super::{Check, Plugin, Refusal, Scope};
 use crate::news::{News, Storage as Change};

@@ -1,4 +1,4 @@
-//! Volumes that say by labels in which zone they are can only be used there.
+//! The VolumeZone plugin: restricts a pod to the zones and regions in the labels of its PersistentVolumes.
 
 use super::{Check, Plugin, Refusal, Scope};
 use crate::news::{News, Storage as Change};

@@ -1,5 +1,5 @@
-//! Pods on nodes, counted by what they have in common, so that a rule about other pods is asked once for all
-//! replicas of a kind.
+//! An index of scheduled pods grouped into families with the same labels and affinity terms, so that inter-pod affinity
+//! and topology spread evaluate a selector once for all replicas of a workload.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A node and its pods.
+//! `NodeInfo`: a node with its pods, their summed requests and their host ports.
 
 use std::sync::Arc;
 

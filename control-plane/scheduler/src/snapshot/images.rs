@@ -1,4 +1,4 @@
-//! Which images are on which nodes.
+//! An index of container images by the nodes that have them, for the ImageLocality plugin.
 
 use std::collections::{BTreeSet, HashMap};
 

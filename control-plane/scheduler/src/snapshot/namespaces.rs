@@ -1,4 +1,4 @@
-//! The namespaces and their labels.
+//! Namespace labels, for the `namespaceSelector` of pod affinity terms.
 
 use std::collections::HashMap;
 

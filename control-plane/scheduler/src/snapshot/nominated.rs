@@ -1,4 +1,4 @@
-//! Pods that room has been made for on a node: less important ones must not take it.
+//! Nominated pods (`nominatedNodeName`): lower-priority pods must not take the capacity that preemption freed for them.
 
 use std::collections::HashMap;
 use std::sync::Arc;

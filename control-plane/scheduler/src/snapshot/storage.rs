@@ -1,4 +1,4 @@
-//! Volumes, claims and classes, and what has been decided about them but is not in the API yet.
+//! The scheduler's cache of PVs, PVCs and StorageClasses, with assumed bindings that the API server does not have yet.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

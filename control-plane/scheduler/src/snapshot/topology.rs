@@ -1,4 +1,4 @@
-//! The values of labels of nodes, numbered: comparing zones is comparing numbers.
+//! Topology domains: interns node label values as integers, so that comparing zones compares numbers.
 
 use std::collections::HashMap;
 use std::sync::Arc;

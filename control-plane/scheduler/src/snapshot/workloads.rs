@@ -1,5 +1,5 @@
-//! Which pods belong together, for pods that do not say how they want to be spread: those that the same
-//! services select, and the same owner.
+//! The selectors of Services and workload controllers, from which default topology spread constraints are derived for
+//! pods that have none.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! What pods want of other pods near them.
+//! Parsed pod affinity and anti-affinity terms.
 
 use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};

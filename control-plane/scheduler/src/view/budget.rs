@@ -1,4 +1,4 @@
-//! How many pods of a kind may be away.
+//! The scheduler's view of a PodDisruptionBudget, for preemption.
 
 use std::collections::BTreeSet;
 

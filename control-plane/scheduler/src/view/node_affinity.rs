@@ -1,4 +1,4 @@
-//! What pods want of nodes' labels and names. Also what volumes want of them.
+//! Parsed node selectors and node affinity terms, of pods and of PersistentVolumes.
 
 use api::selector::{Operator, Requirement};
 use k8s_openapi::api::core::v1::{

@@ -1,4 +1,4 @@
-//! Pods.
+//! The scheduler's view of a Pod: priority, requests, constraints, host ports and images.
 
 #[cfg(test)]
 mod tests;

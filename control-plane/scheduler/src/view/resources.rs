@@ -1,4 +1,4 @@
-//! Amounts of what nodes have and pods ask for, as whole numbers.
+//! Resource amounts (node allocatable, pod requests) as integers.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! How evenly pods want to be spread over the parts of a cluster.
+//! Parsed `topologySpreadConstraints`.
 
 use api::selector::LabelSelector;
 use k8s_openapi::api::core::v1::TopologySpreadConstraint;

@@ -1,4 +1,4 @@
-//! The volumes of pods, as far as they bind them to nodes.
+//! The pod volumes that constrain scheduling: PVC references and inline disks.
 
 use k8s_openapi::api::core::v1::{Pod, Volume};
 

@@ -1,4 +1,4 @@
-//! The kinds as a table, made of the discovery documents.
+//! The REST mapping: a table of groups, kinds and resources built from the discovery documents.
 
 #[cfg(test)]
 mod tests;

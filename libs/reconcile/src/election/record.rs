@@ -1,4 +1,4 @@
-//! What a Lease says and what follows from it, without I/O.
+//! The leader election record in a Lease, and the decision to acquire, renew or wait, without I/O.
 
 use std::time::Duration;
 

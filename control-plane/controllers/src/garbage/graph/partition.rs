@@ -1,4 +1,4 @@
-//! Which dependents mean an identity by their references, and which another of the same UID.
+//! Partitions an owner's dependents by whether their ownerReferences match its identity or only its UID.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! What is to be done with the pods of a job.
+//! The pods that a Job reconcile creates and deletes, subject to parallelism and the failure backoff.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

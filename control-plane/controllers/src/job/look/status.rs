@@ -1,4 +1,4 @@
-//! What the status of a job says, and which pods are counted by it.
+//! Computes a Job's status: pod counts, `uncountedTerminatedPods` and conditions.
 
 use std::sync::Arc;
 

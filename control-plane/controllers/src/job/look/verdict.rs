@@ -1,4 +1,4 @@
-//! How a job stands: whether it goes on, has succeeded or has failed.
+//! Decides whether a Job is running, complete or failed: completions, `backoffLimit`, deadline and policies.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The conditions: pods that have to be near, pods that must not be, and pods that do not want this one.
+//! InterPodAffinity filter: the pod's required affinity and anti-affinity, and the anti-affinity of existing pods.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The wishes: of this pod about others, and of others about this pod.
+//! InterPodAffinity score: the pod's preferred terms about existing pods, and their terms about the pod.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The condition: no part may have more pods than the emptiest one by more than the skew.
+//! PodTopologySpread filter (`DoNotSchedule`): no topology domain may exceed the emptiest one by more than `maxSkew`.
 
 use super::{Rule, is_in_all};
 use crate::plugin::{Check, Refusal};

@@ -1,5 +1,5 @@
-//! The wish: parts with fewer pods are better. Rules with many parts count more, so that nodes are not drowned
-//! by zones.
+//! PodTopologySpread score (`ScheduleAnyway`): prefers topology domains with fewer matching pods. Constraints with many
+//! domains weigh more, so that zone spreading does not drown out node spreading.
 
 use std::collections::HashSet;
 
