@@ -1,7 +1,7 @@
-//! `cargo xtask bench`: the load generators against our servers and the real ones, side by side.
+//! `cargo xtask bench`: builds and runs the benchmarks of our servers against the reference implementations.
 //!
-//! `cargo xtask bench apiserver ...` is the API server beside the official library, `cargo xtask bench node ...` a whole
-//! cluster on this machine, all else the store beside etcd: `cargo xtask bench growth` is how its cost grows.
+//! `bench apiserver ...` compares the API server with k8s.io/apiextensions-apiserver, and `bench node ...` measures a
+//! whole cluster on this machine. All other arguments go to `load`, which compares the store with etcd.
 
 mod earlier;
 
@@ -55,10 +55,10 @@ fn run_last_again(workspace: &Path, arguments: &mut Vec<String>) -> anyhow::Resu
     };
     let Some(commit) = earlier::commit(workspace, results) else {
         return crate::say(&format!(
-            "no commit is known to have recorded {results}: comparing with its figures, which holds only on their machine"
+            "no baseline commit found for {results}: comparing with the recorded results, which hold only on their machine"
         ));
     };
-    crate::say(&format!("the last results are those of {commit}"))?;
+    crate::say(&format!("baseline commit: {commit}"))?;
     let tree = earlier::check_out(workspace, &commit)?;
     // The same packages are named, so that dependencies have the same features.
     let only_the_server = ["--bin=etcd", "--target-dir=target"];

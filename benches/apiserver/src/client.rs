@@ -1,4 +1,4 @@
-//! A client of API servers cut down to what a load generator needs: HTTP/2 over TLS, bodies as they come.
+//! Minimal Kubernetes API client for the load generator: HTTP/2 over TLS, with undecoded response bodies.
 
 use std::future::poll_fn;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! The closed loop: so many clients, each with one request under way at a time.
+//! Closed-loop load driver: a fixed number of clients, each with one request in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! The rows, and what ours have to reach: the bar is what has to hold, the goal what is aimed at.
+//! Rows and performance targets of the API server benchmark: the bar is the minimum, the goal the aim.
 
 use load::metric::Metric;
 use load::plan::Goal;

@@ -1,10 +1,10 @@
-//! A load generator for API servers.
+//! Load generator for Kubernetes API servers.
 //!
-//! It starts `pintle up --no-node` and the official library for custom resources on the real etcd in turn, puts the
-//! same load on both and compares what it cost; see the load generator for the store, whose accounts and tables these are.
+//! It runs the same load on `pintle up --no-node` and on k8s.io/apiextensions-apiserver with etcd, in turn, and
+//! compares their cost. Resource accounting and reports come from the `load` crate.
 //!
-//! [`side`] starts the servers; [`phases`] defines a kind, then writes, reads and watches its [`objects`] over
-//! [`client`]s that [`drive`] keeps busy; [`goals`] says what has to come out.
+//! [`side`] starts the servers; [`phases`] creates a CRD, then writes, reads and watches its [`objects`] over
+//! [`client`]s that [`drive`] keeps busy; [`goals`] holds the targets.
 
 pub mod client;
 pub mod drive;

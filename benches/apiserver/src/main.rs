@@ -1,4 +1,4 @@
-//! The `apiload` command; see the library.
+//! The `apiload` command: flags, rounds and the report of the API server benchmark.
 
 use std::io::{Write as _, stderr, stdout};
 use std::path::PathBuf;
@@ -23,50 +23,50 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The name of the other side.
 const THEIRS: &str = "reference";
 
-/// Puts load on our API server and on the official library's in turn, and compares them
+/// Runs the same load on Pintle's API server and on k8s.io/apiextensions-apiserver, and compares them
 #[derive(Debug, Parser)]
 #[command(name = "apiload", disable_version_flag = true)]
 struct Cli {
-    /// Our server
+    /// Path of the Pintle server binary
     #[arg(long, default_value = "target/release/pintle")]
     ours: PathBuf,
-    /// The official library's server
+    /// Path of the apiextensions-apiserver binary
     #[arg(long, default_value = "target/peers/bin/apiextensions-apiserver")]
     theirs: PathBuf,
-    /// The real etcd below it
+    /// Path of the etcd binary for the reference server
     #[arg(long, default_value = "target/peers/bin/etcd")]
     etcd: PathBuf,
-    /// Only our side: for looking at one change after the other
+    /// Measure only Pintle, without the reference server
     #[arg(long)]
     alone: bool,
-    /// Custom objects
+    /// Number of custom resources
     #[arg(long, default_value_t = 10_000)]
     objects: u64,
-    /// Watchers
+    /// Number of watchers
     #[arg(long, default_value_t = 100)]
     watchers: usize,
-    /// Changes that each watcher is told of
+    /// Number of events that each watcher receives
     #[arg(long, default_value_t = 1_000)]
     events: u64,
-    /// Seconds that reads go on at most
+    /// Maximum duration of each read phase, in seconds
     #[arg(long, default_value_t = 5.0)]
     seconds: f64,
-    /// Milliseconds of rest before and after each window
+    /// Idle time before and after each measurement, in milliseconds
     #[arg(long, default_value_t = 1_000)]
     settle_ms: u64,
-    /// Rounds: in each, one run on each side, taking turns to go first
+    /// Number of rounds; each runs both servers once, in alternating order
     #[arg(long, default_value_t = 1)]
     repeat: usize,
-    /// Where data directories are made and removed; must be on a disk
+    /// Parent of the temporary data directories; must not be on tmpfs
     #[arg(long, default_value = "target/load")]
     dir: PathBuf,
-    /// Compare with the newest results there, a file or a folder of them, and fail where ours fell behind
+    /// Fail on a regression against the newest JSON results in this file or directory
     #[arg(long)]
     last: Option<PathBuf>,
-    /// Write every figure of every run here, as JSON
+    /// Write all metrics of all rounds to this file, as JSON
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Write the tables here, as Markdown
+    /// Write the tables to this file, as Markdown
     #[arg(long)]
     markdown: Option<PathBuf>,
 }
@@ -82,7 +82,7 @@ fn main() -> ExitCode {
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Nothing is left to tell anybody when stderr is gone.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(stderr(), "apiload: {error:#}");
             ExitCode::FAILURE
         }
@@ -131,7 +131,7 @@ async fn run(cli: &Cli) -> anyhow::Result<()> {
         // Who goes first alternates, so that a machine that tires or warms up is fair.
         sides.reverse();
     }
-    tell(cli, &rows, &about)?;
+    write_report(cli, &rows, &about)?;
     if failed > 0 {
         bail!("{failed} runs failed");
     }
@@ -151,7 +151,7 @@ async fn once(
     side.check().and(ended)
 }
 
-fn tell(cli: &Cli, rows: &[Compared], about: &About) -> anyhow::Result<()> {
+fn write_report(cli: &Cli, rows: &[Compared], about: &About) -> anyhow::Result<()> {
     let mut lines = about.lines();
     for line in &mut lines {
         match line.0 {

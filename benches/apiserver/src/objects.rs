@@ -1,4 +1,4 @@
-//! The custom objects, and what answers are looked through for.
+//! The benchmark's CRD and custom resources, and scanners that check responses without parsing them.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The load, phase by phase on servers that live through all of it; each phase gives a row.
+//! Phases of the API server benchmark. They run in sequence on the same servers, and each yields one row.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -130,7 +130,7 @@ impl<'a> Stage<'a> {
         };
         tokio::time::timeout(SERVED_WITHIN, served)
             .await
-            .context("the kind is not served")
+            .context("CRD is not served")
     }
 
     async fn create(&self) -> anyhow::Result<Row> {

@@ -1,4 +1,4 @@
-//! The servers of one side: ours, one process; the other's API server and the etcd below it.
+//! Server processes under test: `pintle up`, or the reference API server with its etcd.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Many watchers of one collection that a few clients change: the time from a patch's sending to each watcher's event.
+//! Watch fan-out workload: the latency from sending a patch to the event at each of many watchers.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -83,7 +83,7 @@ impl Watching {
         };
         tokio::time::timeout(TOLD_WITHIN, all)
             .await
-            .context("not every watcher was told of every change")??;
+            .context("not every watcher received every event")??;
         Ok(self.tally.take())
     }
 }
@@ -97,9 +97,10 @@ async fn follow(mut stream: Stream, sent: Sent, tally: Arc<Tally>) -> anyhow::Re
         rest.extend_from_slice(&chunk);
         while let Some(end) = memchr::memchr(b'\n', &rest) {
             let event = rest.split_to(end + 1);
-            let number = objects::number_in(&event).context("an event of something else")?;
+            let number =
+                objects::number_in(&event).context("unexpected object in a watch event")?;
             let began = sent.get(number as usize).and_then(OnceLock::get);
-            let began = began.context("an event of what was not patched")?;
+            let began = began.context("watch event for an object that was not patched")?;
             tally.lock().record(now.saturating_duration_since(*began));
             left = left.saturating_sub(1);
         }

@@ -1,4 +1,4 @@
-//! The command line.
+//! Command-line flags and subcommands of the `load` benchmark.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::workload::Workload;
 /// Where etcd's binaries are looked for when nothing else is said.
 const PEERS_DIRECTORY: &str = "target/peers";
 
-/// Puts load on our etcd and on the real one in turn, and compares them
+/// Runs the same load on Pintle's store and on etcd, and compares them
 #[derive(Debug, Parser)]
 #[command(name = "load", disable_version_flag = true)]
 pub struct Cli {
@@ -30,34 +30,34 @@ pub struct Cli {
 /// A plan or one workload.
 #[derive(Debug, Subcommand)]
 pub enum What {
-    /// The table for clusters of --nodes, with the goals that one and three have
+    /// Run the standard workloads on clusters of --nodes members; one and three members have goals
     Table {
-        /// Only rows whose name contains this; may be given several times
+        /// Run only rows whose name contains this text; repeatable
         #[arg(long)]
         only: Vec<String>,
-        /// An earlier build of our server: run it beside ours afterwards, and fail where ours fell behind
+        /// Path of a baseline build: compare with it afterwards, and fail on a regression
         #[arg(long)]
         earlier: Option<PathBuf>,
     },
-    /// How cost grows with keys, clients, bytes, watchers, leases and members
+    /// Measure how cost scales with keys, clients, value size, watchers, leases and members
     Growth {
-        /// The most keys; ten million take some minutes to fill in, for each kind of work and on each side
+        /// Largest number of keys; prefilling ten million takes minutes per workload and server
         #[arg(long, default_value_t = 1_000_000)]
         keys: u32,
-        /// Only rows whose name contains this; may be given several times
+        /// Run only rows whose name contains this text; repeatable
         #[arg(long)]
         only: Vec<String>,
-        /// Where pictures are written, as SVG
+        /// Directory for the SVG charts
         #[arg(long, default_value = "target/growth")]
         pictures: PathBuf,
     },
-    /// Far more writers than a store can serve: what gets done, what is refused, how others fare, memory
+    /// Overload the store with writers, and measure throughput, rejections, read latency and memory
     Overload {
-        /// Only rows whose name contains this; may be given several times
+        /// Run only rows whose name contains this text; repeatable
         #[arg(long)]
         only: Vec<String>,
     },
-    /// Every workload for a moment: does the tool work?
+    /// Run every workload briefly, as a smoke test
     Quick,
     /// One workload.
     #[command(flatten)]
@@ -67,43 +67,43 @@ pub enum What {
 /// What all commands share.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// Our server
+    /// Path of the Pintle server binary
     #[arg(long, global = true, default_value = "target/dist/etcd")]
     pub ours: PathBuf,
-    /// The real etcd [default: etcd or bin/etcd below $PINTLE_PEERS_DIR or target/peers]
+    /// Path of the etcd binary [default: etcd or bin/etcd below $PINTLE_PEERS_DIR or target/peers]
     #[arg(long, global = true)]
     pub theirs: Option<PathBuf>,
-    /// Further argument for our server; may be given several times
+    /// Extra argument for the Pintle server; repeatable
     #[arg(long, global = true, allow_hyphen_values = true)]
     pub ours_arg: Vec<String>,
-    /// Further argument for the real etcd; may be given several times
+    /// Extra argument for etcd; repeatable
     #[arg(long, global = true, allow_hyphen_values = true)]
     pub theirs_arg: Vec<String>,
-    /// Where data directories are made and removed; must be on a disk
+    /// Parent of the temporary data directories; must not be on tmpfs
     #[arg(long, global = true, default_value = "target/load")]
     pub dir: PathBuf,
-    /// Have each sync of the disk take so many milliseconds longer (needs strace)
+    /// Delay each fsync by this many milliseconds (needs strace)
     #[arg(long, global = true, default_value_t = 0)]
     pub slower_sync_ms: u64,
-    /// Members of each cluster; processor time, written bytes and memory are sums over all
+    /// Number of members per cluster; CPU time, bytes written and memory are summed over them
     #[arg(long, global = true, default_value_t = 1, value_parser = RangedU64ValueParser::<usize>::new().range(1..=7))]
     pub nodes: usize,
-    /// Rounds of each workload: in each, one run on each side, taking turns to go first
+    /// Number of rounds per workload; each runs both servers once, in alternating order
     #[arg(long, global = true, default_value_t = 1)]
     pub repeat: usize,
-    /// Milliseconds of rest between a window and reading memory and written bytes
+    /// Idle time between a measurement and reading memory and bytes written, in milliseconds
     #[arg(long, global = true, default_value_t = 1_000)]
     pub settle_ms: u64,
-    /// Threads of the generator
+    /// Number of load generator threads
     #[arg(long, global = true, default_value_t = 1)]
     pub threads: usize,
-    /// Compare with the figures of the newest results there, a file or a folder of them, and fail where ours fell behind
+    /// Fail on a regression against the newest JSON results in this file or directory
     #[arg(long, global = true)]
     pub last: Option<PathBuf>,
-    /// Write every figure of every run here, as JSON
+    /// Write all metrics of all rounds to this file, as JSON
     #[arg(long, global = true)]
     pub json: Option<PathBuf>,
-    /// Write the tables here, as Markdown
+    /// Write the tables to this file, as Markdown
     #[arg(long, global = true)]
     pub markdown: Option<PathBuf>,
 }

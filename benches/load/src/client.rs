@@ -1,4 +1,4 @@
-//! A gRPC client cut down to what a load generator needs, straight on h2.
+//! Minimal gRPC client for the load generator, built directly on h2.
 //!
 //! It sends one DATA frame with a message encoded in place, keeps nothing of the reply but its
 //! [`Outline`], and checks the HTTP status, `grpc-status` and the framing. Channels, retries,
@@ -100,7 +100,7 @@ pub enum CallError {
     #[error(transparent)]
     Malformed(#[from] Malformed),
     /// A correct frame with a wrong answer: the server lost or invented something.
-    #[error("wrong answer: {0}")]
+    #[error("unexpected response: {0}")]
     Wrong(String),
 }
 

@@ -1,8 +1,7 @@
-//! The cluster under test: one member or several, started, watched and ended as one.
+//! The etcd cluster under test: one or more members that are started, monitored and stopped together.
 //!
-//! Every cluster gets a fresh directory below the one given and ports from the kernel. Its members
-//! die with its [`Cluster`], and the directory goes with them. What it used is the sum over its
-//! members.
+//! Every cluster gets a fresh subdirectory and ports from the kernel. Dropping the [`Cluster`] kills its members and
+//! removes the directory. Its resource usage is the sum over its members.
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Runs each workload on both servers in turn and keeps what every run said.
+//! Benchmark runner: runs each workload on both servers in turn and collects the samples of every round.
 
 use std::collections::BTreeMap;
 use std::io::Write;

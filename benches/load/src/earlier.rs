@@ -1,7 +1,7 @@
-//! What has fallen behind an earlier build of our server, which is run again beside the present one.
+//! Regression check against a baseline build, which runs again beside the current one.
 //!
-//! A ratio to etcd cancels what slows both sides alike, and another machine or day does not: one and the same server has had
-//! 0.22x and 0.30x of etcd's processor time for a get. Two builds of one server are slowed alike. See `docs/adr/0020`.
+//! A ratio to etcd cancels what slows both servers alike, but not a change of machine: the same server has measured
+//! 0.22x and 0.30x of etcd's CPU time per get. Two builds of one server are slowed alike. See `docs/adr/0020`.
 
 use std::io::Write;
 
@@ -120,7 +120,7 @@ fn table(figures: &[Figure]) -> Grid {
         let (row, metric) = (&figure.row, figure.goal.metric);
         let ratios = row.ratios(metric).unwrap_or_default();
         let verdict = match figure.has_fallen() {
-            true => "fell behind",
+            true => "regressed",
             false => "holds",
         };
         grid.push(vec![
@@ -144,7 +144,7 @@ fn judge(figures: &[Figure]) -> anyhow::Result<()> {
     };
     let fallen = figures.iter().filter(|figure| figure.has_fallen());
     let fallen: Vec<String> = fallen.map(line).collect();
-    ensure!(fallen.is_empty(), "fell behind:\n  {}", fallen.join("\n  "));
+    ensure!(fallen.is_empty(), "regressed:\n  {}", fallen.join("\n  "));
     Ok(())
 }
 

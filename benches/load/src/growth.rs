@@ -1,4 +1,4 @@
-//! How cost grows: the same work with more and more of one thing, on both sides, as tables and as pictures.
+//! Scalability sweeps: one workload with a growing number of keys, clients or watchers, as tables and charts.
 
 mod picture;
 

@@ -1,5 +1,5 @@
-//! Keys and values that depend on nothing but the seed and a running number, so that both servers
-//! get the very same requests.
+//! Deterministic key and value generator. The output depends only on the seed and a sequence number, so both servers
+//! get identical requests.
 
 use bytes::Bytes;
 

@@ -1,8 +1,8 @@
-//! What has fallen behind since an earlier run, by its recorded figures; [`crate::earlier`] runs its server again.
+//! Regression check against recorded results; [`crate::earlier`] runs the baseline build instead.
 //!
-//! Ratios are compared, ours to the other side's, which ran beside it on the same machine: a slower machine or a busy
-//! day changes both sides about alike. Another kernel need not, so that of the earlier run is told. Where etcd does work
-//! of another kind, our processor time is measured by that of the generator instead, which also ran beside it.
+//! It compares ratios to the reference server, which ran on the same machine: a slower or busier machine affects both
+//! about equally. Another kernel may not, so the report names that of the recorded run. Where etcd does different
+//! work, our CPU time is normalized by the generator's instead, which also ran on that machine.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -88,7 +88,7 @@ pub(crate) fn tolerance(metric: Metric) -> f64 {
 /// As [`fallen_behind`], and that.
 pub fn compare(path: &Path, nodes: usize, rows: &[Compared], goals: &[Goal]) -> anyhow::Result<()> {
     let fallen = fallen_behind(path, nodes, rows, goals)?;
-    ensure!(fallen.is_empty(), "fell behind:\n  {}", fallen.join("\n  "));
+    ensure!(fallen.is_empty(), "regressed:\n  {}", fallen.join("\n  "));
     Ok(())
 }
 
@@ -132,7 +132,7 @@ fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
     let row = rows.iter().find(|row| row.name == goal.row)?;
     let is_unlike = goal.metric == Metric::CpuUsPerOp && then < UNLIKE_WORK;
     let (then, now, yardstick) = match beside_the_generator(last, row) {
-        Some((then, now)) if is_unlike => (then, now, " by the generator's"),
+        Some((then, now)) if is_unlike => (then, now, " relative to the generator"),
         _ => (then, row.judged(goal.metric)?, ""),
     };
     let (least, most) = now.extremes();

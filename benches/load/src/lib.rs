@@ -1,14 +1,12 @@
-//! A load generator for plain etcd gRPC.
+//! Load generator for etcd's gRPC API.
 //!
-//! It starts our server and the real etcd in turn, workload by workload, as clusters of one or
-//! several members on fresh directories, puts the same load on both and compares what that cost:
-//! latency, the servers' CPU time and written bytes per operation, their memory. Ratios of figures
-//! taken side by side in one run are what counts; machines differ and are noisy.
+//! For each workload it starts our server and etcd in turn, as clusters of one or more members on fresh directories,
+//! applies the same load and compares latency, CPU time and bytes written per operation, and memory. Only ratios
+//! within one run are meaningful, because machines differ and are noisy.
 //!
-//! The way of a run: [`cli`] picks a [`plan`] or one workload; [`compare`] starts a [`cluster`] of
-//! [`server`]s for each side and round; a [`workload`] prepares it, opens a [`window`] and lets
-//! [`drive`] keep its clients busy over a [`client`], in [`turns`] where sizes are compared; [`report`] prints what came out.
-//! [`earlier`] or [`last`] tells what has fallen behind.
+//! A run: [`cli`] picks a [`plan`] or one workload; [`compare`] starts a [`cluster`] of [`server`]s for each side and
+//! round; a [`workload`] prepares it, opens a [`window`] and lets [`drive`] keep its clients busy over a [`client`], in
+//! [`turns`] where sizes are compared; [`report`] prints the results. [`earlier`] or [`last`] checks for regressions.
 
 pub mod cli;
 pub mod client;

@@ -1,4 +1,4 @@
-//! The `load` command; see the library.
+//! Entry point of the `load` command, the etcd load generator.
 
 use std::io::{Write as _, stderr, stdout};
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ fn main() -> ExitCode {
     match start(&cli) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Nothing is left to tell anybody when stderr is gone.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(stderr(), "load: {error:#}");
             ExitCode::FAILURE
         }

@@ -1,4 +1,4 @@
-//! What is measured, in which unit, and which direction is better.
+//! Benchmark metrics: their names, units, and whether higher or lower is better.
 
 use std::collections::BTreeMap;
 

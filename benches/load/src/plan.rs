@@ -1,5 +1,4 @@
-//! The fixed plans: the tables of one node and of several that the project measures itself by, and
-//! a quick look at whether the tool works.
+//! Benchmark plans: the workloads and goals for one member and for a cluster, the overload plan, and a smoke test.
 
 use crate::compare::Case;
 use crate::metric::Metric;

@@ -1,4 +1,4 @@
-//! Reads gRPC replies without decoding them.
+//! Streaming scanner for gRPC responses, which checks them without decoding the protobuf.
 //!
 //! A load generator that decodes every message pays as much as the server it measures. What it
 //! needs to know fits in an [`Outline`]: the revision in the header, the member that answered and,

@@ -1,4 +1,4 @@
-//! Turns compared rows into a table, Markdown and JSON.
+//! Benchmark report: renders the compared rows as plain text, Markdown and JSON.
 
 pub mod grid;
 mod json;

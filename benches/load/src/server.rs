@@ -1,4 +1,4 @@
-//! One member's process: its command line, its start, its end.
+//! Process of one etcd member under test: its arguments, startup and shutdown.
 
 mod ready;
 pub mod usage;

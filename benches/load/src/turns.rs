@@ -1,8 +1,8 @@
-//! Runs whose costs are compared with one another have the machine in turns.
+//! Time slicing of the runs of a sweep, so that their costs are comparable.
 //!
-//! A shared machine is half as fast again in one second as in another, for the same server under the same load. Runs that
-//! follow one another therefore differ by as much as the growth that a sweep is to tell. Runs that alternate several times a
-//! second meet the same machine.
+//! The speed of a shared machine varies by half from one second to the next, for the same server and load. Consecutive
+//! runs therefore differ by as much as the growth that a sweep measures. Runs that alternate several times a second see
+//! the same conditions.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The measured window: the accounts of the cluster and of the generator at both of its ends.
+//! Measurement window: resource counters of the cluster and the generator, sampled at its start and end.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The workloads, one file each, and what they have in common.
+//! Benchmark workloads, one file each, and their shared options.
 //!
 //! Each gets a [`Stage`] with a cluster on empty directories, prepares it, opens a window, runs, and
 //! returns one row for each of its phases. Checks stand beside the load: revisions must grow, counts must
@@ -31,25 +31,25 @@ use crate::metric::Row;
 /// How much traffic of which kind; every workload that loops over requests has these.
 #[derive(Debug, Clone, Args)]
 pub struct Traffic {
-    /// Clients, each with one request under way at a time
+    /// Number of clients, each with one request in flight
     #[arg(long, default_value_t = 1)]
     pub clients: usize,
     /// TCP connections the clients share; 0: one for every ten clients
     #[arg(long, default_value_t = 0)]
     pub connections: usize,
-    /// Members the clients talk to [default: the leader for one client, all for several]
+    /// Members that the clients connect to [default: the leader for one client, all for several]
     #[arg(long, value_enum)]
     pub connect: Option<Connect>,
     /// Requests to make [default: 10000 unless --seconds is given]
     #[arg(long)]
     pub total: Option<u64>,
-    /// Seconds to run; with --total, whichever is over first
+    /// Seconds to run; with --total, whichever limit is reached first
     #[arg(long)]
     pub seconds: Option<f64>,
     /// Bytes in each value
     #[arg(long, default_value_t = 256)]
     pub value_size: usize,
-    /// Another random value for each put, instead of the same for all: nothing compresses
+    /// Use a different random value for each put, so that nothing compresses
     #[arg(long)]
     pub distinct_values: bool,
     /// Number of different keys
@@ -58,10 +58,10 @@ pub struct Traffic {
     /// Visit the keys in order instead of at random
     #[arg(long)]
     pub sequential: bool,
-    /// What the keys and values are made from
+    /// Random seed for keys and values
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Requests before the window [default: as many as clients, but at least 100]
+    /// Number of warm-up requests [default: as many as clients, but at least 100]
     #[arg(long)]
     pub warmup: Option<u64>,
 }
@@ -128,7 +128,7 @@ pub enum Workload {
     Put(put::Put),
     /// Reads: single keys, or all of them with a limit or as a count
     Range(range::Range),
-    /// Transactions that put
+    /// Transactions of puts
     TxnPut(txn_put::TxnPut),
     /// Transactions that put or read a range with a limit
     TxnMixed(txn_mixed::TxnMixed),
@@ -136,15 +136,15 @@ pub enum Workload {
     Watch(watch::Watch),
     /// Many watchers on one key: the time from a put to its event
     WatchLatency(watch_latency::WatchLatency),
-    /// Keeping many leases alive
+    /// Keep-alives of many leases
     LeaseKeepalive(lease_keepalive::LeaseKeepalive),
-    /// Starting on an empty directory, then doing nothing
+    /// Startup time and idle memory on an empty directory
     Idle(idle::Idle),
     /// A million keys: load, restart, read the first ten, read all
     Million(million::Million),
-    /// Renewals, lists and reads beside many clients that put
+    /// Lease renewals, lists and gets while many clients write
     Crowd(crowd::Crowd),
-    /// Puts beside a compaction and beside a snapshot
+    /// Puts during a compaction and during a snapshot
     Upkeep(upkeep::Upkeep),
 }
 

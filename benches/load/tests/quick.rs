@@ -64,7 +64,7 @@ async fn a_build_that_needs_more_than_the_earlier_one_fails() {
     let (ended, told) = load(&etcd, &etcd, &arguments).await;
     let error = ended.expect_err(&told).to_string();
     assert!(
-        error.starts_with("fell behind:\n  idle, RSS MiB: "),
+        error.starts_with("regressed:\n  idle, RSS MiB: "),
         "{error}\n{told}"
     );
 }

@@ -1,4 +1,4 @@
-//! How many requests a loop makes, and until when.
+//! Request budget of a load loop: a request count, a deadline, or both.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};

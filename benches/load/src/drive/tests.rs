@@ -145,7 +145,7 @@ async fn a_revision_that_does_not_grow_is_a_wrong_answer() {
     assert_eq!((outcome.done, outcome.failed), (2, 1));
     assert_eq!(
         outcome.error.as_deref(),
-        Some("wrong answer: revision 3 after revision 3 (Greater)")
+        Some("unexpected response: revision 3 after revision 3 (Greater)")
     );
 }
 

@@ -74,7 +74,7 @@ async fn good_rounds_do_not_hide_a_drop() {
     let (_, verdict) = outcome(1, &[1.15, 1.4, 1.3, 0.9, 1.5, 1.3, 1.2], &[1.0]).await;
     assert_eq!(
         verdict.unwrap_err(),
-        "fell behind:\n  put, CPU us/op: 1.30x of the earlier build's"
+        "regressed:\n  put, CPU us/op: 1.30x of the earlier build's"
     );
 }
 
@@ -83,7 +83,7 @@ async fn a_rate_falls_behind_when_it_is_less_than_half() {
     assert_eq!(outcome(1, &[1.24; ROUNDS], &[0.51; ROUNDS]).await.1, Ok(()));
     assert_eq!(
         outcome(1, &[1.0], &[0.49; ROUNDS]).await.1.unwrap_err(),
-        "fell behind:\n  keys: load, ops/s: 0.49x of the earlier build's"
+        "regressed:\n  keys: load, ops/s: 0.49x of the earlier build's"
     );
 }
 

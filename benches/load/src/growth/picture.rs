@@ -1,4 +1,4 @@
-//! Two lines over logarithmic axes, as SVG.
+//! SVG line chart of a sweep: two series on logarithmic axes.
 
 use std::ops::Range;
 

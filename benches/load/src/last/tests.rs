@@ -90,7 +90,7 @@ fn work_of_another_kind_than_etcds_is_measured_by_the_generator() {
     // We got dearer, and etcd as well.
     assert_eq!(
         fallen(0.0007, 0.0007, Some(0.0007 / 2.6)).unwrap(),
-        "put, CPU us/op by the generator's: 2.00x before, at best 2.60x now"
+        "put, CPU us/op relative to the generator: 2.00x before, at best 2.60x now"
     );
     assert_eq!(
         fallen(0.0007, 0.0010, None).unwrap(),

@@ -1,4 +1,4 @@
-//! A table of text whose columns line up.
+//! Text table with aligned columns, rendered as plain text or Markdown.
 
 use std::io::Write;
 

@@ -1,4 +1,4 @@
-//! The report for programs: every run of every figure, with its median and ratio.
+//! JSON report: every round of every metric, with medians and ratios.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! Where, when and what was measured: a figure without these cannot be compared.
+//! Benchmark metadata: hardware, kernel, server versions and start time, without which results cannot be compared.
 
 use std::path::Path;
 
@@ -65,7 +65,7 @@ impl About {
         let members = match self.nodes {
             1 => "1".into(),
             nodes => format!(
-                "{nodes}; processor time, written bytes and memory are sums over all of them; one \
+                "{nodes}; CPU time, written bytes and memory are sums over all of them; one \
                  client alone is connected to the leader, several are spread evenly over all"
             ),
         };

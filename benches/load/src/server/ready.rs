@@ -1,4 +1,4 @@
-//! Asks a server over HTTP/1.1 whether it is there, with no client library's start-up in the way.
+//! Readiness probe over raw HTTP/1.1, so that no client library's startup is measured.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(1);
 /// Waits for the next look, or fails past the deadline.
 pub(super) async fn pause(deadline: Instant) -> anyhow::Result<()> {
     if Instant::now() > deadline {
-        bail!("the server is not ready in time");
+        bail!("timed out waiting for the server to become ready");
     }
     tokio::time::sleep(LOOK_EVERY).await;
     Ok(())

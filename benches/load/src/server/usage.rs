@@ -1,4 +1,4 @@
-//! What a process has used, from `/proc`.
+//! CPU time, RSS and bytes written of a process, read from `/proc`.
 
 use std::iter::Sum;
 use std::time::Duration;

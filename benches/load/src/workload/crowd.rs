@@ -1,5 +1,4 @@
-//! Some clients beside a crowd that writes: how long renewals, lists and reads of single keys take while
-//! the store is as busy as it can be.
+//! Mixed workload: the latency of lease renewals, lists and gets while many writers saturate the store.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -33,10 +32,10 @@ const CONNECTIONS_MAX: usize = 100;
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
 pub struct Crowd {
-    /// Clients that put
+    /// Number of writing clients
     #[arg(long, default_value_t = 1_000)]
     pub writers: usize,
-    /// Clients beside them: half of them renew leases, a quarter lists, a quarter reads single keys
+    /// Number of other clients: half renew leases, a quarter list, a quarter get single keys
     #[arg(long, default_value_t = 40)]
     pub others: usize,
     /// Number of different keys
@@ -45,7 +44,7 @@ pub struct Crowd {
     /// Entries in each list
     #[arg(long, default_value_t = 500)]
     pub limit: u64,
-    /// Be too many: put values of so many bytes on keys that the others do not read, and go on when refused
+    /// Overload mode: put values of this many bytes on keys that the others do not read, and continue when rejected
     #[arg(long, value_name = "BYTES")]
     pub overload: Option<usize>,
     /// Seconds to run
@@ -177,7 +176,7 @@ impl Others {
         };
         let (lists, gets) = (reads(self.limit), reads(0));
         if prepared.send(()).is_err() || may_go.await.is_err() {
-            bail!("the crowd went home");
+            bail!("writers stopped early");
         }
         let quota = Arc::new(Quota::new(self.budget));
         let (renewed, listed, got) = tokio::join!(

@@ -1,4 +1,4 @@
-//! Fills an empty store, and asks it for its revision.
+//! Workload setup: prefills an empty store with keys, and reads its current revision.
 
 use std::sync::Arc;
 

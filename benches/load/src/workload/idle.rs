@@ -1,4 +1,4 @@
-//! A start on an empty directory, then rest: time to listening and ready, memory.
+//! Idle workload: time from a start on an empty directory to listening and ready, and idle memory.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::metric::Row;
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
 pub struct Idle {
-    /// Seconds to rest before memory is read
+    /// Idle time before memory is read, in seconds
     #[arg(long, default_value_t = 2.0)]
     pub seconds: f64,
 }

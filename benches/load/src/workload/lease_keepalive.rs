@@ -1,4 +1,4 @@
-//! Keeping many leases alive, over streams that each take care of some of them.
+//! LeaseKeepAlive workload: many leases, renewed over several streams.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -20,10 +20,10 @@ const TTL: i64 = 3_600;
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
 pub struct LeaseKeepalive {
-    /// Leases, granted before the window
+    /// Number of leases, granted before the measurement
     #[arg(long, default_value_t = 10_000)]
     pub leases: u64,
-    /// Clients, each with a stream on which one request is under way at a time
+    /// Number of clients, each with a stream and one request in flight
     #[arg(long, default_value_t = 100)]
     pub clients: u64,
     /// TCP connections the clients share
@@ -107,7 +107,7 @@ impl Operation for Grants {
         if (reply.number(2), reply.number(3)) == (number + 1, TTL.cast_unsigned()) {
             return Ok(());
         }
-        Err(format!("lease {} was not granted as asked", number + 1))
+        Err(format!("lease {} was not granted as requested", number + 1))
     }
 }
 

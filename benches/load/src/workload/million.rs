@@ -1,5 +1,5 @@
-//! Many keys at once: how long they take to load, what a restart costs, and what reads of all of
-//! them cost: the first ten entries, everything in one reply, everything as a stream.
+//! Large key space workload: load time, restart cost, and ranges over all keys (the first ten entries, everything in
+//! one response, everything as a RangeStream).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,22 +26,22 @@ const LIMIT_BUDGET: Budget = Budget {
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
 pub struct Million {
-    /// Keys
+    /// Number of keys
     #[arg(long, default_value_t = 1_000_000)]
     pub keys: u64,
     /// Bytes in each value
     #[arg(long, default_value_t = 256)]
     pub value_size: usize,
-    /// Clients that load
+    /// Number of clients that load the keys
     #[arg(long, default_value_t = 1_000)]
     pub clients: usize,
     /// TCP connections they share
     #[arg(long, default_value_t = 100)]
     pub connections: usize,
-    /// Load in transactions of a hundred puts: faster, but another log to replay
+    /// Load in transactions of 100 puts; faster, but the restart replays a different WAL
     #[arg(long)]
     pub batch: bool,
-    /// How often everything is read in each way
+    /// Number of repetitions of each full range read
     #[arg(long, default_value_t = 3)]
     pub full_ranges: u64,
 }

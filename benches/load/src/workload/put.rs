@@ -1,4 +1,4 @@
-//! Puts of single keys.
+//! Put workload: writes of single keys.
 
 use bytes::Bytes;
 use clap::Args;
@@ -18,7 +18,7 @@ pub struct Put {
     /// How much of it.
     #[command(flatten)]
     pub traffic: Traffic,
-    /// Put every key once before.
+    /// Prefill the store with every key
     #[arg(long = "filled")]
     pub is_filled: bool,
 }

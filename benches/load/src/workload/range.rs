@@ -1,4 +1,4 @@
-//! Reads of single keys, and of all keys with a limit or as a count.
+//! Range workload: gets of single keys, and ranges over all keys with a limit or as a count.
 
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
@@ -30,10 +30,10 @@ pub struct Range {
     /// How much of it.
     #[command(flatten)]
     pub traffic: Traffic,
-    /// What the reads may see.
+    /// Consistency level of the reads
     #[arg(long, value_enum, default_value_t)]
     pub consistency: Consistency,
-    /// Read the whole key space, but return so many entries; 0: read single keys
+    /// Range over the whole key space with this limit; 0 gets single keys
     #[arg(long, default_value_t = 0)]
     pub limit: u64,
     /// Count the whole key space

@@ -1,4 +1,4 @@
-//! Where a workload runs, and the steps that workloads have in common.
+//! Execution context of a workload: its cluster, and the shared steps of prefill, warm-up and measurement.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +65,7 @@ impl Stage<'_> {
         let rest = self.comes_to_rest();
         tokio::time::timeout(REST_WITHIN, rest)
             .await
-            .context("the store goes on working after it was filled")?
+            .context("store did not become idle after the prefill")?
     }
 
     async fn comes_to_rest(&self) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! Transactions of one step each: a put, or a linearizable read of all keys with a limit.
+//! Mixed Txn workload: each transaction is one put, or one linearizable range over all keys with a limit.
 
 use bytes::Bytes;
 use clap::Args;

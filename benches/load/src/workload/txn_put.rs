@@ -1,4 +1,4 @@
-//! Transactions that put.
+//! Txn workload: transactions that consist of puts.
 
 use bytes::Bytes;
 use clap::Args;
@@ -18,7 +18,7 @@ pub struct TxnPut {
     /// How much of it.
     #[command(flatten)]
     pub traffic: Traffic,
-    /// Puts in each transaction, each of another key
+    /// Number of puts per transaction, each of a different key
     #[arg(long, default_value_t = 1)]
     pub txn_ops: u64,
 }

@@ -1,4 +1,4 @@
-//! What puts feel of the store's own work: of a compaction, and of a snapshot that somebody takes.
+//! Maintenance workload: put latency during a compaction and during a snapshot.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -30,10 +30,10 @@ pub struct Upkeep {
     /// Bytes in each value
     #[arg(long, default_value_t = 256)]
     pub value_size: usize,
-    /// Clients that put meanwhile
+    /// Number of concurrent writing clients
     #[arg(long, default_value_t = 100)]
     pub clients: usize,
-    /// Seconds of quiet to compare with
+    /// Duration of the baseline without compaction or snapshot, in seconds
     #[arg(long, default_value_t = 5.0)]
     pub seconds: f64,
 }

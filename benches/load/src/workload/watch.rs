@@ -1,5 +1,5 @@
-//! Many watchers on keys that clients change as fast as they can: events per second, and the
-//! server's CPU per event. The latencies in its row are those of the puts.
+//! Watch throughput workload: events per second and server CPU per event, with many watchers on keys that clients
+//! change as fast as they can. The latencies in its row are those of the puts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,34 +22,34 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
 pub struct Watch {
-    /// Watchers in all, spread over the streams and over the keys
+    /// Total number of watchers, spread over the streams and over the keys
     #[arg(long, default_value_t = 1_000)]
     pub watchers: u64,
     /// Watch streams
     #[arg(long, default_value_t = 100)]
     pub streams: u64,
-    /// Keys, changed one after the other
+    /// Number of watched keys, which are changed round-robin
     #[arg(long, default_value_t = 100)]
     pub key_space_size: u64,
-    /// Clients that put
+    /// Number of writing clients
     #[arg(long, default_value_t = 10)]
     pub clients: usize,
     /// TCP connections for the streams, and as many for the puts
     #[arg(long, default_value_t = 10)]
     pub connections: usize,
-    /// Puts in all
+    /// Total number of puts
     #[arg(long, default_value_t = 20_000)]
     pub total: u64,
     /// Bytes in each value
     #[arg(long, default_value_t = 256)]
     pub value_size: usize,
-    /// Keys in the store before, these among them
+    /// Number of keys to prefill, including the watched ones
     #[arg(long, default_value_t = 0)]
     pub filled: u64,
-    /// Watch the range of all that begins with a key, as Kubernetes does, instead of the key
+    /// Watch each key as a prefix, as Kubernetes does
     #[arg(long)]
     pub prefix: bool,
-    /// Ask for the pair that was there before, as Kubernetes does
+    /// Request the previous key-value pair with each event, as Kubernetes does
     #[arg(long)]
     pub prev_kv: bool,
 }

@@ -1,4 +1,4 @@
-//! Many watchers of one key, each on its own stream: the time from sending a put to its event.
+//! Watch latency workload: the time from sending a put to its event, with many watchers of one key, one stream each.
 //!
 //! One client puts. Event `n` of every stream belongs to put `n`, as nothing else changes the
 //! key, so nothing in the events needs decoding.
@@ -29,7 +29,7 @@ pub struct WatchLatency {
     /// TCP connections the streams share
     #[arg(long, default_value_t = 10)]
     pub connections: usize,
-    /// Puts in all
+    /// Total number of puts
     #[arg(long, default_value_t = 500)]
     pub total: u64,
     /// Puts per second; 0: the next put as soon as every watcher has the last one's event

@@ -1,4 +1,4 @@
-//! The least that makes a put durable: one sector, written past the page cache and synced.
+//! Minimal WAL of the `floor` server: one sector per put, written with `O_DIRECT` and synced.
 
 use std::fs::{File, OpenOptions};
 use std::io;

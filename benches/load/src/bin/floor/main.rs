@@ -1,10 +1,10 @@
-//! A server that stores nothing: what an answer costs before anybody has thought about it.
+//! `floor`: a no-op etcd server that stores nothing, as a lower bound for benchmarks.
 //!
-//! It speaks as much of etcd's API as the generator needs to put, get and watch, on tonic as it comes. Run in place of a
-//! store (`load table --ours target/dist/floor`) it shows how much of a figure is gRPC's own.
+//! It implements as much of etcd's API as the generator needs to put, get and watch, on unmodified tonic. Run in place
+//! of a store (`load table --ours target/dist/floor`), it shows how much of a result is the cost of gRPC.
 //!
-//! Of several members the first one leads, and [tells the others](relay) of each single put that it gets. With `--durable`
-//! each of them [writes a sector](log) for it. Nothing is batched, so both are floors for one client.
+//! In a cluster the first member leads, and [replicates](relay) each put to the others. With `--durable` every member
+//! [writes a sector](log) per put. Nothing is batched, so both are lower bounds only for a single client.
 
 mod log;
 mod relay;
@@ -39,7 +39,7 @@ const EVENTS_MAX: usize = 1 << 14;
 /// Members are numbered from here in the order of `--initial-cluster`.
 const LEADER: u64 = 1;
 
-const ABSENT: &str = "the floor has only what is measured on it";
+const ABSENT: &str = "not implemented by the floor server";
 
 /// Calls that nobody makes, as `async_trait` would write them.
 macro_rules! absent {

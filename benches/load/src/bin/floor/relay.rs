@@ -1,4 +1,4 @@
-//! The least that makes a put known to a quorum: it goes to each other member on a stream, and they say that it came.
+//! Minimal quorum replication of the `floor` server: each put is streamed to every follower, which acknowledges it.
 
 use std::sync::Arc;
 use std::time::Duration;
