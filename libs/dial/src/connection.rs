@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::Target;
-use crate::greeting::Greeting;
+use crate::preface::PrefaceDetector;
 
 /// How long one attempt to connect may take (gRPC's minimum).
 const ATTEMPT_MAX: Duration = Duration::from_secs(20);
@@ -85,7 +85,7 @@ async fn open(
         .initial_stream_window_size(1 << 20)
         .initial_connection_window_size(4 << 20);
     // The socket is used once: whoever asks again gets another connection.
-    let (stream, heard) = Greeting::new(socket.stream);
+    let (stream, heard) = PrefaceDetector::new(socket.stream);
     let socket_once = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_: http::Uri| {
         let mut slot = socket_once.lock().unwrap_or_else(PoisonError::into_inner);

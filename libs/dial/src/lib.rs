@@ -9,8 +9,8 @@
 //! the first of them for all. What fails is told in the words of Go's library.
 
 mod connection;
-mod greeting;
 pub mod http;
+mod preface;
 pub mod srv;
 mod target;
 

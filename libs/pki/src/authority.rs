@@ -9,11 +9,11 @@ use rcgen::{
 };
 
 use crate::ensure::Pair;
-use crate::inspect::Facts;
+use crate::inspect::CertificateInfo;
 use crate::{PkiError, files, leaf};
 
 /// How long an authority counts, as kubeadm has it.
-const LIFE: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+const VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// An authority that can sign.
 pub(crate) struct Authority {
@@ -33,7 +33,8 @@ pub(crate) fn ensure(
     let key = folder.join(format!("{stem}.key"));
     let (cert_pem, key_pem) = match (files::read(&cert)?, files::read(&key)?) {
         (Some(cert_pem), Some(key_pem)) => {
-            let facts = Facts::of(&cert_pem).map_err(|why| PkiError::malformed(&cert, why))?;
+            let facts =
+                CertificateInfo::of(&cert_pem).map_err(|why| PkiError::malformed(&cert, why))?;
             let pair = KeyPair::from_pem(&key_pem).map_err(|why| PkiError::malformed(&key, why))?;
             if !facts.is_authority {
                 return Err(PkiError::malformed(&cert, "not a CA certificate"));
@@ -94,8 +95,8 @@ fn make(key: &KeyPair, name: &str, now: SystemTime) -> Result<String, PkiError> 
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
-    params.not_before = (now - leaf::SLACK).into();
-    params.not_after = (now + LIFE).into();
+    params.not_before = (now - leaf::CLOCK_SKEW).into();
+    params.not_after = (now + VALIDITY).into();
     params.serial_number = Some(leaf::serial(name)?);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![

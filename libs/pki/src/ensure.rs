@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use rcgen::KeyPair;
 
-use crate::leaf::{self, Wanted};
+use crate::leaf::{self, CertificateSpec};
 use crate::{Names, PkiError, authority, files};
 
 /// A certificate and its key: where they lie, and what they are (PEM).
@@ -83,36 +83,36 @@ pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiE
     let ca = authority::ensure(folder, "ca", "kubernetes", now)?;
     let proxies = authority::ensure(folder, "front-proxy-ca", "front-proxy-ca", now)?;
     let store = authority::ensure(folder, "etcd/ca", "etcd-ca", now)?;
-    let client = |stem, common_name: &str, organization: &str| Wanted {
+    let client = |stem, common_name: &str, organization: &str| CertificateSpec {
         stem,
         common_name: common_name.into(),
         organization: (!organization.is_empty()).then(|| organization.into()),
         is_client: true,
-        ..Wanted::default()
+        ..CertificateSpec::default()
     };
-    let of_cluster = |wanted: Wanted| leaf::ensure(folder, &wanted, &ca, now);
-    let of_store = |wanted: Wanted| leaf::ensure(folder, &wanted, &store, now);
+    let of_cluster = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &ca, now);
+    let of_store = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &store, now);
 
     let (hosts, addresses) = names.of_api_server();
-    let api_server = of_cluster(Wanted {
+    let api_server = of_cluster(CertificateSpec {
         stem: "apiserver",
         common_name: "kube-apiserver".into(),
         hosts,
         addresses,
         is_server: true,
-        ..Wanted::default()
+        ..CertificateSpec::default()
     })?;
     let node = format!("system:node:{}", names.node);
     let (hosts, addresses) = names.of_store();
     // Members are clients of each other, and of themselves when they ask for their own health.
-    let member = |stem| Wanted {
+    let member = |stem| CertificateSpec {
         stem,
         common_name: names.node.clone(),
         hosts: hosts.clone(),
         addresses: addresses.clone(),
         is_server: true,
         is_client: true,
-        ..Wanted::default()
+        ..CertificateSpec::default()
     };
     let front_proxy = client("front-proxy-client", "front-proxy-client", "");
     Ok(Pki {
@@ -131,14 +131,14 @@ pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiE
         ))?,
         scheduler: of_cluster(client("scheduler", "system:kube-scheduler", ""))?,
         kubelet: of_cluster(client("kubelet", &node, "system:nodes"))?,
-        kubelet_server: of_cluster(Wanted {
+        kubelet_server: of_cluster(CertificateSpec {
             stem: "kubelet-server",
             common_name: node.clone(),
             organization: Some("system:nodes".into()),
             hosts: hosts.clone(),
             addresses: addresses.clone(),
             is_server: true,
-            ..Wanted::default()
+            ..CertificateSpec::default()
         })?,
         store_server: of_store(member("etcd/server"))?,
         store_peer: of_store(member("etcd/peer"))?,

@@ -9,7 +9,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 /// A certificate's facts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Facts {
+pub(crate) struct CertificateInfo {
     pub(crate) common_name: String,
     pub(crate) organization: Option<String>,
     /// Sorted.
@@ -23,7 +23,7 @@ pub(crate) struct Facts {
     pub(crate) public_key: Vec<u8>,
 }
 
-impl Facts {
+impl CertificateInfo {
     /// The facts of the first certificate in a PEM text; a text says why there are none.
     pub(crate) fn of(pem: &str) -> Result<Self, String> {
         parsed(pem, |certificate| {

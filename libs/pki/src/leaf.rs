@@ -11,17 +11,17 @@ use rcgen::{
 
 use crate::authority::Authority;
 use crate::ensure::Pair;
-use crate::inspect::{Facts, is_signed};
+use crate::inspect::{CertificateInfo, is_signed};
 use crate::{PkiError, files};
 
 /// How long a certificate of a server or client counts, as kubeadm has it.
-const LIFE: Duration = Duration::from_secs(365 * 24 * 3600);
+const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 /// By how much the clocks of machines may differ.
-pub(crate) const SLACK: Duration = Duration::from_secs(5 * 60);
+pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
 /// What a certificate is to say.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Wanted {
+pub(crate) struct CertificateSpec {
     /// The name of its files, without their ends, within the folder.
     pub(crate) stem: &'static str,
     pub(crate) common_name: String,
@@ -36,7 +36,7 @@ pub(crate) struct Wanted {
 /// comes to its end, or where another authority signed it.
 pub(crate) fn ensure(
     folder: &Path,
-    wanted: &Wanted,
+    wanted: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
 ) -> Result<Pair, PkiError> {
@@ -66,11 +66,11 @@ pub(crate) fn ensure(
 fn may_stay(
     cert: &str,
     key: &str,
-    wanted: &Wanted,
+    wanted: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
 ) -> bool {
-    let (Ok(facts), Ok(pair)) = (Facts::of(cert), KeyPair::from_pem(key)) else {
+    let (Ok(facts), Ok(pair)) = (CertificateInfo::of(cert), KeyPair::from_pem(key)) else {
         return false;
     };
     let mut hosts = wanted.hosts.clone();
@@ -87,7 +87,7 @@ fn may_stay(
 }
 
 fn make(
-    wanted: &Wanted,
+    wanted: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
 ) -> Result<(String, String), PkiError> {
@@ -99,8 +99,8 @@ fn make(
     }
     let name = &mut params.distinguished_name;
     name.push(DnType::CommonName, &wanted.common_name);
-    params.not_before = (now - SLACK).into();
-    params.not_after = (now + LIFE).into();
+    params.not_before = (now - CLOCK_SKEW).into();
+    params.not_after = (now + VALIDITY).into();
     params.serial_number = Some(serial(wanted.stem)?);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![

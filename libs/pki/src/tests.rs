@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, client::WebPkiServerVerifier};
 
-use crate::inspect::Facts;
+use crate::inspect::CertificateInfo;
 use crate::{Names, Pair, Pki, PkiError, ensure, kubeconfig};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -63,7 +63,7 @@ fn is_server(pair: &Pair, ca: &Pair, name: &str) -> bool {
 }
 
 fn subject(pair: &Pair) -> (String, Option<String>) {
-    let facts = Facts::of(&pair.cert_pem).unwrap();
+    let facts = CertificateInfo::of(&pair.cert_pem).unwrap();
     (facts.common_name, facts.organization)
 }
 
@@ -180,7 +180,7 @@ fn authorities_keep_their_key_when_renewed() {
     let later = ensure(folder.path(), &names(), now() + 8 * 365 * DAY).unwrap();
     assert_ne!(first.ca.cert_pem, later.ca.cert_pem);
     assert_eq!(first.ca.key_pem, later.ca.key_pem);
-    let facts = |pair: &Pair| Facts::of(&pair.cert_pem).unwrap();
+    let facts = |pair: &Pair| CertificateInfo::of(&pair.cert_pem).unwrap();
     assert_eq!(facts(&first.ca).public_key, facts(&later.ca).public_key);
     assert_eq!(facts(&first.ca).common_name, facts(&later.ca).common_name);
 }
@@ -219,10 +219,7 @@ fn damaged_leaves_are_made_again_but_authorities_never() {
     assert!(matches!(why, PkiError::Malformed { .. }), "{why}");
     fs::copy(&first.admin.cert, &first.ca.cert).unwrap();
     let why = ensure(folder.path(), &names(), now()).unwrap_err();
-    assert!(
-        why.to_string()
-            .ends_with("not a CA certificate")
-    );
+    assert!(why.to_string().ends_with("not a CA certificate"));
     fs::write(&first.ca.cert, &first.ca.cert_pem).unwrap();
     fs::remove_file(&first.ca.key).unwrap();
     let why = ensure(folder.path(), &names(), now()).unwrap_err();

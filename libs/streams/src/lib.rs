@@ -31,7 +31,7 @@
 //!             Ok(_) => End::Exited(0),
 //!             Err(why) => End::Failed(format!("error executing command in container: {why}")),
 //!         };
-//!         session.ending.tell(end).await;
+//!         session.ending.finish(end).await;
 //!     });
 //!     response
 //! }
@@ -42,6 +42,7 @@
 //! [`server::Forward`] per connection: copy its `data` both ways, write what went wrong to its `errors`.
 
 pub mod client;
+mod deprecated;
 mod pipe;
 mod relay;
 pub mod server;

@@ -5,7 +5,7 @@
 //!                 ▲ Room: bytes that wait        ▲ Room: bytes that wait
 //! ```
 //!
-//! - What waits in either direction has one bound for all streams of a connection ([`Room`]). Who reads
+//! - What waits in either direction has one bound for all streams of a connection ([`ByteBudget`]). Who reads
 //!   nothing stops the whole connection in the end, since nothing else tells the other side to wait.
 //! - Dropping a [`Writer`] ends its stream, as closing a file does.
 
@@ -21,19 +21,19 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::PollSemaphore;
 
 /// Most that is sent or passed on at once, in bytes. Go's `io.Copy` takes as much.
-pub(crate) const PIECE: usize = 32 * 1024;
+pub(crate) const CHUNK_SIZE: usize = 32 * 1024;
 
 /// What a piece takes besides its bytes, about.
 const OVERHEAD: usize = 128;
 
 /// Room for bytes on their way in one direction of a connection.
 #[derive(Clone, Debug)]
-pub(crate) struct Room {
+pub(crate) struct ByteBudget {
     left: Arc<Semaphore>,
     size: usize,
 }
 
-impl Room {
+impl ByteBudget {
     /// For as many bytes.
     pub(crate) fn new(size: usize) -> Self {
         Self {
@@ -65,7 +65,7 @@ impl Room {
     }
 }
 
-/// A queue whose bound is elsewhere: what is put into it has taken [`Room`] before.
+/// A queue whose bound is elsewhere: what is put into it has taken [`ByteBudget`] before.
 #[expect(
     clippy::disallowed_methods,
     reason = "bounded by bytes, not by the number of chunks"
@@ -86,7 +86,7 @@ pub(crate) struct Inlet(mpsc::UnboundedSender<Piece>);
 
 impl Inlet {
     /// Passes bytes on, once there is room. They are lost if nobody reads them.
-    pub(crate) async fn put(&self, bytes: Bytes, room: &Room) {
+    pub(crate) async fn put(&self, bytes: Bytes, room: &ByteBudget) {
         if bytes.is_empty() || self.0.is_closed() {
             return;
         }
@@ -173,7 +173,7 @@ pub struct Writer {
     stream: u32,
     items: mpsc::UnboundedSender<Item>,
     room: PollSemaphore,
-    size: Room,
+    size: ByteBudget,
     is_reset: Arc<AtomicBool>,
     is_ended: bool,
 }
@@ -191,7 +191,7 @@ impl Writer {
     pub(crate) fn new(
         stream: u32,
         items: mpsc::UnboundedSender<Item>,
-        room: &Room,
+        room: &ByteBudget,
         is_reset: Arc<AtomicBool>,
     ) -> Self {
         Self {
@@ -225,7 +225,7 @@ impl AsyncWrite for Writer {
         if self.is_ended || self.is_reset.load(Ordering::Acquire) {
             return broken();
         }
-        let bytes = &bytes[..bytes.len().min(PIECE)];
+        let bytes = &bytes[..bytes.len().min(CHUNK_SIZE)];
         let cost = self.size.cost(bytes.len());
         let Some(room) = ready!(self.room.poll_acquire_many(cx, cost)) else {
             return broken();

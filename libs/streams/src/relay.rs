@@ -37,7 +37,7 @@ pub async fn relay(session: Session, command: Command) {
     let running = async {
         let written = pass(output, stdout);
         let (end, (), ()) = tokio::join!(ended.wait(), written, pass(complaints, stderr));
-        ending.tell(end).await;
+        ending.finish(end).await;
     };
     tokio::select! {
         () = running => {}

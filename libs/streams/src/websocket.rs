@@ -26,7 +26,7 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message, Role, WebSoc
 use tokio_tungstenite::tungstenite::{Error, Utf8Bytes};
 use tokio_util::sync::CancellationToken;
 
-use crate::pipe::{Duplex, Inlet, Item, PIECE, Reader, Room, Writer, queue};
+use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Inlet, Item, Reader, Writer, queue};
 
 /// The longest message that is read, in bytes; upstream's.
 const MESSAGE_MAX: usize = 32 * 1024 * 1024;
@@ -76,7 +76,7 @@ impl Channels {
         T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let (items, queue) = queue();
-        let (outgoing, gone) = (Room::new(WAITING), CancellationToken::new());
+        let (outgoing, gone) = (ByteBudget::new(WAITING), CancellationToken::new());
         let is_reset = Arc::new(AtomicBool::new(false));
         let (inlets, channels): (Vec<_>, Vec<_>) = (0..count)
             .map(|channel| {
@@ -137,7 +137,7 @@ async fn read<T>(
 ) where
     T: AsyncRead + AsyncWrite + Unpin,
 {
-    let room = Room::new(WAITING);
+    let room = ByteBudget::new(WAITING);
     while let Some(message) = stream.next().await {
         let mut bytes = match message {
             Ok(Message::Binary(bytes)) => bytes,
@@ -278,7 +278,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Tunnel<T> {
     ) -> Poll<io::Result<usize>> {
         let mut socket = Pin::new(&mut self.socket);
         ready!(socket.as_mut().poll_ready(cx)).map_err(broken)?;
-        let bytes = &bytes[..bytes.len().min(PIECE)];
+        let bytes = &bytes[..bytes.len().min(CHUNK_SIZE)];
         let message = Message::Binary(Bytes::copy_from_slice(bytes));
         socket.start_send(message).map_err(broken)?;
         Poll::Ready(Ok(bytes.len()))

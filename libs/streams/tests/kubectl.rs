@@ -103,7 +103,7 @@ async fn run(mut session: Session, command: &[String]) {
         _ => end = End::Failed("no such command".to_owned()),
     }
     drop((session.stdout, session.stderr));
-    session.ending.tell(end).await;
+    session.ending.finish(end).await;
 }
 
 /// Port 80 says what it hears, in capitals; others are closed.

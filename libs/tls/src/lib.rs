@@ -13,7 +13,6 @@
 //! - Cipher suites have Go's names ([`suites`]).
 //! - [`self_signed`] makes what `--auto-tls` asks for.
 
-mod asked;
 mod chain;
 mod client;
 mod curves;
@@ -21,6 +20,7 @@ mod error;
 mod files;
 mod keys;
 mod names;
+mod optional_client_cert;
 mod p521;
 mod revoked;
 pub mod self_signed;

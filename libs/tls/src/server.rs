@@ -10,16 +10,16 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-use crate::asked::Asked;
 use crate::keys::Keys;
 use crate::names::{Names, common_name};
+use crate::optional_client_cert::OptionalClientCert;
 use crate::revoked::Revoked;
 use crate::suites::{provider, versions};
 use crate::verify::Clients;
 use crate::{Error, Rejected, Settings};
 
 /// How long a handshake may take; etcd gives as long.
-const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What is spoken inside.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
@@ -76,7 +76,7 @@ impl Server {
         let keys = Keys::open(&settings.cert, &settings.key, provider.clone())?;
         let mut config = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&versions(settings))?
-            .with_client_cert_verifier(Arc::new(Asked(provider)))
+            .with_client_cert_verifier(Arc::new(OptionalClientCert(provider)))
             .with_cert_resolver(keys);
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).to_vec();
         Ok(Self {
@@ -99,7 +99,7 @@ impl Server {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let shaking = timeout(HANDSHAKE_WITHIN, self.acceptor.accept(socket));
+        let shaking = timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(socket));
         let stream = shaking
             .await
             .map_err(|_| Rejected::Timeout)?

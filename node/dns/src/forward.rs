@@ -28,9 +28,9 @@ pub(crate) use exchange::PAYLOAD;
 use resolv::Servers;
 
 /// Questions on their way at the same time; more are answered with a failure.
-const MOST: usize = 1000;
+const MAX_IN_FLIGHT: usize = 1000;
 /// How long one server has for an answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Completes "failed to".
 const FORWARD: &str = "forward a DNS query";
 
@@ -81,7 +81,7 @@ impl Forwarder {
     }
 
     /// Answers a question, from the cache or by asking.
-    pub(crate) async fn ask(self: &Arc<Self>, query: &Query, signed: bool) -> Reply {
+    pub(crate) async fn resolve(self: &Arc<Self>, query: &Query, signed: bool) -> Reply {
         let mut query = query.clone();
         query.name = query.name.to_lowercase();
         let question = (query, signed);
@@ -92,7 +92,7 @@ impl Forwarder {
             let mut asking = self.asking.lock();
             if let Some(shared) = asking.get(&question) {
                 shared.clone()
-            } else if asking.len() >= MOST {
+            } else if asking.len() >= MAX_IN_FLIGHT {
                 return Reply::of(ResponseCode::ServFail);
             } else {
                 let (this, own) = (self.clone(), question.clone());
@@ -126,7 +126,7 @@ impl Forwarder {
                 break;
             };
             let asked = exchange::exchange(servers[index], query, *signed);
-            match tokio::time::timeout(PATIENCE, asked).await {
+            match tokio::time::timeout(UPSTREAM_TIMEOUT, asked).await {
                 Ok(Ok(reply)) => {
                     self.failures.clear(FORWARD, servers[index]);
                     let failed =

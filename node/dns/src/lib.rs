@@ -8,8 +8,8 @@
 //! The records are those of Kubernetes' DNS specification 1.1.0, with the times and odd names of CoreDNS, which
 //! clients are used to. Answers come from memory; nothing is asked of the API server for a query.
 
-mod facts;
 mod forward;
+mod model;
 mod publish;
 mod serve;
 mod source;

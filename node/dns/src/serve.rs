@@ -20,9 +20,9 @@ use crate::source::Source;
 use crate::zone::{Answer, alias};
 
 /// How long a connection over TCP may be silent.
-const SILENCE: Duration = Duration::from_secs(10);
+const TCP_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Answers that wait for a slow client.
-const WAITING: usize = 16;
+const RESPONSE_BUFFER: usize = 16;
 /// Names that stand for names of the cluster that stand for others, and so on.
 const DEPTH: usize = 8;
 
@@ -47,7 +47,7 @@ pub(crate) async fn start(
     };
     let mut server = Server::new(Handler { source, forwarder });
     server.register_socket(udp);
-    server.register_listener(tcp, SILENCE, WAITING);
+    server.register_listener(tcp, TCP_IDLE_TIMEOUT, RESPONSE_BUFFER);
     Ok((server, ports))
 }
 
@@ -155,7 +155,7 @@ impl Handler {
             }
             query.name = target;
         }
-        let mut reply = self.forwarder.ask(&query, signed).await;
+        let mut reply = self.forwarder.resolve(&query, signed).await;
         if !answers.is_empty() {
             // The alias is true even if nobody knows where it leads.
             if reply.code != ResponseCode::NXDomain {

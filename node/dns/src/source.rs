@@ -11,7 +11,7 @@ use parking_lot::RwLock;
 use reconcile::informer::{self, Change, Key, Store};
 use tokio::sync::Notify;
 
-use crate::facts::{Service, Slice};
+use crate::model::{Service, Slice};
 use crate::publish;
 use crate::zone::Zone;
 
@@ -83,7 +83,7 @@ impl Source {
             Change::Synced => return,
         };
         self.zone.write().set_service(&key, service);
-        self.tell(&key);
+        self.update_zone(&key);
     }
 
     fn slice(&self, change: Change<Slice>) {
@@ -98,10 +98,10 @@ impl Source {
         };
         let content = there.then(|| slice.clone());
         self.zone.write().set_slice(&service, &key.name, content);
-        self.tell(&service);
+        self.update_zone(&service);
     }
 
-    fn tell(&self, service: &Key) {
+    fn update_zone(&self, service: &Key) {
         if service.namespace == publish::NAMESPACE && service.name == publish::NAME {
             self.published.notify_one();
         }

@@ -20,7 +20,7 @@ use hickory_server::proto::rr::rdata::{CNAME, NS, PTR, SOA, SRV, TXT};
 use hickory_server::proto::rr::{Name, RData, Record, RecordType};
 use reconcile::informer::Key;
 
-use crate::facts::{Port, Service, Slice, undashed};
+use crate::model::{Port, Service, Slice, undashed};
 
 /// How long clients may keep an answer, or that there is none; as kubeadm configures CoreDNS.
 const TTL: u32 = 30;

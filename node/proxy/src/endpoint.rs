@@ -87,7 +87,7 @@ impl Endpoint {
 
 /// Where this node is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct NodeTopology {
     pub(crate) node: String,
     /// By its label `topology.kubernetes.io/zone`; may be empty.
     pub(crate) zone: String,
@@ -111,7 +111,7 @@ pub(crate) struct Choice {
 pub(crate) fn choose<'a>(
     slices: impl IntoIterator<Item = &'a Slice>,
     port: &Port,
-    place: &Place,
+    place: &NodeTopology,
     ipv6: bool,
 ) -> Choice {
     let mut all: BTreeMap<SocketAddr, &Endpoint> = BTreeMap::new();
@@ -168,7 +168,7 @@ pub(crate) fn choose<'a>(
 /// Which ready endpoints are meant for this node: hints count if every endpoint has them and one means us.
 fn hints<'a>(
     ready: impl Iterator<Item = &'a Endpoint> + Clone,
-    place: &Place,
+    place: &NodeTopology,
 ) -> impl Fn(&Endpoint) -> bool {
     let count = |hints: fn(&Endpoint) -> &Vec<String>, own: &String| {
         ready.clone().all(|one| !hints(one).is_empty())
@@ -187,7 +187,7 @@ fn hints<'a>(
 pub(crate) fn count_here<'a>(
     service: &Service,
     slices: impl IntoIterator<Item = &'a Slice> + Clone,
-    place: &Place,
+    place: &NodeTopology,
 ) -> usize {
     let mut found: Vec<IpAddr> = slices
         .into_iter()

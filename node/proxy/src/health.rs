@@ -19,8 +19,8 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::endpoint::{Place, count_here};
-use crate::source::Facts;
+use crate::endpoint::{NodeTopology, count_here};
+use crate::source::ServiceInputs;
 
 const WEIGHT: HeaderName = HeaderName::from_static("x-load-balancing-endpoint-weight");
 
@@ -49,7 +49,12 @@ impl Default for Health {
 
 impl Health {
     /// Takes news of Services; `whole` if they are all there are.
-    pub(crate) fn update(&self, facts: &BTreeMap<Key, Facts>, place: &Place, whole: bool) {
+    pub(crate) fn update(
+        &self,
+        facts: &BTreeMap<Key, ServiceInputs>,
+        place: &NodeTopology,
+        whole: bool,
+    ) {
         self.ports.send_if_modified(|ports| {
             let before: Vec<u16> = ports.keys().copied().collect();
             let told = |service: &Key| facts.contains_key(service);

@@ -29,7 +29,7 @@ use nftables::{Batch, Family, Prefix, Table};
 use reconcile::{Error, Loop, run::until};
 use tokio_util::sync::CancellationToken;
 
-use crate::endpoint::Place;
+use crate::endpoint::NodeTopology;
 use crate::health::Health;
 use crate::rules::Settings;
 use crate::source::Source;
@@ -57,7 +57,7 @@ impl Loop for Proxy {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         host::prepare();
         let settings = Settings {
-            place: Place {
+            place: NodeTopology {
                 node: self.node.clone(),
                 zone: String::new(),
             },

@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// When routes are tried again that the kernel refused: a link may have been down.
-const RETRY: Duration = Duration::from_secs(15);
+const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Networks of pods, and the address of the node that has them.
 pub(crate) type Routes = BTreeMap<Prefix, IpAddr>;
@@ -51,7 +51,7 @@ pub(crate) async fn ipv4_gateways() -> std::io::Result<BTreeSet<Ipv4Addr>> {
 
 /// What counts of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Home {
+struct NodeNetwork {
     addresses: Vec<IpAddr>,
     pods: Vec<Prefix>,
 }
@@ -70,7 +70,7 @@ impl Loop for PodRoutes {
             Api::<Node>::all(client),
             informer::config(),
             nodes.clone(),
-            Home::of,
+            NodeNetwork::of,
             |_| changed.notify_one(),
         );
         let keeping = async {
@@ -86,7 +86,7 @@ impl Loop for PodRoutes {
                 }
                 tokio::select! {
                     () = changed.notified() => {}
-                    () = tokio::time::sleep(RETRY), if done.is_err() => {}
+                    () = tokio::time::sleep(RETRY_INTERVAL), if done.is_err() => {}
                 }
             }
         };
@@ -100,7 +100,7 @@ impl Loop for PodRoutes {
     }
 }
 
-impl Home {
+impl NodeNetwork {
     fn of(node: Node) -> Self {
         let spec = node.spec.unwrap_or_default();
         let pods = spec
@@ -125,7 +125,7 @@ impl Home {
 }
 
 /// The routes that a node needs.
-fn wanted<'a>(own: &str, nodes: impl Iterator<Item = (&'a Key, &'a Home)>) -> Routes {
+fn wanted<'a>(own: &str, nodes: impl Iterator<Item = (&'a Key, &'a NodeNetwork)>) -> Routes {
     let others = nodes.filter(|(key, _)| key.name != own);
     others
         .flat_map(|(_, home)| home.pods.iter().map(move |pods| (pods, home)))

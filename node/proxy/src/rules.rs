@@ -18,14 +18,14 @@ use std::net::{IpAddr, SocketAddr};
 
 use nftables::{Data, Element, Field, Prefix, Rule, Set, SetUse, Type, UDP, Value, Verdict};
 
-use crate::endpoint::{Choice, Place, Slice, choose};
+use crate::endpoint::{Choice, NodeTopology, Slice, choose};
 use crate::service::{Port, Service};
 use crate::table::{MASQUERADE, Map, REJECT};
 
 /// What holds for all Services on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Settings {
-    pub(crate) place: Place,
+    pub(crate) place: NodeTopology,
     /// Where pods have their addresses. Who comes from elsewhere is masqueraded.
     pub(crate) pods: Vec<Prefix>,
     /// Masquerade also pods.
@@ -43,7 +43,7 @@ pub(crate) struct Entry {
 
 /// All that a Service needs in the table of one family.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Part {
+pub(crate) struct ServiceRules {
     pub(crate) chains: BTreeMap<String, Vec<Rule>>,
     /// The clients that keep their endpoint.
     pub(crate) memories: BTreeMap<String, Set>,
@@ -62,8 +62,8 @@ pub(crate) fn part<'a>(
     slices: impl IntoIterator<Item = &'a Slice> + Clone,
     settings: &Settings,
     ipv6: bool,
-) -> Part {
-    let mut part = Part::default();
+) -> ServiceRules {
+    let mut part = ServiceRules::default();
     for port in &service.ports {
         let choice = choose(slices.clone(), port, &settings.place, ipv6);
         let one = OnePort {
@@ -103,7 +103,7 @@ struct OnePort<'a> {
 }
 
 impl OnePort<'_> {
-    fn write(&self, part: &mut Part) {
+    fn write(&self, part: &mut ServiceRules) {
         let ours = |ips: &[IpAddr]| -> Vec<IpAddr> {
             ips.iter()
                 .filter(|ip| ip.is_ipv6() == self.ipv6)
@@ -178,7 +178,7 @@ impl OnePort<'_> {
         }
     }
 
-    fn lead(&self, part: &mut Part, map: Map, ips: &[IpAddr], verdict: &Verdict) {
+    fn lead(&self, part: &mut ServiceRules, map: Map, ips: &[IpAddr], verdict: &Verdict) {
         for ip in ips {
             let key = (*ip, self.port.protocol, self.port.port).into();
             let entry = Entry { map, key };
@@ -186,7 +186,7 @@ impl OnePort<'_> {
         }
     }
 
-    fn lead_port(&self, part: &mut Part, map: Map, verdict: &Verdict) {
+    fn lead_port(&self, part: &mut ServiceRules, map: Map, verdict: &Verdict) {
         if let Some(port) = self.port.node_port {
             let key = (self.port.protocol, port).into();
             let entry = Entry { map, key };
@@ -195,7 +195,7 @@ impl OnePort<'_> {
     }
 
     /// The chain that spreads over endpoints of this node, or of all.
-    fn policy(&self, part: &mut Part, local: bool) -> String {
+    fn policy(&self, part: &mut ServiceRules, local: bool) -> String {
         let (kind, targets) = if local {
             ("local", &self.choice.local)
         } else {
@@ -211,7 +211,7 @@ impl OnePort<'_> {
         chain
     }
 
-    fn external(&self, part: &mut Part) -> String {
+    fn external(&self, part: &mut ServiceRules) -> String {
         let mut rules = Vec::new();
         if self.service.external_local {
             if !self.choice.cluster.is_empty() {
@@ -244,7 +244,7 @@ impl OnePort<'_> {
         chain
     }
 
-    fn firewall(&self, part: &mut Part, balancers: &[IpAddr]) {
+    fn firewall(&self, part: &mut ServiceRules, balancers: &[IpAddr]) {
         let ranges = &self.service.source_ranges;
         if ranges.is_empty() || balancers.is_empty() {
             return;
@@ -257,7 +257,7 @@ impl OnePort<'_> {
         self.lead(part, Map::FirewallIps, balancers, &Verdict::Goto(chain));
     }
 
-    fn datagrams<'a>(&self, part: &mut Part, ips: impl Iterator<Item = &'a IpAddr>) {
+    fn datagrams<'a>(&self, part: &mut ServiceRules, ips: impl Iterator<Item = &'a IpAddr>) {
         if self.port.protocol != UDP {
             return;
         }

@@ -24,16 +24,16 @@ pub(crate) struct Source {
     services: Store<Service>,
     slices: Store<Slice>,
     nodes: Store<Option<String>>,
-    known: Mutex<Known>,
+    known: Mutex<SourceState>,
     /// Something has changed.
     pub(crate) changed: Notify,
 }
 
 /// What is known of a Service: itself, unless it is gone, and its slices.
-pub(crate) type Facts = (Option<Arc<Service>>, Vec<Arc<Slice>>);
+pub(crate) type ServiceInputs = (Option<Arc<Service>>, Vec<Arc<Slice>>);
 
 #[derive(Default)]
-struct Known {
+struct SourceState {
     services: BTreeMap<Key, Arc<Service>>,
     /// By Service, then by the name of the slice.
     slices: BTreeMap<Key, BTreeMap<String, Arc<Slice>>>,
@@ -84,14 +84,14 @@ impl Source {
     }
 
     /// The Services that have changed since the last call, with all that is known of them.
-    pub(crate) fn take(&self) -> BTreeMap<Key, Facts> {
+    pub(crate) fn take(&self) -> BTreeMap<Key, ServiceInputs> {
         let mut known = self.known.lock();
         let dirty = std::mem::take(&mut known.dirty);
         dirty.into_iter().map(|key| known.facts(key)).collect()
     }
 
     /// All Services; their changes count as taken.
-    pub(crate) fn all(&self) -> BTreeMap<Key, Facts> {
+    pub(crate) fn all(&self) -> BTreeMap<Key, ServiceInputs> {
         let mut known = self.known.lock();
         known.dirty.clear();
         let keys: Vec<Key> = known.services.keys().cloned().collect();
@@ -154,8 +154,8 @@ impl Source {
     }
 }
 
-impl Known {
-    fn facts(&self, key: Key) -> (Key, Facts) {
+impl SourceState {
+    fn facts(&self, key: Key) -> (Key, ServiceInputs) {
         let service = self.services.get(&key).cloned();
         let slices = self.slices.get(&key);
         let slices = slices.map(|slices| slices.values().cloned().collect());

@@ -13,16 +13,16 @@ use tokio::time::Instant;
 
 use crate::flows;
 use crate::health::Health;
-use crate::rules::{Part, Settings, part};
-use crate::source::{Facts, Source};
+use crate::rules::{ServiceRules, Settings, part};
+use crate::source::{ServiceInputs, Source};
 use crate::table::State;
 
 /// When chains go that have become empty; see [`State::sweep`].
-const SWEEP: Duration = Duration::from_secs(5);
+const SWEEP_DELAY: Duration = Duration::from_secs(5);
 /// When a refused change is tried again.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// How often it is looked whether the tables are still there: `nft flush ruleset` takes them, too.
-const LOOK: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the tables for as long as it is polled.
 pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) {
@@ -35,7 +35,7 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
     let failures = reconcile::FailureLog::default();
     let mut first = true;
     let mut whole = true;
-    let mut next = Instant::now() + LOOK;
+    let mut next = Instant::now() + CHECK_INTERVAL;
     loop {
         let zone = source.zone();
         whole |= zone != settings.place.zone;
@@ -62,19 +62,19 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
         whole = refused;
         health.written(!refused);
         let pause = if refused {
-            RETRY
+            RETRY_INTERVAL
         } else if states.iter().any(State::has_retired) {
-            SWEEP
+            SWEEP_DELAY
         } else {
-            LOOK
+            CHECK_INTERVAL
         };
         next = next.min(Instant::now() + pause);
         tokio::select! {
             () = source.changed.notified() => {}
             () = tokio::time::sleep_until(next) => {
-                next = Instant::now() + LOOK;
+                next = Instant::now() + CHECK_INTERVAL;
                 for state in &mut states {
-                    whole |= !look(state).await;
+                    whole |= !sweep_and_check(state).await;
                 }
             }
         }
@@ -84,7 +84,7 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
 /// Brings one table to these facts; `whole` if they are all there are.
 async fn write(
     state: &mut State,
-    facts: &BTreeMap<Key, Facts>,
+    facts: &BTreeMap<Key, ServiceInputs>,
     settings: &Settings,
     whole: bool,
 ) -> Result<(), nftables::Error> {
@@ -104,20 +104,26 @@ async fn write(
     Ok(())
 }
 
-fn parts(facts: &BTreeMap<Key, Facts>, settings: &Settings, ipv6: bool) -> BTreeMap<String, Part> {
-    let one = |(key, (service, slices)): (&Key, &Facts)| {
+fn parts(
+    facts: &BTreeMap<Key, ServiceInputs>,
+    settings: &Settings,
+    ipv6: bool,
+) -> BTreeMap<String, ServiceRules> {
+    let one = |(key, (service, slices)): (&Key, &ServiceInputs)| {
         let name = format!("{}/{}", key.namespace, key.name);
         let slices = slices.iter().map(std::convert::AsRef::as_ref);
-        let part = service.as_ref().map_or_else(Part::default, |service| {
-            part(&name, service, slices, settings, ipv6)
-        });
+        let part = service
+            .as_ref()
+            .map_or_else(ServiceRules::default, |service| {
+                part(&name, service, slices, settings, ipv6)
+            });
         (name, part)
     };
     facts.iter().map(one).collect()
 }
 
 /// Removes empty chains, and tells whether the table is still there.
-async fn look(state: &mut State) -> bool {
+async fn sweep_and_check(state: &mut State) -> bool {
     let table = state.table().clone();
     let there = blocking(move || nftables::exists(&table)).await;
     if !there.is_ok_and(|there| there) {

@@ -19,7 +19,7 @@ use nftables::{
     Batch, Chain, Data, Element, Family, Field, Hook, Prefix, Rule, Set, Table, Type, priority,
 };
 
-use crate::rules::{Datagrams, Entry, Part, Settings};
+use crate::rules::{Datagrams, Entry, ServiceRules, Settings};
 
 /// The name of the tables.
 pub(crate) const NAME: &str = "kube-proxy";
@@ -89,7 +89,7 @@ pub(crate) struct State {
     table: Table,
     ipv6: bool,
     settings: Settings,
-    parts: BTreeMap<Owner, Part>,
+    parts: BTreeMap<Owner, ServiceRules>,
     claims: BTreeMap<Entry, BTreeMap<Owner, Option<Data>>>,
     /// Empty chains that are still there: before Linux 6.2 a chain counts as used for a while after the last
     /// element that led to it.
@@ -119,7 +119,11 @@ impl State {
     }
 
     /// The whole table with these parts and no others, in place of whatever is there.
-    pub(crate) fn reset(&mut self, settings: Settings, parts: BTreeMap<Owner, Part>) -> Batch {
+    pub(crate) fn reset(
+        &mut self,
+        settings: Settings,
+        parts: BTreeMap<Owner, ServiceRules>,
+    ) -> Batch {
         *self = Self::new(self.ipv6, settings);
         let mut batch = Batch::default();
         batch.replace_table(&self.table);
@@ -129,7 +133,7 @@ impl State {
     }
 
     /// From what is to these parts; an empty part removes a Service.
-    pub(crate) fn change(&mut self, parts: BTreeMap<Owner, Part>) -> Batch {
+    pub(crate) fn change(&mut self, parts: BTreeMap<Owner, ServiceRules>) -> Batch {
         let mut batch = Batch::default();
         self.write(&mut batch, parts);
         batch
@@ -156,7 +160,7 @@ impl State {
     }
 
     /// Whether these parts change that.
-    pub(crate) fn changes_datagrams(&self, parts: &BTreeMap<Owner, Part>) -> bool {
+    pub(crate) fn changes_datagrams(&self, parts: &BTreeMap<Owner, ServiceRules>) -> bool {
         let known = |owner| self.parts.get(owner).map(|part| &part.datagrams);
         let none = Datagrams::new();
         parts
@@ -165,7 +169,7 @@ impl State {
     }
 
     /// Each object is there before what leads to it, and goes after it.
-    fn write(&mut self, batch: &mut Batch, parts: BTreeMap<Owner, Part>) {
+    fn write(&mut self, batch: &mut Batch, parts: BTreeMap<Owner, ServiceRules>) {
         let table = self.table.clone();
         let mut before = BTreeMap::new();
         let mut old = Vec::new();
@@ -187,11 +191,11 @@ impl State {
                 }
             }
             old.push((owner.clone(), known));
-            if part != Part::default() {
+            if part != ServiceRules::default() {
                 self.parts.insert(owner, part);
             }
         }
-        let nothing = Part::default();
+        let nothing = ServiceRules::default();
         for (owner, known) in &old {
             let part = self.parts.get(owner).unwrap_or(&nothing);
             for (name, rules) in &part.chains {
@@ -222,7 +226,7 @@ impl State {
         }
     }
 
-    fn claim(&mut self, owner: &Owner, known: &Part, part: &Part) {
+    fn claim(&mut self, owner: &Owner, known: &ServiceRules, part: &ServiceRules) {
         for entry in known.entries.keys() {
             if let Some(owners) = self.claims.get_mut(entry) {
                 owners.remove(owner);

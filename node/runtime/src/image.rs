@@ -44,7 +44,7 @@ use store::Store;
 use table::ImageRecord;
 
 /// Layers of an archive that are unpacked at once.
-const AT_ONCE: usize = 2;
+const MAX_CONCURRENT_LAYERS: usize = 2;
 
 /// What can be chosen about the store of images.
 #[derive(Clone, Debug, Default)]
@@ -234,7 +234,7 @@ impl Images {
                 let (this, archive) = (self.clone(), Arc::clone(archive));
                 async move { this.unpack(&archive, &packed).await }
             })
-            .buffered(AT_ONCE)
+            .buffered(MAX_CONCURRENT_LAYERS)
             .try_collect()
             .await?;
         let mut names: Vec<String> = image.names.iter().map(ToString::to_string).collect();

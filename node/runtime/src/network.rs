@@ -274,7 +274,7 @@ impl Network {
                 // The answer is for the next time; nobody waits for plugins here.
                 if let Ok(runtime) = tokio::runtime::Handle::try_current() {
                     let inner = Arc::clone(&self.inner);
-                    runtime.spawn(async move { inner.cni.ask(&list).await });
+                    runtime.spawn(async move { inner.cni.refresh_status(&list).await });
                 }
                 ready
             }

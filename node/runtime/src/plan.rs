@@ -21,7 +21,7 @@ use crate::spec::{Device, Process, Spec, User};
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// All that decides how a container is made.
-pub(crate) struct Facts<'a> {
+pub(crate) struct SpecInputs<'a> {
     pub(crate) pod: &'a PodSandboxConfig,
     pub(crate) config: &'a ContainerConfig,
     pub(crate) image: &'a image::Image,
@@ -46,7 +46,7 @@ pub(crate) struct Facts<'a> {
 /// # Errors
 ///
 /// If the request contradicts itself, in containerd's words.
-pub(crate) fn spec(facts: Facts<'_>) -> Result<Spec, String> {
+pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
     let security = security(facts.config);
     let unified = facts.groups.iter().any(|group| group.hierarchy.is_none());
     let privileged = security.privileged;
@@ -112,7 +112,7 @@ fn unless(privileged: bool, paths: &[String]) -> Vec<String> {
     }
 }
 
-fn process(facts: &Facts<'_>) -> Result<Process, String> {
+fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
     let (config, image) = (facts.config, &facts.image.config);
     let security = security(config);
     let resources = config

@@ -43,7 +43,7 @@ const EVENTS_MAX: usize = 1024;
 /// All pods and containers of this machine.
 #[derive(Debug)]
 pub(crate) struct Runtime {
-    places: store::Places,
+    paths: store::Paths,
     /// What plays the hidden roles, if it is not this binary.
     program: Option<PathBuf>,
     images: Images,
@@ -90,7 +90,7 @@ impl Runtime {
         network: Network,
     ) -> Result<Arc<Self>, Error> {
         let runtime = Arc::new(Self {
-            places: store::Places {
+            paths: store::Paths {
                 root: settings.root.clone(),
                 state: settings.state.clone(),
             },

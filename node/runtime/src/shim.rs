@@ -5,7 +5,7 @@
 //! It has a single thread: namespaces belong to threads, and each of its own would cost memory in
 //! every pod. Mounts that it makes are in a namespace of its own and end with it.
 
-mod audience;
+mod attached;
 mod children;
 mod container;
 mod exec;

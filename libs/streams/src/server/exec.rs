@@ -17,7 +17,7 @@ use crate::upgrade::{self, Taken};
 use crate::websocket::{self, Channels, Coding};
 
 /// How long a client may take to open its streams.
-const OPEN_WITHIN: Duration = Duration::from_secs(30);
+const STREAM_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Within SPDY.
 const PROTOCOLS: [&str; 5] = [
@@ -136,7 +136,7 @@ impl std::fmt::Debug for Ending {
 
 impl Ending {
     /// Tells how it ended, after all that was written before; nothing can be written from here on.
-    pub async fn tell(mut self, end: End) {
+    pub async fn finish(mut self, end: End) {
         // Whoever is gone does not want to know.
         let _ = self.errors.write_all(&end.write(self.is_json)).await;
         let _ = self.errors.shutdown().await;
@@ -172,7 +172,10 @@ pub fn exec(parts: &mut Parts, wanted: Wanted) -> Taken<Session> {
     let upgrade = taken(parts);
     let session = async move {
         let connection = Connection::start(upgraded(upgrade).await?, Role::Server);
-        let opening = tokio::time::timeout(OPEN_WITHIN, streams(connection, protocol, wanted));
+        let opening = tokio::time::timeout(
+            STREAM_CREATION_TIMEOUT,
+            streams(connection, protocol, wanted),
+        );
         let late = |_| {
             let why = "timed out waiting for client to create streams";
             io::Error::new(io::ErrorKind::TimedOut, why)

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::Malformed;
 use super::frame::{self, Decoder, Frame, Status};
 use super::headers::{Deflater, Headers};
-use crate::pipe::{Duplex, Inlet, Item, PIECE, Reader, Room, Writer, queue};
+use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Inlet, Item, Reader, Writer, queue};
 
 /// Bytes that wait for their readers, on one connection.
 const INCOMING: usize = 1024 * 1024;
@@ -58,8 +58,8 @@ pub(crate) struct Connection {
 
 struct Shared {
     items: mpsc::UnboundedSender<Item>,
-    outgoing: Room,
-    incoming: Room,
+    outgoing: ByteBudget,
+    incoming: ByteBudget,
     answers: Arc<Semaphore>,
     numbers: Mutex<Numbers>,
     streams: Mutex<HashMap<u32, Entry>>,
@@ -104,8 +104,8 @@ impl Connection {
         };
         let shared = Arc::new(Shared {
             items,
-            outgoing: Room::new(OUTGOING),
-            incoming: Room::new(INCOMING),
+            outgoing: ByteBudget::new(OUTGOING),
+            incoming: ByteBudget::new(INCOMING),
             answers: Arc::new(Semaphore::new(ANSWERS)),
             numbers: Mutex::new(Numbers {
                 deflater: Deflater::default(),
@@ -376,7 +376,7 @@ async fn read<R: AsyncRead + Unpin>(
             let taken = shared.take(frame, opened).await;
             taken.map_err(io::Error::other)?;
         }
-        buffer.reserve(PIECE);
+        buffer.reserve(CHUNK_SIZE);
         if io.read_buf(&mut buffer).await? == 0 {
             return Ok(());
         }

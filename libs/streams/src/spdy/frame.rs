@@ -11,7 +11,7 @@ use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
 use super::Malformed;
 use super::headers::{Deflater, Headers, Inflater};
-use crate::pipe::PIECE;
+use crate::pipe::CHUNK_SIZE;
 
 /// The longest control frame that is read, in bytes.
 const CONTROL_MAX: usize = 64 * 1024;
@@ -86,7 +86,7 @@ impl Decoder {
     /// Takes the next frame, or a piece of one, off the buffer; nothing if that is not all there yet.
     pub(super) fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Frame>, Malformed> {
         if let Some((stream, left, is_last)) = self.data.take() {
-            let count = left.min(buffer.len()).min(PIECE);
+            let count = left.min(buffer.len()).min(CHUNK_SIZE);
             let is_whole = count == left;
             if !is_whole {
                 self.data = Some((stream, left - count, is_last));

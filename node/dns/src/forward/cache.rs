@@ -10,9 +10,9 @@ use lru::LruCache;
 use super::{Question, Reply};
 
 /// How many answers are kept; CoreDNS has as many.
-const ROOM: NonZeroUsize = NonZeroUsize::new(9984).expect("it is not zero");
+const CAPACITY: NonZeroUsize = NonZeroUsize::new(9984).expect("it is not zero");
 /// How long at most, in seconds, as kubeadm configures CoreDNS.
-const LONGEST: u32 = 30;
+const MAX_TTL: u32 = 30;
 
 /// See the module.
 pub(super) struct Cache(LruCache<Question, Entry>);
@@ -26,7 +26,7 @@ struct Entry {
 
 impl Default for Cache {
     fn default() -> Self {
-        Self(LruCache::new(ROOM))
+        Self(LruCache::new(CAPACITY))
     }
 }
 
@@ -49,7 +49,7 @@ impl Cache {
 
     /// Keeps an answer if it says for how long.
     pub(super) fn put(&mut self, question: &Question, reply: &Reply) {
-        let time = time(reply).min(LONGEST);
+        let time = time(reply).min(MAX_TTL);
         if time > 0 {
             let since = Instant::now();
             let reply = reply.clone();

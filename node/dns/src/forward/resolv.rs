@@ -8,19 +8,19 @@ use parking_lot::Mutex;
 
 const DNS: u16 = 53;
 /// As many as the C library reads.
-const MOST: usize = 3;
+const MAX_SERVERS: usize = 3;
 /// How often the file is looked at.
-const LOOK: Duration = Duration::from_secs(5);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// See the module.
 pub(crate) struct Servers {
     file: PathBuf,
     own: Vec<IpAddr>,
-    known: Mutex<Known>,
+    known: Mutex<CachedServers>,
 }
 
 #[derive(Default)]
-struct Known {
+struct CachedServers {
     looked: Option<Instant>,
     modified: Option<SystemTime>,
     servers: Vec<SocketAddr>,
@@ -38,7 +38,10 @@ impl Servers {
     /// The servers as of now; none if the file cannot be read.
     pub(crate) fn now(&self) -> Vec<SocketAddr> {
         let mut known = self.known.lock();
-        if known.looked.is_none_or(|at| at.elapsed() >= LOOK) {
+        if known
+            .looked
+            .is_none_or(|at| at.elapsed() >= RELOAD_INTERVAL)
+        {
             known.looked = Some(Instant::now());
             let modified = modified(&self.file);
             if modified.is_none() || modified != known.modified {
@@ -69,6 +72,6 @@ pub(super) fn parse(text: &str, own: &[IpAddr]) -> Vec<SocketAddr> {
     });
     named
         .filter(|server| server.port() != DNS || !own.contains(&server.ip()))
-        .take(MOST)
+        .take(MAX_SERVERS)
         .collect()
 }

@@ -79,13 +79,15 @@ async fn answers_are_asked_for_once() {
         let (listen, task) = server(truncated, 1).await;
         let (forwarder, _file) = forwarder(&[listen]);
         let (upper, lower) = (query("WWW.example.com."), query("www.example.com."));
-        let (first, second) =
-            tokio::join!(forwarder.ask(&upper, false), forwarder.ask(&lower, false));
+        let (first, second) = tokio::join!(
+            forwarder.resolve(&upper, false),
+            forwarder.resolve(&lower, false)
+        );
         assert_eq!(first.answers, [address(&lower.name, 20)]);
         assert_eq!(first, second);
         task.await.unwrap();
         // The server has ended: this comes from the cache.
-        assert_eq!(forwarder.ask(&lower, false).await.answers.len(), 1);
+        assert_eq!(forwarder.resolve(&lower, false).await.answers.len(), 1);
     }
 }
 
@@ -100,7 +102,7 @@ async fn the_next_server_is_asked_if_one_fails() {
     let (forwarder, _file) = forwarder(&[closed, listen]);
     assert_eq!(
         forwarder
-            .ask(&query("a.example."), false)
+            .resolve(&query("a.example."), false)
             .await
             .answers
             .len(),
@@ -112,7 +114,7 @@ async fn the_next_server_is_asked_if_one_fails() {
 #[tokio::test]
 async fn without_servers_there_is_a_failure() {
     let (forwarder, _file) = forwarder(&[]);
-    let reply = forwarder.ask(&query("a.example."), false).await;
+    let reply = forwarder.resolve(&query("a.example."), false).await;
     assert_eq!(reply, Reply::of(ResponseCode::ServFail));
 }
 

@@ -142,7 +142,7 @@ async fn join(parts: &mut Parts, url: &str, wanted: Wanted) -> Result<Response, 
             Ok(command) => streams::relay(session, command).await,
             Err(why) => {
                 let end = streams::server::End::Failed(why.to_string());
-                session.ending.tell(end).await;
+                session.ending.finish(end).await;
             }
         }
     });

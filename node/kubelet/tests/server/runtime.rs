@@ -154,7 +154,7 @@ async fn run(session: Session, command: &[String]) {
     };
     tokio::join!(stdout, stderr);
     let code = child.wait().await.unwrap().code().unwrap();
-    session.ending.tell(End::Exited(code)).await;
+    session.ending.finish(End::Exited(code)).await;
 }
 
 async fn forward(mut forwards: Forwards) {

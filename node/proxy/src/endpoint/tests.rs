@@ -25,7 +25,7 @@ fn port() -> Port {
 
 /// The last numbers of the chosen addresses: of the cluster, of this node.
 fn chosen(endpoints: &Value) -> (Vec<u8>, Vec<u8>, bool) {
-    let place = Place {
+    let place = NodeTopology {
         node: "here".into(),
         zone: "z1".into(),
     };
@@ -121,7 +121,7 @@ fn an_address_in_two_slices_counts_once() {
         slice(&json!([endpoint(1, "here", &not)])),
         slice(&json!([endpoint(1, "here", &json!({}))])),
     );
-    let place = Place {
+    let place = NodeTopology {
         node: "here".into(),
         zone: String::new(),
     };

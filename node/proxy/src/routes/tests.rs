@@ -13,7 +13,7 @@ fn pods_of_others_are_behind_their_nodes() {
             .map(|address| json!({"type": "InternalIP", "address": address}))
             .collect();
         let object = json!({"spec": {"podCIDRs": cidrs}, "status": {"addresses": addresses}});
-        Home::of(serde_json::from_value(object).unwrap())
+        NodeNetwork::of(serde_json::from_value(object).unwrap())
     };
     let nodes = [
         ("own", node(&["10.244.0.0/24"], &["192.0.2.1"])),

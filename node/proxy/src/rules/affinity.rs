@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use nftables::{Element, Field, Rule, Set, SetUse, Type, Verdict};
 
-use super::{Part, count};
+use super::{ServiceRules, count};
 
 /// Writes sets and chains of the endpoints, and returns the rules of the Service's chain.
 pub(super) fn rules(
-    part: &mut Part,
+    part: &mut ServiceRules,
     name: &str,
     protocol: u8,
     targets: &[SocketAddr],

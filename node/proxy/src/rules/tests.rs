@@ -32,9 +32,9 @@ fn endpoints(all: &[(&str, &str)]) -> Slice {
     Slice::of(serde_json::from_value(object).unwrap())
 }
 
-fn made(change: &Json, all: &[(&str, &str)]) -> Part {
+fn made(change: &Json, all: &[(&str, &str)]) -> ServiceRules {
     let settings = Settings {
-        place: Place {
+        place: NodeTopology {
             node: "here".into(),
             zone: String::new(),
         },
@@ -51,7 +51,7 @@ fn made(change: &Json, all: &[(&str, &str)]) -> Part {
 }
 
 /// Where a packet to an address or a node port is led by a map; empty if nowhere.
-fn leads(part: &Part, map: Map, ip: Option<&str>) -> String {
+fn leads(part: &ServiceRules, map: Map, ip: Option<&str>) -> String {
     let key: Value = match ip {
         Some(ip) => (ip.parse::<IpAddr>().unwrap(), 6_u8, 80_u16).into(),
         None => (6_u8, 30080_u16).into(),
@@ -189,6 +189,6 @@ fn each_family_has_its_own() {
     let headless = self::service(&json!({"clusterIP": "None"}));
     assert_eq!(
         self::part("default/web", &headless, [&six], &settings, true),
-        Part::default()
+        ServiceRules::default()
     );
 }

@@ -12,11 +12,11 @@ use super::*;
 use crate::endpoint::Slice;
 use crate::service::Service;
 
-fn part(chain: &str, target: &str) -> Part {
+fn part(chain: &str, target: &str) -> ServiceRules {
     let ip: IpAddr = "10.96.0.1".parse().unwrap();
     let key = (ip, 6_u8, 80_u16).into();
     let verdict = Verdict::Goto(chain.to_owned());
-    Part {
+    ServiceRules {
         chains: BTreeMap::from([(
             chain.to_owned(),
             vec![Rule::new().dnat(target.parse().unwrap())],
@@ -28,11 +28,11 @@ fn part(chain: &str, target: &str) -> Part {
             },
             Some(verdict.into()),
         )]),
-        ..Part::default()
+        ..ServiceRules::default()
     }
 }
 
-fn change(state: &mut State, parts: &[(&str, Part)]) -> Vec<String> {
+fn change(state: &mut State, parts: &[(&str, ServiceRules)]) -> Vec<String> {
     let parts = parts
         .iter()
         .map(|(owner, part)| ((*owner).to_owned(), part.clone()));
@@ -61,7 +61,7 @@ fn a_change_touches_only_its_own() {
         ["rules of chain a", "rule in chain a"]
     );
     assert_eq!(
-        change(&mut state, &[("a", Part::default())]),
+        change(&mut state, &[("a", ServiceRules::default())]),
         [ELEMENT, "rules of chain a"]
     );
     // The chain is still there, and used again.
@@ -76,7 +76,7 @@ fn a_change_touches_only_its_own() {
 fn empty_chains_go_later() {
     let mut state = State::new(false, Settings::default());
     change(&mut state, &[("a", part("a", "10.0.0.1:1"))]);
-    change(&mut state, &[("a", Part::default())]);
+    change(&mut state, &[("a", ServiceRules::default())]);
     assert!(state.has_retired());
     assert_eq!(state.sweep().len(), 2);
     assert!(state.sweep().is_empty());
@@ -94,7 +94,7 @@ fn the_first_of_two_services_has_an_address() {
         ["chain c", "rule in chain c"]
     );
     assert_eq!(
-        change(&mut state, &[("a", Part::default())]),
+        change(&mut state, &[("a", ServiceRules::default())]),
         [ELEMENT, ELEMENT, "rules of chain a"]
     );
 }

@@ -8,9 +8,9 @@
 //! directories depends on what it lies upon: where that matters, the image gets a copy that fits (`fit`).
 
 mod below;
+mod budget;
 mod compression;
 mod fit;
-mod room;
 mod sparse;
 pub(super) mod tar;
 mod tree;
@@ -66,13 +66,13 @@ impl Layer {
 
 /// A directory that a layer is going to be unpacked into. It is worth nothing before it is in the table.
 #[derive(Debug)]
-pub(crate) struct Vacant {
+pub(crate) struct StagedLayer {
     number: u64,
     directory: PathBuf,
     lock: File,
 }
 
-impl Vacant {
+impl StagedLayer {
     /// Makes one with a number that is free. Nobody may clean up meanwhile.
     pub(crate) fn make(root: &Path) -> io::Result<Self> {
         let mut number = numbers(root)?.into_iter().max().unwrap_or(0);
@@ -131,7 +131,7 @@ impl Vacant {
     }
 }
 
-impl Vacant {
+impl StagedLayer {
     /// Makes a copy of a layer that fits upon others, lowest first.
     pub(crate) fn fit(
         self,

@@ -24,7 +24,7 @@ use super::{Error, Images, blocking};
 use remote::Remote;
 
 /// Layers of one image that are fetched at once, as many as containerd fetches.
-const AT_ONCE: usize = 3;
+const MAX_CONCURRENT_LAYERS: usize = 3;
 /// Pieces of a layer, of 8 to 64 KiB, between network and disk.
 const PIECES: usize = 32;
 
@@ -74,7 +74,7 @@ impl Images {
                     this.layer(&digest, bring).await
                 }
             })
-            .buffered(AT_ONCE)
+            .buffered(MAX_CONCURRENT_LAYERS)
             .try_collect()
             .await?;
         let mut names = vec![reference.at(&target).to_string()];

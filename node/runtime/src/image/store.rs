@@ -20,7 +20,7 @@ use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{FallocateFlags, FlockOperation, flock, syncfs};
 
 use super::digest::Digest;
-use super::layer::{self, Layer, Vacant};
+use super::layer::{self, Layer, StagedLayer};
 use super::manifest::ImageConfig;
 use super::table::{ImageRecord, Table};
 use super::{Error, Image};
@@ -32,12 +32,12 @@ const RESERVE_MIN: u64 = 64 << 10;
 #[derive(Debug)]
 pub(crate) struct Store {
     root: PathBuf,
-    seen: Mutex<Seen>,
+    seen: Mutex<CachedTable>,
 }
 
 /// What the table said when it was read last.
 #[derive(Debug, Default)]
-struct Seen {
+struct CachedTable {
     /// Tells one state of the file from another.
     stamp: Option<(u64, i64, i64, u64)>,
     table: Arc<Table>,
@@ -80,7 +80,7 @@ impl Store {
 
     /// What the table says now. The lock keeps layers from vanishing before they are held; it always comes
     /// before the mutex.
-    fn seen(&self) -> MutexGuard<'_, Seen> {
+    fn seen(&self) -> MutexGuard<'_, CachedTable> {
         let seen = self.seen.lock();
         if seen.stamp == stamp(&self.path()) {
             return seen;
@@ -107,10 +107,10 @@ impl Store {
     }
 
     /// A directory for a new layer.
-    pub(crate) fn vacant(&self) -> Result<Vacant, Error> {
+    pub(crate) fn vacant(&self) -> Result<StagedLayer, Error> {
         let _lock = self.lock(FlockOperation::LockExclusive)?;
         let layers = self.layers();
-        Vacant::make(&layers).map_err(Error::io("create a layer in", &layers))
+        StagedLayer::make(&layers).map_err(Error::io("create a layer in", &layers))
     }
 
     /// Replaces layers that do not fit upon those below them, which few do not.
@@ -264,7 +264,7 @@ impl Store {
         Ok(())
     }
 
-    fn read(&self, seen: &mut Seen) -> Result<(), Error> {
+    fn read(&self, seen: &mut CachedTable) -> Result<(), Error> {
         let path = self.path();
         let now = stamp(&path);
         if seen.stamp == now {

@@ -315,7 +315,10 @@ async fn damaged_archives_leave_nothing() {
     assert!(images.import(&path).await.is_err());
     archive(&path, &[("a".to_owned(), vec![])]);
     let error = images.import(&path).await.unwrap_err().to_string();
-    assert!(error.contains("neither index.json nor manifest.json"), "{error}");
+    assert!(
+        error.contains("neither index.json nor manifest.json"),
+        "{error}"
+    );
 
     assert!(images.list().is_empty());
     images.collect().await.unwrap();

@@ -27,14 +27,14 @@ pub(crate) struct Addresses {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Table {
     /// By the ids of their sandboxes.
-    pods: BTreeMap<String, Given>,
+    pods: BTreeMap<String, Allocation>,
     /// The last one given of each family.
     last: Vec<IpAddr>,
 }
 
 /// What a pod has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Given {
+pub(crate) struct Allocation {
     pub(crate) addresses: Vec<IpAddr>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ports: Vec<Port>,
@@ -62,10 +62,10 @@ impl Addresses {
         id: &str,
         ranges: &[Prefix],
         ports: &[Port],
-    ) -> Result<Given, Error> {
+    ) -> Result<Allocation, Error> {
         let mut table = self.table.clone();
         let old = table.pods.remove(id).unwrap_or_default();
-        let mut given = Given {
+        let mut given = Allocation {
             addresses: Vec::new(),
             ports: ports.to_vec(),
         };
@@ -94,7 +94,7 @@ impl Addresses {
     }
 
     /// Takes back what a pod has.
-    pub(crate) fn take_back(&mut self, id: &str) -> Result<Option<Given>, Error> {
+    pub(crate) fn take_back(&mut self, id: &str) -> Result<Option<Allocation>, Error> {
         let mut table = self.table.clone();
         let given = table.pods.remove(id);
         self.replace(table)?;
@@ -102,7 +102,7 @@ impl Addresses {
     }
 
     /// All that is given.
-    pub(crate) fn pods(&self) -> &BTreeMap<String, Given> {
+    pub(crate) fn pods(&self) -> &BTreeMap<String, Allocation> {
         &self.table.pods
     }
 

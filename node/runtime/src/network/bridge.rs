@@ -16,7 +16,7 @@ use std::process::Stdio;
 use nftables::Prefix;
 use tokio::sync::Mutex;
 
-use super::addresses::Given;
+use super::addresses::Allocation;
 use super::netlink::{Netlink, Pair, set};
 use super::range::gateway;
 use super::{Error, Pod};
@@ -57,7 +57,7 @@ impl Bridge {
     pub(super) async fn attach(
         &self,
         pod: &Pod,
-        given: &Given,
+        given: &Allocation,
         ranges: &[Prefix],
     ) -> Result<(), Error> {
         let bridge = self.ready(ranges).await?;

@@ -24,7 +24,7 @@ use config::{List, kind};
 /// The version that brought the commands `STATUS` and `GC`.
 const STATUS_SINCE: &str = "1.1.0";
 /// How old an answer to `STATUS` may be before plugins are asked again.
-const FRESH: Duration = Duration::from_secs(5);
+const STATUS_TTL: Duration = Duration::from_secs(5);
 
 /// See the [module](self).
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub(super) struct Cni {
 
 /// What a pod was connected with.
 #[derive(Debug, Serialize, Deserialize)]
-struct Kept {
+struct Attachment {
     list: List,
     result: Option<Value>,
 }
@@ -62,12 +62,14 @@ impl Cni {
 
     /// Connects a pod: one plugin after the other, each of which sees what came of the last.
     pub(super) async fn add(&self, list: List, pod: &Pod) -> Result<Vec<IpAddr>, Error> {
-        let mut kept = Kept { list, result: None };
+        let mut kept = Attachment { list, result: None };
         // Before anything happens, so that whatever happens can be undone.
         self.keep(&pod.id, &kept)?;
         let mut result: Option<Value> = None;
         for plugin in &kept.list.plugins {
-            let told = kept.list.told(plugin, Some(pod), result.as_ref(), None);
+            let told = kept
+                .list
+                .plugin_input(plugin, Some(pod), result.as_ref(), None);
             let kind = kind(plugin).unwrap_or_default();
             result = call::call(&self.programs, kind, "ADD", Some(pod), &told).await?;
         }
@@ -83,7 +85,7 @@ impl Cni {
     /// Disconnects a pod in the opposite order, if it was connected here. Says whether it was.
     pub(super) async fn delete(&self, pod: &Pod) -> Result<bool, Error> {
         let path = self.path(&pod.id);
-        let kept: Kept = match fs::read(&path) {
+        let kept: Attachment = match fs::read(&path) {
             Ok(bytes) => match serde_json::from_slice(&bytes) {
                 Ok(kept) => kept,
                 // Torn by a loss of power, which has taken the pod as well.
@@ -94,7 +96,7 @@ impl Cni {
         };
         for plugin in kept.list.plugins.iter().rev() {
             let previous = kept.result.as_ref().filter(|_| kept.list.knows("0.4.0"));
-            let told = kept.list.told(plugin, Some(pod), previous, None);
+            let told = kept.list.plugin_input(plugin, Some(pod), previous, None);
             let kind = kind(plugin).unwrap_or_default();
             call::call(&self.programs, kind, "DEL", Some(pod), &told).await?;
         }
@@ -116,7 +118,7 @@ impl Cni {
             .collect();
         for plugin in &list.plugins {
             let valid = ("cni.dev/valid-attachments", Value::from(valid.clone()));
-            let told = list.told(plugin, None, None, Some(valid));
+            let told = list.plugin_input(plugin, None, None, Some(valid));
             let kind = kind(plugin).unwrap_or_default();
             call::call(&self.programs, kind, "GC", None, &told).await?;
         }
@@ -146,18 +148,18 @@ impl Cni {
     }
 
     /// Asks plugins how they are, if the last answer is old.
-    pub(super) async fn ask(&self, list: &List) {
+    pub(super) async fn refresh_status(&self, list: &List) {
         let fresh = |status: &Option<(Instant, _)>| {
             status
                 .as_ref()
-                .is_some_and(|(asked, _)| asked.elapsed() < FRESH)
+                .is_some_and(|(asked, _)| asked.elapsed() < STATUS_TTL)
         };
         if !list.knows(STATUS_SINCE) || fresh(&self.status.lock()) {
             return;
         }
         let mut outcome = Ok(());
         for plugin in &list.plugins {
-            let told = list.told(plugin, None, None, None);
+            let told = list.plugin_input(plugin, None, None, None);
             let kind = kind(plugin).unwrap_or_default();
             if let Err(error) = call::call(&self.programs, kind, "STATUS", None, &told).await {
                 outcome = Err(error.to_string());
@@ -171,7 +173,7 @@ impl Cni {
         self.pods.join(format!("{id}.json"))
     }
 
-    fn keep(&self, id: &str, kept: &Kept) -> Result<(), Error> {
+    fn keep(&self, id: &str, kept: &Attachment) -> Result<(), Error> {
         let path = self.path(id);
         let new = path.with_extension("new");
         let bytes = serde_json::to_vec(kept).expect("it was read as JSON");

@@ -6,7 +6,7 @@ use proto::cri::{
     LinuxContainerSecurityContext, Mount, PodSandboxConfig,
 };
 
-use super::{Facts, capabilities, spec};
+use super::{SpecInputs, capabilities, spec};
 use crate::image::{Config, Image};
 use crate::spec::{Group, Source, Spec};
 
@@ -14,7 +14,7 @@ fn plan(config: &ContainerConfig, image: Config) -> Result<Spec, String> {
     let mut found = Image::default();
     found.config = image;
     let image = Arc::new(found);
-    spec(Facts {
+    spec(SpecInputs {
         pod: &PodSandboxConfig::default(),
         config,
         image: &image,

@@ -12,7 +12,7 @@ use super::{Container, Error, Runtime, State, devices, legacy, new_id, now, pod,
 use crate::image::Image;
 use crate::message::{self, PidNamespace, Request, Running};
 use crate::mode;
-use crate::plan::{self, Facts, mounts::namespaces};
+use crate::plan::{self, SpecInputs, mounts::namespaces};
 use crate::shim::files::End;
 use crate::spec::{Propagation, Source, Spec};
 
@@ -42,7 +42,7 @@ impl Runtime {
         plan::check(&config, &image.config).map_err(Error::invalid)?;
         let volumes = self.volumes(&config)?;
         let id = new_id();
-        let directory = self.places.container(&id);
+        let directory = self.paths.container(&id);
         let log = match config.log_path.as_str() {
             "" => String::new(),
             path => {
@@ -78,7 +78,7 @@ impl Runtime {
             busy: tokio::sync::Mutex::default(),
         };
         self.containers.lock().insert(id.clone(), container.into());
-        self.tell(&id, &pod.id, ContainerEventType::ContainerCreatedEvent);
+        self.emit_event(&id, &pod.id, ContainerEventType::ContainerCreatedEvent);
         Ok(id)
     }
 
@@ -116,7 +116,7 @@ impl Runtime {
                     created
                 });
                 let started = ContainerEventType::ContainerStartedEvent;
-                self.tell(&record.id, &pod.id, started);
+                self.emit_event(&record.id, &pod.id, started);
                 Ok(())
             }
             Err(error) => {
@@ -169,7 +169,7 @@ impl Runtime {
         };
         let request = Request::Run(Box::new(message::Container {
             id: record.id.clone(),
-            directory: self.places.container(&record.id),
+            directory: self.paths.container(&record.id),
             log: Some(record.log.clone().into()).filter(|_| !record.log.is_empty()),
             stdin: config.stdin,
             stdin_once: config.stdin_once,
@@ -177,7 +177,7 @@ impl Runtime {
             spec,
         }));
         let mounts = [File::open("/proc/thread-self/ns/mnt")?.into()];
-        let started = shim::call_with(&self.places.state(&pod.id), &request, &mounts).await;
+        let started = shim::call_with(&self.paths.state(&pod.id), &request, &mounts).await;
         let explain = |error| format!("failed to start container {:?}: {error}", record.id);
         started.map_err(|error| Error::failed(explain(error)))
     }
@@ -208,15 +208,15 @@ impl Runtime {
         }
         let path = group(pod, &record.id);
         let resources = record.resources.clone().unwrap_or_default();
-        let mut spec = plan::spec(Facts {
+        let mut spec = plan::spec(SpecInputs {
             pod: &pod.config,
             config: &record.config,
             image,
             volumes: &container.volumes,
             hostname: &pod::hostname(&pod.config),
-            directory: &self.places.container(&record.id),
-            files: &self.places.pod(&pod.id),
-            shm: &self.places.state(&pod.id).join("shm"),
+            directory: &self.paths.container(&record.id),
+            files: &self.paths.pod(&pod.id),
+            shm: &self.paths.state(&pod.id).join("shm"),
             groups: self.tree.group(&path),
             devices,
             filters: crate::seccomp::filters(&security).map_err(Error::failed)?,
@@ -242,7 +242,7 @@ impl Runtime {
             self.tree.update(&group(&pod, &record.id), &wanted)?;
         }
         record.resources = Some(merge(record.resources.take().unwrap_or_default(), wanted));
-        store::write(&self.places.container(&record.id), &*record)?;
+        store::write(&self.paths.container(&record.id), &*record)?;
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use super::{Runtime, now};
 
 impl Runtime {
     /// Tells everybody who listens, with the state that the pod has now. For a pod itself, both ids are its own.
-    pub(super) fn tell(&self, id: &str, pod: &str, kind: ContainerEventType) {
+    pub(super) fn emit_event(&self, id: &str, pod: &str, kind: ContainerEventType) {
         if self.events.receiver_count() == 0 {
             return;
         }

@@ -32,7 +32,7 @@ impl Runtime {
             terminal: false,
         };
         let streams = [File::open("/dev/null")?.into(), output_end, errors_end];
-        let channel = shim::ask(&self.places.state(&pod), &command, &streams).await?;
+        let channel = shim::send_request(&self.paths.state(&pod), &command, &streams).await?;
         drop(streams);
         let run = async {
             match channel.receive::<Started>().await? {

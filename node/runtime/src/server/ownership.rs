@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use super::store::Places;
+use super::store::Paths;
 use super::{pod, shim};
 use crate::Settings;
 use crate::message::Request;
@@ -37,14 +37,14 @@ pub async fn end_shims(state: &Path) -> usize {
 ///
 /// If the records cannot be read or removed.
 pub fn forget_foreign_pods(settings: &Settings, cgroup_root: &str) -> io::Result<()> {
-    let places = Places {
+    let paths = Paths {
         root: settings.root.clone(),
         state: settings.state.clone(),
     };
-    let (pods, _) = places.read()?;
+    let (pods, _) = paths.read()?;
     let mut parents = pods.iter().map(|record| pod::parent(&record.config));
     // A pod with a shim of ours is ours, even if another CRI client put it in another cgroup.
-    if pods.iter().any(|record| places.state(&record.id).exists())
+    if pods.iter().any(|record| paths.state(&record.id).exists())
         || parents.any(|parent| Path::new(parent).starts_with(cgroup_root))
         || pods.is_empty()
     {

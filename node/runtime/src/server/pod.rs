@@ -54,13 +54,13 @@ impl Runtime {
             ContainerEventType::ContainerCreatedEvent,
             ContainerEventType::ContainerStartedEvent,
         ] {
-            self.tell(&id, &id, kind);
+            self.emit_event(&id, &id, kind);
         }
         Ok(id)
     }
 
     async fn make_pod(&self, record: &mut store::Pod) -> Result<(), Error> {
-        let directory = self.places.pod(&record.id);
+        let directory = self.paths.pod(&record.id);
         fs::create_dir_all(&directory)?;
         // A server that starts anew after a crash finds this, and cleans up.
         store::write(&directory, record)?;
@@ -76,7 +76,7 @@ impl Runtime {
         let linux = record.config.linux.as_ref();
         let sysctls = linux.map(|linux| linux.sysctls.clone().into_iter().collect());
         let pod = message::Pod {
-            state: self.places.state(&record.id),
+            state: self.paths.state(&record.id),
             network: own(options.network()),
             ipc: own(options.ipc()),
             shared_pid: options.pid() == NamespaceMode::Pod,
@@ -95,14 +95,14 @@ impl Runtime {
 
     /// Takes back whatever there is of a pod that was not finished.
     pub(super) async fn unmake_pod(&self, record: &store::Pod) {
-        let state = self.places.state(&record.id);
+        let state = self.paths.state(&record.id);
         if namespaces(&record.config).network() != NamespaceMode::Node
             && let Err(error) = self.network.detach(&network_of(record)).await
         {
             tracing::warn!(pod = record.id, %error, "failed to tear down the network of a failed pod");
         }
         let _ = shim::call::<()>(&state, &message::Request::End).await;
-        for directory in [state, self.places.pod(&record.id)] {
+        for directory in [state, self.paths.pod(&record.id)] {
             if let Err(error) = sys::fs::remove_tree(&directory) {
                 tracing::warn!(pod = record.id, %error, "failed to remove the files of a failed pod");
             }

@@ -24,9 +24,9 @@ fn unknown_end() -> End {
 impl Runtime {
     /// Reads all pods and containers, and listens to the shims that are still there.
     pub(super) async fn recover(self: &Arc<Self>) -> Result<(), Error> {
-        let (pods, containers) = self.places.read()?;
+        let (pods, containers) = self.paths.read()?;
         for record in containers {
-            let state = match files::read(&self.places.container(&record.id)) {
+            let state = match files::read(&self.paths.container(&record.id)) {
                 (started, Some(end)) => State::Ended(started, end),
                 (Some(running), None) => State::Running(running),
                 (None, None) => State::Created,
@@ -73,8 +73,8 @@ impl Runtime {
 
     /// Listens to the shim of a pod until it is gone.
     pub(super) async fn watch(self: &Arc<Self>, pod: &str) -> Result<(), Error> {
-        let state = self.places.state(pod);
-        let channel = shim::ask(&state, &Request::Watch, &[]).await?;
+        let state = self.paths.state(pod);
+        let channel = shim::send_request(&state, &Request::Watch, &[]).await?;
         if channel.receive::<Done>().await?.is_none() {
             return Err(Error::failed("shim is not responding"));
         }
@@ -99,9 +99,9 @@ impl Runtime {
                 continue;
             }
             let id = container.record.lock().id.clone();
-            if let (started, Some(end)) = files::read(&self.places.container(&id)) {
+            if let (started, Some(end)) = files::read(&self.paths.container(&id)) {
                 container.state.send_replace(State::Ended(started, end));
-                self.tell(&id, pod, ContainerEventType::ContainerStoppedEvent);
+                self.emit_event(&id, pod, ContainerEventType::ContainerStoppedEvent);
             }
         }
     }
@@ -116,7 +116,7 @@ impl Runtime {
         let (Ok(found), false) = (self.pod(pod), open.is_empty()) else {
             return;
         };
-        let state = self.places.state(pod);
+        let state = self.paths.state(pod);
         if found.record.lock().protocol == 0 {
             for container in open {
                 let id = container.record.lock().id.clone();
@@ -125,7 +125,7 @@ impl Runtime {
                     // It may have exited, and been recorded, since the files were read.
                     self.settle(pod);
                     if is_open(&container) {
-                        let running = files::read(&self.places.container(&id)).0;
+                        let running = files::read(&self.paths.container(&id)).0;
                         self.record_exit(&container, running, unknown_end());
                     }
                 }
@@ -172,10 +172,10 @@ impl Runtime {
         if !ready {
             return;
         }
-        let written = store::write(&self.places.pod(pod), &*found.record.lock());
+        let written = store::write(&self.paths.pod(pod), &*found.record.lock());
         if let Err(error) = written {
             tracing::warn!(pod, %error, "failed to record that a pod is not ready");
         }
-        self.tell(pod, pod, ContainerEventType::ContainerStoppedEvent);
+        self.emit_event(pod, pod, ContainerEventType::ContainerStoppedEvent);
     }
 }

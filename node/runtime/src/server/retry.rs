@@ -20,7 +20,7 @@ impl Runtime {
         let record = container.record.lock().clone();
         let (id, pod) = (record.id.clone(), record.pod.clone());
         let state = State::Ended(running.clone(), end.clone());
-        let directory = self.places.container(&id);
+        let directory = self.paths.container(&id);
         let write = move || {
             if !record.failure.is_empty() {
                 store::write(&directory, &record)?;
@@ -40,7 +40,7 @@ impl Runtime {
             });
         }
         container.state.send_replace(state);
-        self.tell(&id, &pod, ContainerEventType::ContainerStoppedEvent);
+        self.emit_event(&id, &pod, ContainerEventType::ContainerStoppedEvent);
     }
 
     /// Detaches a pod from the network. Releasing its address takes a write, and on a full disk that

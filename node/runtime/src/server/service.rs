@@ -181,7 +181,7 @@ impl RuntimeService for Service {
     ) -> Answer<ReopenContainerLogResponse> {
         let (container, pod) = self.0.running(&request.into_inner().container_id)?;
         let request = crate::message::Request::Reopen { container };
-        let state = self.0.places.state(&pod);
+        let state = self.0.paths.state(&pod);
         shim::call::<()>(&state, &request)
             .await
             .map_err(Error::from)?;

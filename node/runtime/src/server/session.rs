@@ -42,7 +42,7 @@ impl Runtime {
             Ok(code) => End::Exited(code),
             Err(error) => End::Failed(format!("error executing command in container: {error}")),
         };
-        ending.tell(end).await;
+        ending.finish(end).await;
         Ok(())
     }
 
@@ -65,7 +65,7 @@ impl Runtime {
             terminal: wanted.tty,
         };
         let theirs = std::mem::take(&mut pipes.theirs);
-        let channel = shim::ask(&self.places.state(&pod), &command, &theirs).await?;
+        let channel = shim::send_request(&self.paths.state(&pod), &command, &theirs).await?;
         drop(theirs);
         let mut beside = match channel.receive::<Started>().await? {
             Some((Ok(_), beside)) => beside,
@@ -123,7 +123,7 @@ impl Runtime {
             },
             () = gone.cancelled() => return Ok(()),
         };
-        ending.tell(end).await;
+        ending.finish(end).await;
         Ok(())
     }
 
@@ -136,14 +136,14 @@ impl Runtime {
         mut sizes: Sizes,
     ) -> Result<(), Error> {
         let (container, pod) = self.running(&wanted.container_id)?;
-        let state = self.places.state(&pod);
+        let state = self.paths.state(&pod);
         let mut pipes = Pipes::new(stdin.is_some(), false)?;
         let request = Request::Attach {
             container: container.clone(),
             stdin: stdin.is_some(),
         };
         let theirs = std::mem::take(&mut pipes.theirs);
-        let channel = shim::ask(&state, &request, &theirs).await?;
+        let channel = shim::send_request(&state, &request, &theirs).await?;
         drop(theirs);
         match channel.receive::<Done>().await? {
             Some((Ok(()), _)) => {}
@@ -185,7 +185,7 @@ impl Runtime {
         mut forwards: Forwards,
     ) -> io::Result<()> {
         let state = self
-            .places
+            .paths
             .state(&self.pod(pod).map_err(io::Error::other)?.record.lock().id);
         while let Some(mut forward) = forwards.next().await {
             let state = state.clone();
@@ -230,7 +230,7 @@ impl Pipes {
 }
 
 async fn connect(state: &std::path::Path, port: u16) -> Result<tokio::net::TcpStream, Error> {
-    let channel = shim::ask(state, &Request::Connect { port }, &[]).await?;
+    let channel = shim::send_request(state, &Request::Connect { port }, &[]).await?;
     match channel.receive::<Done>().await? {
         Some((Ok(()), mut beside)) => {
             let stream = beside

@@ -70,7 +70,7 @@ pub(crate) async fn start(program: Option<&Path>, pod: &Pod) -> Result<i32, Erro
 }
 
 /// Asks the shim of the pod whose state is there; answers come over the channel.
-pub(crate) async fn ask(
+pub(crate) async fn send_request(
     state: &Path,
     request: &Request,
     beside: &[OwnedFd],
@@ -96,7 +96,7 @@ pub(crate) async fn call_with<T: serde::de::DeserializeOwned>(
     request: &Request,
     beside: &[OwnedFd],
 ) -> Result<T, Error> {
-    let channel = ask(state, request, beside).await?;
+    let channel = send_request(state, request, beside).await?;
     match channel.receive::<Result<T, String>>().await? {
         Some((Ok(answer), _)) => Ok(answer),
         Some((Err(text), _)) => Err(Error::Refused(text)),

@@ -20,7 +20,7 @@ impl Runtime {
         let groups = self.tree.group(&container::group(&pod, &record.id));
         let running = matches!(*container.state.borrow(), State::Running(_));
         let usage = running.then(|| usage::read(&groups));
-        let upper = self.places.container(&record.id).join("upper");
+        let upper = self.paths.container(&record.id).join("upper");
         let (bytes, files) = disk(&upper);
         Ok(ContainerStats {
             attributes: Some(ContainerAttributes {
@@ -34,7 +34,7 @@ impl Runtime {
             writable_layer: Some(FilesystemUsage {
                 timestamp: now(),
                 fs_id: Some(FilesystemIdentifier {
-                    mountpoint: self.places.root.to_string_lossy().into_owned(),
+                    mountpoint: self.paths.root.to_string_lossy().into_owned(),
                 }),
                 used_bytes: value(bytes),
                 inodes_used: value(files),

@@ -27,7 +27,7 @@ impl Runtime {
             return Ok(());
         }
         let record = container.record.lock().clone();
-        let state = self.places.state(&record.pod);
+        let state = self.paths.state(&record.pod);
         let signal = |signal: i32, all: bool| Request::Signal {
             container: record.id.clone(),
             signal,
@@ -67,10 +67,10 @@ impl Runtime {
         self.stop_one(&container, 0).await?;
         let _busy = container.busy.lock().await;
         let record = container.record.lock().clone();
-        remove(vec![self.places.container(&record.id)]).await?;
+        remove(vec![self.paths.container(&record.id)]).await?;
         if self.containers.lock().remove(&record.id).is_some() {
             let deleted = ContainerEventType::ContainerDeletedEvent;
-            self.tell(&record.id, &record.pod, deleted);
+            self.emit_event(&record.id, &record.pod, deleted);
         }
         Ok(())
     }
@@ -89,19 +89,19 @@ impl Runtime {
         if namespaces(&record.config).network() != NamespaceMode::Node {
             self.detach(pod::network_of(&record)).await?;
         }
-        let state = self.places.state(&record.id);
+        let state = self.paths.state(&record.id);
         if let Err(error) = shim::call::<()>(&state, &Request::End).await {
             tracing::debug!(pod = record.id, %error, "shim has already exited");
         }
         pod.record.lock().shim = 0;
         if std::mem::take(&mut pod.record.lock().ready) {
             // Without this write, the next server learns the same from the missing shim.
-            let written = store::write(&self.places.pod(&record.id), &*pod.record.lock());
+            let written = store::write(&self.paths.pod(&record.id), &*pod.record.lock());
             if let Err(error) = written {
                 tracing::warn!(pod = record.id, %error, "failed to record that a pod is stopped");
             }
             let stopped = ContainerEventType::ContainerStoppedEvent;
-            self.tell(&record.id, &record.id, stopped);
+            self.emit_event(&record.id, &record.id, stopped);
         }
         Ok(())
     }
@@ -119,7 +119,7 @@ impl Runtime {
             let id = container.record.lock().id.clone();
             self.remove_container(&id).await?;
         }
-        let (state, directory) = (self.places.state(&record.id), self.places.pod(&record.id));
+        let (state, directory) = (self.paths.state(&record.id), self.paths.pod(&record.id));
         remove(vec![state, directory]).await?;
         if record.owns_group {
             // Other pods may be in it, or not have left yet; then it stays.
@@ -129,7 +129,7 @@ impl Runtime {
         }
         if self.pods.lock().remove(&record.id).is_some() {
             let deleted = ContainerEventType::ContainerDeletedEvent;
-            self.tell(&record.id, &record.id, deleted);
+            self.emit_event(&record.id, &record.id, deleted);
         }
         Ok(())
     }

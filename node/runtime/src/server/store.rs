@@ -71,12 +71,12 @@ pub(crate) struct Container {
 
 /// Where pods and containers are kept.
 #[derive(Clone, Debug)]
-pub(crate) struct Places {
+pub(crate) struct Paths {
     pub(crate) root: PathBuf,
     pub(crate) state: PathBuf,
 }
 
-impl Places {
+impl Paths {
     /// What of a pod stays.
     pub(crate) fn pod(&self, id: &str) -> PathBuf {
         self.root.join("pods").join(id)

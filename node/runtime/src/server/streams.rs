@@ -23,14 +23,14 @@ use tokio::net::TcpListener;
 use super::{Error, Runtime, now};
 
 /// How long an address is good for.
-const VALID: Duration = Duration::from_secs(60);
+const URL_TTL: Duration = Duration::from_secs(60);
 
 /// Addresses that have been promised and not been used yet.
-const PROMISES_MAX: usize = 1000;
+const PENDING_MAX: usize = 1000;
 
 /// What somebody has been promised an address for.
 #[derive(Clone, Debug)]
-enum Promise {
+enum StreamRequest {
     Exec(ExecRequest),
     Attach(AttachRequest),
     Forward(PortForwardRequest),
@@ -40,7 +40,7 @@ enum Promise {
 #[derive(Debug, Default)]
 pub(super) struct Streams {
     address: OnceLock<SocketAddr>,
-    promises: Mutex<BTreeMap<String, (Instant, Promise)>>,
+    promises: Mutex<BTreeMap<String, (Instant, StreamRequest)>>,
 }
 
 impl Runtime {
@@ -53,12 +53,13 @@ impl Runtime {
             let text = "one of stdin, stdout, or stderr must be set";
             return Err(Error::invalid(text));
         }
-        self.streams.promise("exec", Promise::Exec(request))
+        self.streams.promise("exec", StreamRequest::Exec(request))
     }
 
     pub(super) fn attach_address(&self, request: AttachRequest) -> Result<String, Error> {
         self.running(&request.container_id)?;
-        self.streams.promise("attach", Promise::Attach(request))
+        self.streams
+            .promise("attach", StreamRequest::Attach(request))
     }
 
     pub(super) fn forward_address(&self, request: PortForwardRequest) -> Result<String, Error> {
@@ -66,7 +67,7 @@ impl Runtime {
             return Err(Error::failed("sandbox container is not running"));
         }
         self.streams
-            .promise("portforward", Promise::Forward(request))
+            .promise("portforward", StreamRequest::Forward(request))
     }
 
     /// Keeps promises from now on.
@@ -98,7 +99,7 @@ impl Runtime {
         let (mut parts, _) = request.into_parts();
         let runtime = self.clone();
         let taken = match promise {
-            Promise::Exec(wanted) => {
+            StreamRequest::Exec(wanted) => {
                 let streams = Wanted {
                     stdin: wanted.stdin,
                     stdout: wanted.stdout,
@@ -111,7 +112,7 @@ impl Runtime {
                     response
                 })
             }
-            Promise::Attach(wanted) => {
+            StreamRequest::Attach(wanted) => {
                 let streams = Wanted {
                     stdin: wanted.stdin,
                     stdout: wanted.stdout,
@@ -126,7 +127,7 @@ impl Runtime {
                     response
                 })
             }
-            Promise::Forward(wanted) => {
+            StreamRequest::Forward(wanted) => {
                 let ports = wanted
                     .port
                     .iter()
@@ -147,14 +148,14 @@ impl Runtime {
 }
 
 impl Streams {
-    fn promise(&self, kind: &str, promise: Promise) -> Result<String, Error> {
+    fn promise(&self, kind: &str, promise: StreamRequest) -> Result<String, Error> {
         let Some(address) = self.address.get() else {
             return Err(Error::failed("streaming server is not running"));
         };
         let token = super::new_id();
         let mut promises = self.promises.lock();
-        promises.retain(|_, (made, _)| made.elapsed() < VALID);
-        if promises.len() >= PROMISES_MAX {
+        promises.retain(|_, (made, _)| made.elapsed() < URL_TTL);
+        if promises.len() >= PENDING_MAX {
             return Err(Error::failed(
                 "maximum number of in-flight requests exceeded",
             ));
@@ -163,9 +164,9 @@ impl Streams {
         Ok(format!("http://{address}/{kind}/{token}"))
     }
 
-    fn take(&self, token: &str) -> Option<Promise> {
+    fn take(&self, token: &str) -> Option<StreamRequest> {
         let (made, promise) = self.promises.lock().remove(token)?;
-        (made.elapsed() < VALID).then_some(promise)
+        (made.elapsed() < URL_TTL).then_some(promise)
     }
 }
 

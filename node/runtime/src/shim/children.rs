@@ -26,7 +26,7 @@ pub(super) struct Children {
 
 /// The namespace of processes that a child comes into.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Place<'a> {
+pub(super) enum PidTarget<'a> {
     Host,
     New,
     Existing(BorrowedFd<'a>),
@@ -51,14 +51,19 @@ impl Children {
     }
 
     /// Starts this binary in one of its hidden roles.
-    pub(super) fn spawn(&self, role: &str, input: OwnedFd, into: Place<'_>) -> io::Result<Child> {
+    pub(super) fn spawn(
+        &self,
+        role: &str,
+        input: OwnedFd,
+        into: PidTarget<'_>,
+    ) -> io::Result<Child> {
         let enter = |namespace: BorrowedFd<'_>| {
             move_into_link_name_space(namespace, Some(LinkNameSpaceType::ProcessID))
         };
         match into {
-            Place::Host => {}
-            Place::New => sys::process::unshare(UnshareFlags::NEWPID)?,
-            Place::Existing(namespace) => enter(namespace)?,
+            PidTarget::Host => {}
+            PidTarget::New => sys::process::unshare(UnshareFlags::NEWPID)?,
+            PidTarget::Existing(namespace) => enter(namespace)?,
         }
         let child = Command::new(&self.program)
             .args([ROLE, role])

@@ -10,8 +10,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rustix::pipe::{PipeFlags, pipe_with};
 
-use super::audience::Audience;
-use super::children::{Child, Place};
+use super::attached::AttachedClients;
+use super::children::{Child, PidTarget};
 use super::files::{self, End};
 use super::log::{Lines, Log};
 use super::pod::Shim;
@@ -25,7 +25,7 @@ const DRAIN_MAX: Duration = Duration::from_secs(2);
 
 /// A container that runs.
 #[derive(Debug)]
-pub(super) struct Live {
+pub(super) struct RunningContainer {
     pub(super) pid: i32,
     pub(super) groups: Vec<Group>,
     /// What its first process was told; those that join it later are like it.
@@ -37,11 +37,11 @@ pub(super) struct Live {
     pub(super) stdin_once: bool,
     log: RefCell<Option<Log>>,
     /// Who is attached.
-    pub(super) audience: Audience,
+    pub(super) attached: AttachedClients,
 }
 
 /// The ends of a container's streams that stay with the shim.
-struct Ours {
+struct ShimEnds {
     input: Option<OwnedFd>,
     outputs: Vec<(OwnedFd, &'static str)>,
 }
@@ -54,9 +54,9 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     let log = log.map_err(|error| format!("failed to open the log: {error}"))?;
     let namespace = namespace(shim, &container.pid).map_err(failed)?;
     let into = match (&container.pid, &namespace) {
-        (PidNamespace::Own, _) => Place::New,
-        (_, Some(namespace)) => Place::Existing(namespace.as_fd()),
-        (_, None) => Place::Host,
+        (PidNamespace::Own, _) => PidTarget::New,
+        (_, Some(namespace)) => PidTarget::Existing(namespace.as_fd()),
+        (_, None) => PidTarget::Host,
     };
     let groups = container.spec.groups.clone();
     let process = container.spec.process.clone();
@@ -81,7 +81,7 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     let terminal = terminal.map(Stream::new).transpose().map_err(failed)?;
     let terminal = terminal.map(Rc::new);
     let input = ours.input.map(Stream::new).transpose().map_err(failed)?;
-    let live = Rc::new(Live {
+    let live = Rc::new(RunningContainer {
         pid: child.pid,
         groups,
         process,
@@ -89,7 +89,7 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
         terminal,
         stdin_once: container.stdin_once,
         log: RefCell::new(log),
-        audience: Audience::new(container.stdin_once),
+        attached: AttachedClients::new(container.stdin_once),
     });
     let mut state = Unrecorded {
         id: container.id.clone(),
@@ -145,7 +145,12 @@ fn record(shim: &Shim, state: &Unrecorded) {
 }
 
 /// Waits until nothing of it is left, and returns how it ended.
-async fn finish(live: &Live, code: i32, alone: bool, mut pumps: tokio::task::JoinSet<()>) -> End {
+async fn finish(
+    live: &RunningContainer,
+    code: i32,
+    alone: bool,
+    mut pumps: tokio::task::JoinSet<()>,
+) -> End {
     if !alone {
         // The first process of a namespace takes all others with it; here it was another's.
         crate::cgroup::kill(&live.groups).await;
@@ -158,7 +163,7 @@ async fn finish(live: &Live, code: i32, alone: bool, mut pumps: tokio::task::Joi
         out_of_memory: crate::cgroup::out_of_memory(&live.groups),
     };
     crate::cgroup::remove(&live.groups).await;
-    live.audience.end();
+    live.attached.end();
     end
 }
 
@@ -167,7 +172,7 @@ pub(super) async fn launch(
     shim: &Shim,
     task: &Task,
     beside: &[BorrowedFd<'_>],
-    into: Place<'_>,
+    into: PidTarget<'_>,
 ) -> io::Result<(Child, Result<(Identity, Option<OwnedFd>), String>)> {
     let (channel, theirs) = Channel::pair()?;
     let child = shim.children.spawn("init", theirs, into)?;
@@ -184,8 +189,8 @@ pub(super) async fn launch(
     Ok((child, launched))
 }
 
-fn streams(container: &Container) -> io::Result<(Ours, Vec<OwnedFd>)> {
-    let mut ours = Ours {
+fn streams(container: &Container) -> io::Result<(ShimEnds, Vec<OwnedFd>)> {
+    let mut ours = ShimEnds {
         input: None,
         outputs: Vec::new(),
     };
@@ -226,7 +231,7 @@ fn namespace(shim: &Shim, wanted: &PidNamespace) -> io::Result<Option<File>> {
     }
 }
 
-impl Live {
+impl RunningContainer {
     /// Goes on in a new log.
     pub(super) fn reopen(&self) -> io::Result<()> {
         match &mut *self.log.borrow_mut() {
@@ -241,7 +246,7 @@ impl Live {
         let mut lines = Lines::new(name);
         while let Ok(length @ 1..) = stream.read(&mut buffer).await {
             self.note(&lines.add(&buffer[..length], Timestamp::now()));
-            self.audience.tell(&buffer[..length], name).await;
+            self.attached.broadcast(&buffer[..length], name).await;
         }
         self.note(&lines.end(Timestamp::now()));
     }

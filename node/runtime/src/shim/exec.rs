@@ -5,9 +5,9 @@ use std::fs::File;
 use std::os::fd::{AsFd, OwnedFd};
 use std::rc::Rc;
 
-use super::audience::Listener;
-use super::children::Place;
-use super::container::{Live, launch};
+use super::attached::Listener;
+use super::children::PidTarget;
+use super::container::{RunningContainer, launch};
 use super::pod::Shim;
 use crate::message::{Done, Ended, Kill, NOT_RUNNING, Running, Started, Task};
 use crate::stream::Stream;
@@ -37,7 +37,7 @@ pub(super) async fn exec(
     let mut beside: Vec<_> = streams.iter().map(AsFd::as_fd).collect();
     beside.push(process.as_fd());
     let namespace = File::open(format!("/proc/{}/ns/pid", live.pid))?;
-    let into = Place::Existing(namespace.as_fd());
+    let into = PidTarget::Existing(namespace.as_fd());
     let (child, launched) = launch(shim, &task, &beside, into).await?;
     drop(streams);
     let (user, terminal) = match launched {
@@ -68,7 +68,7 @@ pub(super) async fn exec(
 
 /// Joins the streams of a container with pipes: one to read from, if there is input, and two to write to.
 pub(super) async fn attach(
-    live: Option<Rc<Live>>,
+    live: Option<Rc<RunningContainer>>,
     connection: &Channel,
     stdin: bool,
     streams: Vec<OwnedFd>,
@@ -84,7 +84,7 @@ pub(super) async fn attach(
         output: streams.next(),
         errors: streams.next(),
     };
-    live.audience.join(listener).await;
+    live.attached.join(listener).await;
     connection.send(&Done::Ok(()), &[]).await?;
     let Some(input) = input else { return Ok(()) };
     let Some(program) = live.input.borrow().clone() else {

@@ -15,8 +15,8 @@ use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, broadcast};
 
-use super::children::{Child, Children, Place};
-use super::container::Live;
+use super::children::{Child, Children, PidTarget};
+use super::container::RunningContainer;
 use super::requests;
 use crate::message::{Done, Pod, Unrecorded};
 use crate::wire::{self, Channel};
@@ -33,7 +33,7 @@ pub(super) struct Shim {
     pub(super) host: File,
     /// The first process of the namespace that all containers share, if they do.
     pub(super) pause: Option<Child>,
-    pub(super) containers: RefCell<HashMap<String, Rc<Live>>>,
+    pub(super) containers: RefCell<HashMap<String, Rc<RunningContainer>>>,
     /// By container ID: state that could not be written to disk.
     pub(super) unrecorded: RefCell<HashMap<String, Unrecorded>>,
     /// The ids of containers that have ended.
@@ -145,7 +145,7 @@ async fn open(host: File, pod: &Pod) -> io::Result<Shim> {
     let program = sealed(&pod.state).unwrap_or_else(|_| "/proc/self/exe".into());
     let children = Children::new(program)?;
     let pause = if pod.shared_pid {
-        Some(children.spawn("pause", File::open("/dev/null")?.into(), Place::New)?)
+        Some(children.spawn("pause", File::open("/dev/null")?.into(), PidTarget::New)?)
     } else {
         None
     };

@@ -17,7 +17,7 @@ use crate::wire::Channel;
 pub(super) async fn serve(shim: Rc<Shim>, connection: Channel) {
     let served = async {
         match connection.receive::<Request>().await? {
-            Some((request, beside)) => carry_out(&shim, &connection, request, beside).await,
+            Some((request, beside)) => handle(&shim, &connection, request, beside).await,
             None => Ok(()),
         }
     };
@@ -25,7 +25,7 @@ pub(super) async fn serve(shim: Rc<Shim>, connection: Channel) {
     let _: io::Result<()> = served.await;
 }
 
-async fn carry_out(
+async fn handle(
     shim: &Rc<Shim>,
     connection: &Channel,
     request: Request,

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{self, AtFlags, FileType, Gid, Mode, Stat, Uid, XattrFlags};
 use rustix::io::{Errno, Result};
 
-use super::tree::Place;
+use super::tree::TreeDir;
 
 const OPAQUE: &str = "trusted.overlay.opaque";
 
 /// Layers, lowest first.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Below(pub(super) Vec<PathBuf>);
+pub(super) struct LowerLayers(pub(super) Vec<PathBuf>);
 
-impl Below {
+impl LowerLayers {
     /// Where that which this path leads to lies, if there is anything. No component but the last may be a link.
     pub(super) fn find(&self, path: &[u8]) -> Result<Option<PathBuf>> {
         'layers: for layer in self.0.iter().rev() {
@@ -57,7 +57,7 @@ fn is_opaque(path: &Path) -> bool {
 }
 
 /// Makes a directory or link like another one, without what lies in it.
-pub(super) fn copy(from: &Path, place: &Place, name: &[u8]) -> Result<()> {
+pub(super) fn copy(from: &Path, place: &TreeDir, name: &[u8]) -> Result<()> {
     let stat = fs::lstat(from)?;
     match FileType::from_raw_mode(stat.st_mode) {
         FileType::Directory => fs::mkdirat(&place.directory, name, Mode::empty())?,
@@ -71,7 +71,7 @@ pub(super) fn copy(from: &Path, place: &Place, name: &[u8]) -> Result<()> {
 }
 
 /// Gives something the owner, permissions and attributes of another, but for the times.
-pub(super) fn dress(from: &Path, stat: &Stat, place: &Place, name: &[u8]) -> Result<()> {
+pub(super) fn dress(from: &Path, stat: &Stat, place: &TreeDir, name: &[u8]) -> Result<()> {
     let (uid, gid) = (Uid::from_raw(stat.st_uid), Gid::from_raw(stat.st_gid));
     let here = AtFlags::SYMLINK_NOFOLLOW;
     fs::chownat(&place.directory, name, Some(uid), Some(gid), here)?;

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{self as sys, AtFlags, FileType, Timespec, Timestamps};
 
-use super::below::{Below, attributes, dress};
+use super::below::{LowerLayers, attributes, dress};
 use super::tree::{Found, Tree};
 
 fn split(implied: &[u8]) -> impl Iterator<Item = &[u8]> {
@@ -26,7 +26,7 @@ fn split(implied: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// Whether all that an archive left out is below as it was assumed to be, or not there.
 pub(super) fn fits(implied: &[u8], below: &[PathBuf]) -> io::Result<bool> {
-    let below = Below(below.to_vec());
+    let below = LowerLayers(below.to_vec());
     for path in split(implied) {
         let Some(found) = below.find(path)? else {
             continue;
@@ -46,7 +46,7 @@ pub(super) fn fits(implied: &[u8], below: &[PathBuf]) -> io::Result<bool> {
 /// Puts what a layer holds into an empty directory, as if it had been unpacked upon others. Files are shared.
 pub(super) fn fit(from: &Path, implied: &[u8], to: &Path, below: &[PathBuf]) -> io::Result<()> {
     let implied: Vec<&[u8]> = split(implied).collect();
-    let mut tree = Tree::open(to, Below(below.to_vec()))?;
+    let mut tree = Tree::open(to, LowerLayers(below.to_vec()))?;
     let mut times = Vec::new();
     let root = sys::lstat(from)?;
     dress(from, &root, &tree.root(), b".")?;

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use rustix::fs::{self, AtFlags, FileType, Mode, OFlags, XattrFlags};
 use rustix::io::{Errno, Result};
 
-use super::below::{Below, copy};
+use super::below::{LowerLayers, copy};
 
 /// As many links as the kernel follows in one path.
 const LINKS: usize = 40;
@@ -24,21 +24,21 @@ const HANDLE: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXE
 pub(super) struct Tree {
     root: Rc<OwnedFd>,
     /// The last directory that something was put into, as most of what follows goes there as well.
-    last: Option<(Vec<u8>, Place)>,
+    last: Option<(Vec<u8>, TreeDir)>,
     /// Directories that nobody asked for by name, yet others had to lie in.
     implied: BTreeSet<Vec<u8>>,
-    below: Below,
+    below: LowerLayers,
 }
 
 /// A directory of the tree.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct TreeDir {
     pub(super) directory: Rc<OwnedFd>,
     /// Its path without links; empty for the root.
     pub(super) path: Vec<u8>,
 }
 
-impl Place {
+impl TreeDir {
     /// The path of something in here.
     pub(super) fn join(&self, name: &[u8]) -> Vec<u8> {
         if self.path.is_empty() {
@@ -88,7 +88,7 @@ pub(super) enum Found {
 }
 
 impl Tree {
-    pub(super) fn open(root: &Path, below: Below) -> Result<Self> {
+    pub(super) fn open(root: &Path, below: LowerLayers) -> Result<Self> {
         let root = fs::open(root, HANDLE | OFlags::DIRECTORY, Mode::empty())?;
         Ok(Self {
             root: Rc::new(root),
@@ -108,15 +108,15 @@ impl Tree {
         self.implied.remove(path);
     }
 
-    pub(super) fn root(&self) -> Place {
-        Place {
+    pub(super) fn root(&self) -> TreeDir {
+        TreeDir {
             directory: Rc::clone(&self.root),
             path: Vec::new(),
         }
     }
 
     /// The directory at this path; what is missing of it is made.
-    pub(super) fn directory(&mut self, path: &[u8]) -> Result<Place> {
+    pub(super) fn directory(&mut self, path: &[u8]) -> Result<TreeDir> {
         if let Some((last, place)) = &self.last
             && last == path
         {
@@ -128,11 +128,11 @@ impl Tree {
     }
 
     /// The directory at this path, if it is there.
-    pub(super) fn find(&mut self, path: &[u8]) -> Result<Place> {
+    pub(super) fn find(&mut self, path: &[u8]) -> Result<TreeDir> {
         self.walk(path, false)
     }
 
-    fn walk(&mut self, path: &[u8], make: bool) -> Result<Place> {
+    fn walk(&mut self, path: &[u8], make: bool) -> Result<TreeDir> {
         let mut places = vec![self.root()];
         let mut ahead: Vec<Vec<u8>> = components(path);
         let mut links = 0;
@@ -171,7 +171,7 @@ impl Tree {
             match FileType::from_raw_mode(fs::fstat(&directory)?.st_mode) {
                 FileType::Directory => {
                     let path = place.join(&name);
-                    places.push(Place {
+                    places.push(TreeDir {
                         directory: Rc::new(directory),
                         path,
                     });
@@ -194,7 +194,7 @@ impl Tree {
     }
 
     /// Removes what is there, with all below it.
-    pub(super) fn remove(&mut self, place: &Place, name: &[u8]) -> Result<()> {
+    pub(super) fn remove(&mut self, place: &TreeDir, name: &[u8]) -> Result<()> {
         self.last = None;
         let path = place.join(name);
         let below = [&path, b"/".as_slice()].concat();

@@ -17,10 +17,10 @@ use rustix::fs::{
 };
 use rustix::io::Errno;
 
-use super::below::Below;
-use super::room::Room;
+use super::below::LowerLayers;
+use super::budget::DiskBudget;
 use super::tar::{Entry, Kind, Reader, invalid};
-use super::tree::{Found, Place, Tree};
+use super::tree::{Found, Tree, TreeDir};
 
 const HIDES: &[u8] = b".wh.";
 const HIDES_ALL: &[u8] = b".wh..wh..opq";
@@ -42,8 +42,8 @@ pub(crate) struct Unpacked {
 pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, R)> {
     let mut archive = Reader::new(archive);
     let mut unpacking = Unpacking {
-        tree: Tree::open(root, Below::default())?,
-        room: Room::of(root)?,
+        tree: Tree::open(root, LowerLayers::default())?,
+        budget: DiskBudget::of(root)?,
         directories: Vec::new(),
     };
     while let Some(entry) = archive.next()? {
@@ -59,7 +59,7 @@ pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, 
             sys::utimensat(sys::CWD, &path, times, AtFlags::empty())?;
         }
     }
-    let (bytes, inodes) = unpacking.room.taken();
+    let (bytes, inodes) = unpacking.budget.taken();
     let implied = unpacking.tree.into_implied().into_iter().collect();
     let unpacked = Unpacked {
         bytes,
@@ -71,7 +71,7 @@ pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, 
 
 struct Unpacking {
     tree: Tree,
-    room: Room,
+    budget: DiskBudget,
     /// Directories and the times that they shall have.
     directories: Vec<(Vec<u8>, Timestamps)>,
 }
@@ -106,7 +106,7 @@ impl Unpacking {
             Some(_) => self.tree.remove(&place, name)?,
             None => {}
         }
-        self.room.inode()?;
+        self.budget.inode()?;
         self.make(&place, name, entry, data)?;
         // The directory below was deleted before this one came.
         if found == Some(Found::Whiteout) && entry.kind == Kind::Directory {
@@ -115,13 +115,13 @@ impl Unpacking {
         Ok(())
     }
 
-    fn hide(&mut self, place: &Place, name: &[u8]) -> io::Result<()> {
+    fn hide(&mut self, place: &TreeDir, name: &[u8]) -> io::Result<()> {
         if name.is_empty() || name == b"." || name == b".." {
             return Err(invalid("invalid whiteout name"));
         }
         match place.kind(name)? {
             None => {
-                self.room.inode()?;
+                self.budget.inode()?;
                 let mode = Mode::empty();
                 let kind = FileType::CharacterDevice;
                 sys::mknodat(&place.directory, name, kind, mode, 0)?;
@@ -134,7 +134,7 @@ impl Unpacking {
 
     fn make(
         &mut self,
-        place: &Place,
+        place: &TreeDir,
         name: &[u8],
         entry: &Entry,
         data: &mut impl Read,
@@ -168,7 +168,7 @@ impl Unpacking {
 
     fn file(
         &mut self,
-        place: &Place,
+        place: &TreeDir,
         name: &[u8],
         entry: &Entry,
         data: &mut impl Read,
@@ -214,7 +214,7 @@ impl Unpacking {
             if n == 0 {
                 return Err(invalid("tar entry is shorter than its sparse map"));
             }
-            self.room.bytes(n as u64)?;
+            self.budget.bytes(n as u64)?;
             write(&buffer[..n])?;
             left -= n as u64;
         }
@@ -222,7 +222,7 @@ impl Unpacking {
     }
 
     /// Gives anything but a file its owner, permissions, attributes and times.
-    fn dress(&mut self, place: &Place, name: &[u8], entry: &Entry) -> io::Result<()> {
+    fn dress(&mut self, place: &TreeDir, name: &[u8], entry: &Entry) -> io::Result<()> {
         let at = &place.directory;
         let here = AtFlags::SYMLINK_NOFOLLOW;
         sys::chownat(at, name, Some(uid(entry)?), Some(gid(entry)?), here)?;

@@ -15,7 +15,7 @@ use crate::image::Error;
 
 /// What a pull secret says.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) enum Login {
+pub(super) enum Credentials {
     Anonymous,
     /// User and password.
     Password(String, String),
@@ -33,14 +33,14 @@ struct Challenge {
 }
 
 #[derive(Deserialize)]
-struct Given {
+struct TokenResponse {
     #[serde(default)]
     token: String,
     #[serde(default)]
     access_token: String,
 }
 
-impl Login {
+impl Credentials {
     /// What a kubelet has found for this host. Secrets for another one are no use here.
     pub(super) fn of(auth: &AuthConfig, host: &str) -> Result<Self, Error> {
         let server = auth.server_address.as_str();
@@ -81,10 +81,10 @@ impl Login {
 pub(super) async fn authorize(
     client: &Client,
     refusal: &HeaderMap,
-    login: &Login,
+    login: &Credentials,
     repository: &str,
 ) -> Result<String, Error> {
-    if let Login::Token(token) = login {
+    if let Credentials::Token(token) = login {
         return Ok(format!("Bearer {token}"));
     }
     let challenges = refusal.get_all(WWW_AUTHENTICATE).iter();
@@ -101,7 +101,7 @@ pub(super) async fn authorize(
         return token(client, challenge, login, repository).await;
     }
     match login {
-        Login::Password(user, password) if by("Basic").is_some() => Ok(format!(
+        Credentials::Password(user, password) if by("Basic").is_some() => Ok(format!(
             "Basic {}",
             STANDARD.encode(format!("{user}:{password}"))
         )),
@@ -113,7 +113,7 @@ pub(super) async fn authorize(
 async fn token(
     client: &Client,
     challenge: &Challenge,
-    login: &Login,
+    login: &Credentials,
     repository: &str,
 ) -> Result<String, Error> {
     let parameter = |name: &str| {
@@ -130,7 +130,7 @@ async fn token(
     let mut wanted = vec![("scope", parameter("scope").unwrap_or(&pull))];
     wanted.extend(parameter("service").map(|service| ("service", service)));
     let request = match login {
-        Login::Identity(token) => {
+        Credentials::Identity(token) => {
             wanted.extend([
                 ("grant_type", "refresh_token"),
                 ("refresh_token", token.as_str()),
@@ -149,7 +149,7 @@ async fn token(
         }
     };
     let request = match login {
-        Login::Password(user, password) => request.basic_auth(user, Some(password)),
+        Credentials::Password(user, password) => request.basic_auth(user, Some(password)),
         _ => request,
     };
     let response = request.send().await.map_err(|error| silent(&error))?;
@@ -161,7 +161,7 @@ async fn token(
             "failed to authorize: failed to fetch token: {why}"
         )));
     }
-    let given: Given = response.json().await.map_err(|error| silent(&error))?;
+    let given: TokenResponse = response.json().await.map_err(|error| silent(&error))?;
     let token = if given.token.is_empty() {
         given.access_token
     } else {

@@ -15,7 +15,7 @@ use reqwest::{Certificate, Client, Response, StatusCode};
 use tokio::sync::mpsc;
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
-use super::access::{Login, authorize};
+use super::access::{Credentials, authorize};
 use super::hosts::Endpoint;
 use crate::image::Error;
 use crate::image::digest::Digest;
@@ -23,12 +23,12 @@ use crate::image::manifest::Descriptor;
 use crate::image::reference::{Reference, Version};
 
 /// How long a registry may be silent.
-const SILENCE: Duration = Duration::from_secs(60);
-const CONNECT: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest manifest or configuration, as containerd has it.
 const DOCUMENT: usize = 8 << 20;
 /// How often in a row a connection may break without having brought anything.
-const TRIES: usize = 4;
+const MAX_RETRIES: usize = 4;
 const MANIFESTS: &str = "application/vnd.docker.distribution.manifest.v2+json, \
     application/vnd.docker.distribution.manifest.list.v2+json, \
     application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, */*";
@@ -41,7 +41,7 @@ pub(super) struct Remote {
     repository: String,
     /// The registry that this one stands for.
     stands_for: Option<String>,
-    login: Login,
+    login: Credentials,
     /// What let us in last.
     authorization: Mutex<Option<String>>,
 }
@@ -93,7 +93,7 @@ impl Remote {
             url: format!("{}/{}", endpoint.url, reference.repository),
             repository: reference.repository.clone(),
             stands_for: endpoint.mirror.then(|| reference.host.clone()),
-            login: Login::of(auth, &endpoint.host)?,
+            login: Credentials::of(auth, &endpoint.host)?,
             authorization: Mutex::default(),
         })
     }
@@ -176,7 +176,7 @@ impl Remote {
                 Err(_) if sender.is_closed() => return Ok(()),
                 Err(error) => {
                     tries = if sent > before { 0 } else { tries + 1 };
-                    if tries == TRIES || !matches!(error, Error::Silent(_)) {
+                    if tries == MAX_RETRIES || !matches!(error, Error::Silent(_)) {
                         return Err(error);
                     }
                     tracing::debug!(digest = %descriptor.digest, sent, %error, "layer download interrupted, resuming");
@@ -277,8 +277,8 @@ fn client(endpoint: &Endpoint) -> Result<Client, Error> {
         Client::builder()
             .danger_accept_invalid_certs(endpoint.skip_verify)
             .default_headers(headers.clone())
-            .read_timeout(SILENCE)
-            .connect_timeout(CONNECT)
+            .read_timeout(IDLE_TIMEOUT)
+            .connect_timeout(CONNECT_TIMEOUT)
             .user_agent(concat!("pintle/", env!("CARGO_PKG_VERSION")))
     };
     let usual = builder().tls_certs_merge(authorities.clone()).build();

@@ -109,7 +109,7 @@ impl List {
     }
 
     /// What a plugin reads: its part of the configuration, and what only the runtime knows.
-    pub(super) fn told(
+    pub(super) fn plugin_input(
         &self,
         plugin: &Map<String, Value>,
         pod: Option<&Pod>,

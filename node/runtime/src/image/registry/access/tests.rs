@@ -1,6 +1,6 @@
 use proto::cri::AuthConfig;
 
-use super::{Login, parse};
+use super::{Credentials, parse};
 
 #[test]
 fn challenges_are_read_with_and_without_quotes() {
@@ -32,7 +32,7 @@ fn secrets_go_to_the_host_they_are_for() {
             server_address: server.to_owned(),
             ..AuthConfig::default()
         };
-        Login::of(&auth, host).unwrap() != Login::Anonymous
+        Credentials::of(&auth, host).unwrap() != Credentials::Anonymous
     };
     assert!(login("", "a.example"));
     assert!(login("https://a.example:5000/v2/", "a.example:5000"));
@@ -43,5 +43,5 @@ fn secrets_go_to_the_host_they_are_for() {
         auth: "!".to_owned(),
         ..AuthConfig::default()
     };
-    assert!(Login::of(&wrong, "a").is_err());
+    assert!(Credentials::of(&wrong, "a").is_err());
 }

@@ -80,7 +80,7 @@ fn plugins_hear_of_ports_if_they_ask_for_them() {
     let told: Vec<_> = list
         .plugins
         .iter()
-        .map(|plugin| list.told(plugin, Some(&pod), Some(&json!({"ips": []})), None))
+        .map(|plugin| list.plugin_input(plugin, Some(&pod), Some(&json!({"ips": []})), None))
         .collect();
     assert_eq!(
         told[0],

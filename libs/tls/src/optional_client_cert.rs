@@ -13,9 +13,9 @@ use crate::signature;
 
 /// Clients that are asked; that they hold the key of what they show is checked, nothing else.
 #[derive(Debug)]
-pub(crate) struct Asked(pub(crate) Arc<CryptoProvider>);
+pub(crate) struct OptionalClientCert(pub(crate) Arc<CryptoProvider>);
 
-impl ClientCertVerifier for Asked {
+impl ClientCertVerifier for OptionalClientCert {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }

@@ -16,7 +16,7 @@ const INODES: u64 = 4096;
 const BLOCK: u64 = 4096;
 
 /// Counts what is taken.
-pub(super) struct Room {
+pub(super) struct DiskBudget {
     disk: File,
     bytes: u64,
     inodes: u64,
@@ -24,16 +24,16 @@ pub(super) struct Room {
     asked: (u64, u64),
 }
 
-impl Room {
+impl DiskBudget {
     pub(super) fn of(root: &Path) -> io::Result<Self> {
-        let room = Self {
+        let budget = Self {
             disk: File::open(root)?,
             bytes: BLOCK,
             inodes: 1,
             asked: (0, 0),
         };
-        enough(&fstatvfs(&room.disk)?)?;
-        Ok(room)
+        enough(&fstatvfs(&budget.disk)?)?;
+        Ok(budget)
     }
 
     /// Bytes and inodes so far.

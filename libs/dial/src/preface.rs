@@ -12,12 +12,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::oneshot;
 
 /// A stream that tells once whether anything was read from it.
-pub(super) struct Greeting<S> {
+pub(super) struct PrefaceDetector<S> {
     stream: S,
     heard: Option<oneshot::Sender<Result<(), String>>>,
 }
 
-impl<S> Greeting<S> {
+impl<S> PrefaceDetector<S> {
     /// The stream, and what is told of it.
     pub(super) fn new(stream: S) -> (Self, oneshot::Receiver<Result<(), String>>) {
         let (heard, told) = oneshot::channel();
@@ -26,7 +26,7 @@ impl<S> Greeting<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Greeting<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for PrefaceDetector<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -49,7 +49,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Greeting<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Greeting<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for PrefaceDetector<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

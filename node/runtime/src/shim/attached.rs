@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::stream::Stream;
 
 /// How long a program waits for a listener who does not read.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes that are kept. Whoever says more unheard is no quick program, and nobody gets a part of it.
 const KEPT_MAX: usize = 32 << 10;
@@ -23,45 +23,45 @@ pub(super) struct Listener {
 }
 
 /// Words, each with the name of their stream.
-type Words = Vec<(&'static str, Vec<u8>)>;
+type Chunks = Vec<(&'static str, Vec<u8>)>;
 
 /// See the module.
 #[derive(Debug)]
-pub(super) struct Audience {
+pub(super) struct AttachedClients {
     /// Nothing once the program has ended.
     listeners: RefCell<Option<Vec<Rc<Listener>>>>,
     /// What nobody has heard; nothing if that is not kept, or not any more.
-    unheard: RefCell<Option<Words>>,
+    backlog: RefCell<Option<Chunks>>,
 }
 
 impl Listener {
     /// Whether it listens.
-    async fn hear(&self, bytes: &[u8], name: &str) -> bool {
+    async fn deliver(&self, bytes: &[u8], name: &str) -> bool {
         let stream = match name {
             "stdout" => &self.output,
             _ => &self.errors,
         };
         let Some(stream) = stream else { return true };
-        let written = tokio::time::timeout(PATIENCE, stream.write_all(bytes)).await;
+        let written = tokio::time::timeout(WRITE_TIMEOUT, stream.write_all(bytes)).await;
         matches!(written, Ok(Ok(())))
     }
 }
 
-impl Audience {
+impl AttachedClients {
     /// Nobody yet; `is_expected` says whether somebody will come.
     pub(super) fn new(is_expected: bool) -> Self {
         Self {
             listeners: RefCell::new(Some(Vec::new())),
-            unheard: RefCell::new(is_expected.then(Vec::new)),
+            backlog: RefCell::new(is_expected.then(Vec::new)),
         }
     }
 
     /// Tells all who are there.
-    pub(super) async fn tell(&self, bytes: &[u8], name: &'static str) {
+    pub(super) async fn broadcast(&self, bytes: &[u8], name: &'static str) {
         self.keep(bytes, name);
         let listeners = self.listeners.borrow().clone();
         for one in listeners.into_iter().flatten() {
-            if !one.hear(bytes, name).await
+            if !one.deliver(bytes, name).await
                 && let Some(listeners) = &mut *self.listeners.borrow_mut()
             {
                 listeners.retain(|other| !Rc::ptr_eq(other, &one));
@@ -71,9 +71,9 @@ impl Audience {
 
     /// One more, who is told first what nobody has heard.
     pub(super) async fn join(&self, one: Listener) {
-        while let Some(words) = self.next_unheard() {
+        while let Some(words) = self.take_backlog() {
             for (name, bytes) in words {
-                one.hear(&bytes, name).await;
+                one.deliver(&bytes, name).await;
             }
         }
         if let Some(listeners) = &mut *self.listeners.borrow_mut() {
@@ -87,21 +87,21 @@ impl Audience {
     }
 
     fn keep(&self, bytes: &[u8], name: &'static str) {
-        let mut unheard = self.unheard.borrow_mut();
-        let Some(words) = &mut *unheard else { return };
+        let mut backlog = self.backlog.borrow_mut();
+        let Some(words) = &mut *backlog else { return };
         let kept: usize = words.iter().map(|(_, bytes)| bytes.len()).sum();
         match kept + bytes.len() <= KEPT_MAX {
             true => words.push((name, bytes.to_vec())),
-            false => *unheard = None,
+            false => *backlog = None,
         }
     }
 
     /// Nothing is kept any more once there is nothing more.
-    fn next_unheard(&self) -> Option<Words> {
-        let mut unheard = self.unheard.borrow_mut();
-        let words = std::mem::take(unheard.as_mut()?);
+    fn take_backlog(&self) -> Option<Chunks> {
+        let mut backlog = self.backlog.borrow_mut();
+        let words = std::mem::take(backlog.as_mut()?);
         if words.is_empty() {
-            *unheard = None;
+            *backlog = None;
             return None;
         }
         Some(words)

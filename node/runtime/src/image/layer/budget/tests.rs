@@ -1,6 +1,6 @@
 use rustix::fs::statvfs;
 
-use super::{Room, enough};
+use super::{DiskBudget, enough};
 
 #[test]
 fn a_reserve_stays_free() {
@@ -26,8 +26,8 @@ fn a_reserve_stays_free() {
 #[test]
 fn all_that_is_taken_counts() {
     let directory = tempfile::tempdir().unwrap();
-    let mut room = Room::of(directory.path()).unwrap();
-    room.inode().unwrap();
-    room.bytes(10_000).unwrap();
-    assert_eq!(room.taken(), (4096 + 2048 + 10_000, 2));
+    let mut budget = DiskBudget::of(directory.path()).unwrap();
+    budget.inode().unwrap();
+    budget.bytes(10_000).unwrap();
+    assert_eq!(budget.taken(), (4096 + 2048 + 10_000, 2));
 }

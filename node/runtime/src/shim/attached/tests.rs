@@ -22,16 +22,16 @@ fn all(mut heard: std::fs::File) -> String {
 #[tokio::test]
 async fn the_first_hears_what_was_said_before_and_the_second_what_comes() {
     for (is_expected, first_hears) in [(true, "a b c"), (false, "c")] {
-        let audience = Audience::new(is_expected);
-        audience.tell(b"a ", "stdout").await;
-        audience.tell(b"x ", "stderr").await;
-        audience.tell(b"b ", "stdout").await;
+        let attached = AttachedClients::new(is_expected);
+        attached.broadcast(b"a ", "stdout").await;
+        attached.broadcast(b"x ", "stderr").await;
+        attached.broadcast(b"b ", "stdout").await;
         let (one, first) = listener();
-        audience.join(one).await;
+        attached.join(one).await;
         let (one, second) = listener();
-        audience.join(one).await;
-        audience.tell(b"c", "stdout").await;
-        audience.end();
+        attached.join(one).await;
+        attached.broadcast(b"c", "stdout").await;
+        attached.end();
         assert_eq!(
             (all(first).as_str(), all(second).as_str()),
             (first_hears, "c")
@@ -41,15 +41,15 @@ async fn the_first_hears_what_was_said_before_and_the_second_what_comes() {
 
 #[tokio::test]
 async fn what_is_long_is_not_kept_and_nobody_joins_after_the_end() {
-    let audience = Audience::new(true);
-    audience.tell(b"begin", "stdout").await;
-    audience.tell(&[b'x'; KEPT_MAX], "stdout").await;
+    let attached = AttachedClients::new(true);
+    attached.broadcast(b"begin", "stdout").await;
+    attached.broadcast(&[b'x'; KEPT_MAX], "stdout").await;
     let (one, heard) = listener();
-    audience.join(one).await;
-    audience.tell(b"end", "stdout").await;
-    audience.end();
+    attached.join(one).await;
+    attached.broadcast(b"end", "stdout").await;
+    attached.end();
     assert_eq!(all(heard), "end");
     let (one, heard) = listener();
-    audience.join(one).await;
+    attached.join(one).await;
     assert_eq!(all(heard), "");
 }
