@@ -1,5 +1,5 @@
-//! Asks the crate `k8s-openapi` for the schemas of all kinds, and keeps the words in them: a JSON object of
-//! types, each an object of its fields' texts with the type's own text under `""`, compressed.
+//! Build script that extracts the OpenAPI descriptions from the schemas in `k8s-openapi`. The output is compressed JSON:
+//! an object per type that maps field names to descriptions, with the type's own description under `""`.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;

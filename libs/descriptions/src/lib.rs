@@ -1,7 +1,7 @@
-//! What Kubernetes' types and fields are for. `kubectl explain` shows it.
+//! OpenAPI descriptions of the built-in Kubernetes types and fields, as shown by `kubectl explain`.
 //!
-//! The words are those of the crate `k8s-openapi`; the build script takes them out of it, so that they stand
-//! neither in this repository nor, but for a compressed table, in the memory of a server that nobody asks.
+//! The build script extracts the texts from the `k8s-openapi` crate, so they are not checked into this repository. They
+//! stay compressed in memory until an OpenAPI document is requested.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! A connection that is up.
+//! An established gRPC connection to an etcd endpoint, with HTTP/2 keepalive.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};

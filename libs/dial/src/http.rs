@@ -1,4 +1,4 @@
-//! A GET over HTTP/1, for what servers tell besides gRPC.
+//! A minimal HTTP/1 GET client, for the endpoints that etcd serves besides gRPC.
 
 use bytes::Bytes;
 use http::header::HOST;

@@ -1,12 +1,12 @@
-//! Connections to servers that speak etcd's API.
+//! Client dialer for servers that speak the etcd API.
 //!
 //! ```text
-//! endpoint ─▶ Target ─ dial ─ TLS ─ greeting ─▶ Connection (a channel for calls)
+//! endpoint ─▶ Target ─ dial ─ TLS ─ preface ─▶ Connection (a gRPC channel)
 //! ```
 //!
 //! An endpoint is `host:port`, `http://host:port`, `https://host:port`, `unix:path`, `unix://path` or
-//! the same with `unixs`. Whether TLS is spoken is not for the endpoint to say: etcd's client goes by
-//! the first of them for all. What fails is told in the words of Go's library.
+//! the same with `unixs`. An endpoint does not decide on TLS by itself: as in etcd's client, the
+//! first endpoint decides for all. Error messages match those of the Go client.
 
 mod connection;
 pub mod http;

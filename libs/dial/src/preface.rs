@@ -1,8 +1,8 @@
-//! Whether the other end of a connection speaks at all.
+//! Detects the HTTP/2 server preface, which shows that the server has accepted the connection.
 //!
-//! A server that refuses a client's certificate by TLS 1.3, or by a list of revoked ones, lets the
-//! handshake end well on the client's side, and closes the connection then. gRPC counts a connection
-//! as one when the server's settings have come (RFC 9113 §3.4).
+//! When a server rejects a client certificate under TLS 1.3, or through a CRL, the handshake succeeds on the client side
+//! and the connection is closed afterwards. gRPC considers a connection established only once the server's SETTINGS
+//! frame has arrived (RFC 9113 §3.4).
 
 use std::io;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! Where to connect to, and the way there.
+//! Dial targets: parses an endpoint, and opens a TCP or Unix socket connection to it, with optional TLS.
 
 use std::io;
 use std::net::SocketAddr;

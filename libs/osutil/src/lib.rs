@@ -1,4 +1,4 @@
-//! What all roles need of the operating system.
+//! Operating system utilities shared by all components.
 //!
 //! - [`fs`]: private files and directories that survive a power cut.
 //! - [`open_files`]: the limit on open files, and accepting connections when it is reached.

@@ -1,4 +1,4 @@
-//! Authorities: made once, renewed with the key they have.
+//! Certificate authorities (CAs): generated once, and renewed with their existing key.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};

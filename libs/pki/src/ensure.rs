@@ -1,4 +1,4 @@
-//! All of a cluster's certificates at once.
+//! Cluster PKI bootstrap: creates or renews all of a cluster's certificates and keys.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;

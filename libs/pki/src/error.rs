@@ -1,4 +1,4 @@
-//! What can go wrong.
+//! Errors of reading, writing and generating certificates and keys.
 
 use std::io;
 use std::path::{Path, PathBuf};

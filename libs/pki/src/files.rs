@@ -1,4 +1,4 @@
-//! Files that are whole or not there, and that only their owner may read.
+//! Certificate and key file I/O: atomic writes, with owner-only permissions.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! What a certificate says, as far as it decides whether it may stay.
+//! X.509 certificate inspection: parses the fields that decide whether a certificate must be reissued.
 
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime};

@@ -1,4 +1,4 @@
-//! Configuration files of clients.
+//! kubeconfig generation for clients that authenticate with a certificate.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Certificates of servers and clients.
+//! Leaf certificates for servers and clients: issuing and renewal.
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The certificates and keys of a fresh cluster, laid out as kubeadm lays them out.
+//! The cluster PKI: certificates and keys, in kubeadm's directory layout.
 //!
 //! ```text
 //! ca.{crt,key} ──────────── apiserver, apiserver-kubelet-client, admin, controller-manager, scheduler, kubelet
@@ -7,10 +7,10 @@
 //! sa.{key,pub} ──────────── signs the tokens of service accounts; no certificate
 //! ```
 //!
-//! - [`ensure`] makes what is missing and renews what comes to its end; what holds is not touched.
-//! - The store has an authority of its own: a certificate of the cluster must not open the store.
-//! - Authorities keep their key when they are renewed, so what they signed goes on to count.
-//! - Folders are readable by the owner only, and so is every file; each is replaced as a whole.
+//! - [`ensure`] creates missing certificates and renews expiring ones; valid ones are not touched.
+//! - etcd has its own CA: a certificate from the cluster CA must not grant access to the store.
+//! - A renewed CA keeps its key, so the certificates that it signed stay valid.
+//! - Directories and files are readable by the owner only; each file is replaced atomically.
 
 mod authority;
 mod ensure;

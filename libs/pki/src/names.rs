@@ -1,4 +1,4 @@
-//! What the certificates of a cluster name.
+//! Subject alternative names (SANs) of the cluster's certificates.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -1,4 +1,4 @@
-//! Requests for certificates that an authority elsewhere signs.
+//! Certificate signing requests (CSRs), for certificates that a remote CA issues.
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! The side that wants a command to run: towards the streaming URL of a container runtime, over SPDY, which all
-//! of them speak.
+//! The remote command (exec and attach) client: connects to a container runtime's streaming URL over SPDY, which every
+//! runtime supports.
 
 use std::io;
 

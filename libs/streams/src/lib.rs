@@ -1,4 +1,4 @@
-//! Streams into containers, over SPDY and WebSocket: both ends of exec, attach and port-forward.
+//! The Kubernetes streaming protocols over SPDY and WebSocket: client and server for exec, attach and port-forward.
 //!
 //! ```text
 //! request ─▶ server::exec ─▶ 101, Session  { stdin, stdout, stderr, sizes, ending }
@@ -6,7 +6,7 @@
 //! url     ─▶ client::exec ─▶ Command       { stdin, stdout, stderr, sizes, ending }
 //! ```
 //!
-//! What runs a command sees nothing of how it is carried: SPDY/3.1 with `v1` to `v5.channel.k8s.io`, or a
+//! The code that runs a command is independent of the transport: SPDY/3.1 with `v1` to `v5.channel.k8s.io`, or a
 //! WebSocket with channels, plain or in base64. A server of streaming URLs, in an HTTP/1.1 server with upgrades:
 //!
 //! ```no_run
@@ -22,7 +22,7 @@
 //!         Err(refused) => return refused.response(),
 //!     };
 //!     tokio::spawn(async move {
-//!         // Once the response is on its way, and the client has opened its streams.
+//!         // Resolves once the response is sent and the client has opened its streams.
 //!         let Ok(mut session) = session.await else { return };
 //!         let (mut stdin, mut stdout) = (session.stdin.take().unwrap(), session.stdout.take().unwrap());
 //!         let result = tokio::io::copy(&mut stdin, &mut stdout).await;
@@ -37,9 +37,9 @@
 //! }
 //! ```
 //!
-//! With a terminal, `session.sizes.next().await` tells its sizes. `session.ending.gone()` is set when the client
-//! is gone: an attached client ends by that only. Of a port-forward, [`server::Forwards::next`] gives one
-//! [`server::Forward`] per connection: copy its `data` both ways, write what went wrong to its `errors`.
+//! With a terminal, `session.sizes.next().await` yields resize events. `session.ending.gone()` fires when the client
+//! disconnects, which is the only way an attached client leaves. For port-forward, [`server::Forwards::next`] yields one
+//! [`server::Forward`] per connection: copy its `data` both ways, and write failures to its `errors`.
 
 pub mod client;
 mod deprecated;

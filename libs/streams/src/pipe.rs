@@ -1,13 +1,13 @@
-//! One stream as those see it who use it, whatever carries it: a [`Reader`] and a [`Writer`].
+//! Transport-independent stream halves, [`Reader`] and [`Writer`], with backpressure.
 //!
 //! ```text
-//! connection ─▶ Inlet ─ pieces ─▶ Reader      Writer ─ items ─▶ connection
-//!                 ▲ Room: bytes that wait        ▲ Room: bytes that wait
+//! connection ─▶ Inlet ─ chunks ─▶ Reader      Writer ─ items ─▶ connection
+//!                 ▲ ByteBudget: buffered bytes   ▲ ByteBudget: buffered bytes
 //! ```
 //!
-//! - What waits in either direction has one bound for all streams of a connection ([`ByteBudget`]). Who reads
-//!   nothing stops the whole connection in the end, since nothing else tells the other side to wait.
-//! - Dropping a [`Writer`] ends its stream, as closing a file does.
+//! - In each direction, all streams of a connection share one buffer limit ([`ByteBudget`]). A stream that is never read
+//!   eventually stalls the whole connection, because there is no per-stream flow control.
+//! - Dropping a [`Writer`] closes its stream.
 
 use std::io;
 use std::pin::Pin;

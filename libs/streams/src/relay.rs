@@ -1,4 +1,4 @@
-//! A client's session, led to a command elsewhere.
+//! Stream relay: proxies a client's exec or attach session to a remote command.
 
 use tokio::io::{AsyncWriteExt as _, copy};
 

@@ -1,4 +1,4 @@
-//! The side that runs commands and reaches ports.
+//! The server side of exec, attach and port-forward.
 
 mod exec;
 mod forward;

@@ -1,12 +1,10 @@
-//! SPDY/3.1: many streams on one connection, as far as Kubernetes uses it.
+//! SPDY/3.1 stream multiplexing, limited to the subset that Kubernetes uses.
 //!
-//! - Go's implementation, which is at the other end, keeps no windows: it sends without having been told that
-//!   it may, and never tells that others may. So nothing here waits for a window either. Whoever does keep them
-//!   is told that there is room as fast as bytes are taken.
-//! - What waits is bounded in both directions ([`crate::pipe`]); so are answers to frames, for a peer that asks
-//!   and never reads.
-//! - After the end the other side closes the connection, once it has read what is on its way: closing here would
-//!   take that from it.
+//! - The Go implementation at the other end has no flow control: it ignores windows and never sends `WINDOW_UPDATE`. So
+//!   this side never waits for a window either. Peers that do track windows get updates as fast as data is consumed.
+//! - Buffered data is bounded in both directions ([`crate::pipe`]). So are replies to control frames, against a peer that
+//!   sends them and never reads.
+//! - At the end the peer closes the connection, once it has read the data in flight: closing it here would discard that.
 
 mod connection;
 mod frame;

@@ -1,4 +1,4 @@
-//! How a command has ended, as it stands on its stream of errors: from `v4` on as a `Status` in JSON.
+//! The exit status of a remote command, as encoded on the error stream: a JSON `Status` from protocol `v4` on.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! What both ends agree on before streams begin, by headers.
+//! The HTTP upgrade handshake and subprotocol negotiation for SPDY and WebSocket.
 
 use std::io;
 

@@ -1,9 +1,9 @@
-//! Channels on a WebSocket: each message begins with the number of the one that it belongs to.
+//! The Kubernetes WebSocket channel protocol (`channel.k8s.io`): each message starts with its channel number.
 //!
 //! ```text
 //! binary   channel(8) bytes        plain protocols
 //! text     '0'+channel base64      base64 protocols
-//! binary   255 channel             from v5 on: nothing more comes by the channel
+//! binary   255 channel             from v5 on: closes the channel
 //! ```
 
 use std::io;

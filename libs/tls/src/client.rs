@@ -1,4 +1,4 @@
-//! The client's side of a connection.
+//! The TLS client: configuration and handshake.
 
 use std::io;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What can go wrong, in Go's words where people search for them.
+//! TLS errors, with Go's messages where people search for them.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Reading what lies in PEM files.
+//! PEM file loading: certificates, private keys and CA bundles.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Certificates with their keys, read again when their files change: what is renewed is shown from
-//! the next connection on. What cannot be read then fails that connection, as in etcd.
+//! Certificate and key hot reloading: when the files change, the next connection presents the new certificate. If they
+//! cannot be read, that connection fails, as in etcd.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

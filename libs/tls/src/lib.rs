@@ -1,17 +1,17 @@
-//! TLS by the rules and in the words of etcd, on rustls.
+//! TLS on rustls, with etcd's behavior and error messages.
 //!
 //! ```text
 //! Settings ─┬─▶ Server: accept ─ handshake ─ names (SAN) ─ revoked (CRL) ─▶ stream
 //!           └─▶ Client: connect ─ handshake ─▶ stream
 //! ```
 //!
-//! - Certificates and keys are read again when their files change ([`keys`]), as are lists of
-//!   revoked certificates ([`revoked`]); the authorities are read once, as in etcd.
-//! - Who the other end is, is checked in [`verify`]: chain, allowed names. A server of members also
-//!   checks that a client's certificate names the address it calls from ([`names`]).
+//! - Certificates and keys ([`keys`]) and CRLs ([`revoked`]) are reloaded when their files change; CA bundles are read
+//!   once, as in etcd.
+//! - [`verify`] checks the remote side's chain and allowed names. A peer listener also checks that the SANs of a client
+//!   certificate cover the client's address ([`names`]).
 //! - Certificates and keys in forms that Go accepts and rustls does not: [`chain`], [`curves`].
 //! - Cipher suites have Go's names ([`suites`]).
-//! - [`self_signed`] makes what `--auto-tls` asks for.
+//! - [`self_signed`] generates the certificates for `--auto-tls`.
 
 mod chain;
 mod client;

@@ -1,4 +1,4 @@
-//! The names in certificates: what they are valid for, and whether they name an address.
+//! Certificate name checks: the common name, and matching subject alternative names (SANs) against a host or address.
 
 use std::net::IpAddr;
 use std::path::Path;

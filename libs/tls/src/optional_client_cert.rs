@@ -1,5 +1,5 @@
-//! A server that asks clients for a certificate and takes any, or none: who they are by it is decided
-//! later, request by request, as the API server of Kubernetes does (Go's `RequestClientCert`).
+//! A client certificate verifier that accepts any certificate or none, like Go's `RequestClientCert`. The certificate is
+//! authenticated later, per request, as in the Kubernetes API server.
 
 use std::sync::Arc;
 

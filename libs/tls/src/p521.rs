@@ -1,5 +1,4 @@
-//! The curve P-521, which *ring* does not have and Go's programs use: the certificates that etcd makes
-//! for itself (`--auto-tls`) are of it.
+//! ECDSA on the P-521 curve, which *ring* lacks and Go programs use: etcd's `--auto-tls` certificates have P-521 keys.
 
 #[cfg(test)]
 mod tests;

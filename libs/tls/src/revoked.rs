@@ -1,7 +1,6 @@
-//! Lists of revoked certificates (`--client-crl-file`, `--peer-crl-file`).
+//! Certificate revocation lists (CRLs), for `--client-crl-file` and `--peer-crl-file`.
 //!
-//! As in etcd a list is taken at its word: neither its signature nor its age is looked at, only the
-//! serial numbers in it.
+//! As in etcd, only the serial numbers are used: a CRL's signature and validity period are not checked.
 
 use std::collections::HashSet;
 use std::fmt::Write as _;

@@ -1,5 +1,4 @@
-//! Certificates that a member makes for itself (`--auto-tls`, `--peer-auto-tls`): they keep what is
-//! said from who listens, and say nothing about who speaks.
+//! Self-signed certificates for `--auto-tls` and `--peer-auto-tls`. They provide encryption but no authentication.
 
 use std::fs;
 use std::net::IpAddr;

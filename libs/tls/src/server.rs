@@ -1,4 +1,4 @@
-//! The server's side of a connection.
+//! The TLS server: configuration, handshake and client certificate checks.
 
 use std::net::IpAddr;
 use std::sync::Arc;

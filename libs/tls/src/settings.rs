@@ -1,4 +1,4 @@
-//! What flags say of TLS on one side: that of clients, or that of other members.
+//! TLS settings from flags, for either client or peer connections.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Cipher suites by the names that Go has for them.
+//! TLS cipher suites by their Go names, and protocol versions.
 
 use std::sync::Arc;
 

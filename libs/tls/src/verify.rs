@@ -1,8 +1,8 @@
-//! Who the other end is.
+//! Verifiers for client and server certificates.
 //!
-//! rustls checks chains; here stand Go's rules beyond that: the names that flags allow, and that a
-//! certificate which is itself among the authorities counts, whether it is an authority or not.
-//! A chain that rustls rejects gets a second check in [`chain`].
+//! rustls verifies the chain. This module adds Go's rules: the names that flags allow, and that a certificate which is
+//! itself in the CA bundle is trusted, whether or not it is a CA. A chain that rustls rejects gets a second check in
+//! [`chain`].
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! Names that are not the cluster's: asked of the servers that this machine uses, and remembered for a while.
+//! DNS forwarder: resolves names outside the cluster domain through the host's upstream servers, and caches the responses.
 //!
-//! The same question is on its way only once, however many ask it. So a loop (a server that asks us in turn)
-//! ends in a timeout instead of a storm.
+//! Identical concurrent queries share one upstream request. A forwarding loop (an upstream server that queries this one)
+//! therefore ends in a timeout instead of a query storm.
 
 mod cache;
 mod exchange;

@@ -1,12 +1,12 @@
-//! The cluster's DNS: records of Services and pods, served by hickory.
+//! The cluster DNS server: serves records for Services and pods with hickory.
 //!
 //! ```text
 //! Services, EndpointSlices, Namespaces ─▶ source ─▶ zone (pure: a name and a type ─▶ records) ─┐
 //! pods ─▶ Service kube-dns ─▶ serve: of the cluster? ───────────────────────────────────────────┴▶ answer
 //!              └ publish                └ no ─▶ forward ─▶ the servers of this machine, or the cache
 //! ```
-//! The records are those of Kubernetes' DNS specification 1.1.0, with the times and odd names of CoreDNS, which
-//! clients are used to. Answers come from memory; nothing is asked of the API server for a query.
+//! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
+//! expect. Queries are served from memory and never cause a request to the API server.
 
 mod forward;
 mod model;

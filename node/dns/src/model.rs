@@ -1,4 +1,4 @@
-//! What names depend on of Services and EndpointSlices.
+//! The DNS model of Services and EndpointSlices: the fields that records are built from.
 
 use std::net::IpAddr;
 

@@ -1,6 +1,6 @@
-//! The Service by which pods find this server, and the endpoint behind it.
+//! Publishes the `kube-dns` Service and its EndpointSlice, through which pods reach this server.
 //!
-//! Whoever runs another DNS in the cluster, which is a Service of that name with a selector, keeps it.
+//! If that Service has a selector, it belongs to another DNS deployment and is left alone.
 
 #[cfg(test)]
 mod tests;

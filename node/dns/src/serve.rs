@@ -1,4 +1,4 @@
-//! Taking queries and answering them.
+//! The DNS request handler and its UDP and TCP listeners.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,4 +1,4 @@
-//! The zone, as the server's objects have it.
+//! Informers that keep the DNS zone in sync with Services, EndpointSlices and Namespaces.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! The records of the cluster: pure answers to a name and a type.
+//! The cluster's DNS zone: a pure lookup from name and record type to records.
 //!
 //! ```text
 //! web.default.svc.cluster.local                A, AAAA: the Service's addresses, or those of its ready endpoints
@@ -6,7 +6,7 @@
 //! _http._tcp.web.default.svc.cluster.local     SRV: a named port
 //! 10-244-0-7.default.pod.cluster.local         A, AAAA: that address
 //! ```
-//! A name that exists without records of the type is no error: clients that ask for AAAA first would give up.
+//! A name without records of the requested type yields NODATA, not NXDOMAIN: clients that query AAAA first would give up.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Netlink attributes: a length, a type, the content, and zeros up to a multiple of four.
+//! Netlink attribute encoding and decoding: length, type, payload, and padding to a multiple of four bytes.
 //!
 //! ```text
 //! | length: u16 | type: u16 | content … | 0-3 zeros |      the length counts its own four bytes, not the zeros

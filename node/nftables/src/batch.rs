@@ -1,9 +1,9 @@
-//! A transaction: messages in the order of the calls, between one that begins and one that ends it.
+//! An nftables transaction (netlink batch): messages in call order, between a begin and an end message.
 //!
 //! ```text
 //! | begin | add table | add chain | … | end |        each: | nlmsghdr: 16 | family, version, id: 4 | attributes |
 //! ```
-//! The sequence number of a message is its place, by which an answer finds the object it is about.
+//! A message's sequence number is its index, which maps an error from the kernel back to the object.
 
 use crate::attribute::Writer;
 use crate::expression::{milliseconds, write_value, write_verdict};

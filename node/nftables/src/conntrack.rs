@@ -1,7 +1,7 @@
-//! Connections that the kernel keeps track of: reading them, and making it forget some.
+//! conntrack: lists and deletes the kernel's connection tracking entries.
 //!
-//! NAT holds for as long as a connection is known. One over UDP never ends while its client goes on, so that
-//! packets go where they went before, whatever the rules say by now, until it is forgotten.
+//! A NAT mapping lasts as long as its conntrack entry. A UDP entry never expires while the client keeps sending, so its
+//! packets go to the old destination, whatever the current rules are, until the entry is deleted.
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -1,4 +1,4 @@
-//! The steps of a rule. Each reads or writes registers; one that does not hold ends the rule.
+//! nftables expressions, the steps of a rule. Each reads or writes registers; a failed match ends the rule.
 
 use std::time::Duration;
 

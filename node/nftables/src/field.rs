@@ -1,4 +1,4 @@
-//! What of a packet can be compared or looked up, and how it comes into a register.
+//! Packet fields that nftables rules can match or look up, and the expressions that load them into registers.
 
 use crate::Expression;
 use crate::expression::{CtKey, FibKey, Header, MetaKey, Register};

@@ -1,10 +1,10 @@
-//! nf_tables over netlink: tables, chains, sets, maps and rules of the kernel's packet filter, without `nft`.
+//! An nftables client over netlink: manages tables, chains, sets, maps and rules without the `nft` binary.
 //!
-//! A [`Batch`] is one transaction: the kernel takes all of it or nothing, and no packet sees half of it.
-//! All that goes into one is plain data that can be compared, so that what should be is decided without a
-//! kernel. What `nft list ruleset` shows of it is what `nft -f` would have made.
+//! A [`Batch`] is one transaction: the kernel applies it atomically, and no packet sees half of it.
+//! Its contents are plain, comparable data, so the desired ruleset can be computed without a kernel.
+//! `nft list ruleset` shows the same result as if `nft -f` had created it.
 //!
-//! Traffic of pods that leaves the machine takes its address, and a port of the machine leads to a pod:
+//! This example masquerades outbound pod traffic, and forwards a host port to a pod:
 //!
 //! ```no_run
 //! use nftables::{Batch, Chain, Family, Field, Hook, Rule, Table, priority};
@@ -12,7 +12,7 @@
 //! let pods = "10.244.0.0/24".parse()?;
 //! let table = Table::new(Family::Ip, "pods");
 //! let mut batch = Batch::default();
-//! batch.replace_table(&table); // Whatever an earlier run left is gone with it.
+//! batch.replace_table(&table); // Also removes the rules of a previous run.
 //! batch.add_chain(&table, &Chain::nat("postrouting", Hook::Postrouting, priority::SRCNAT));
 //! batch.add_rule(&table, "postrouting", &Rule::new().from(&pods).not_to(&pods).masquerade());
 //! batch.add_chain(&table, &Chain::nat("prerouting", Hook::Prerouting, priority::DSTNAT));
@@ -29,7 +29,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Many ports are better a map that one rule looks into; elements come and go without the rule
+//! For many ports, use one rule with a map lookup; elements can then change without touching the rule
 //! ([`Set::map`], [`Batch::add_elements`], [`Rule::dnat_by`]).
 //!
 //! Calls block for as long as the kernel works on a batch: well below a millisecond for a few rules.

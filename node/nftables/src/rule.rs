@@ -1,4 +1,4 @@
-//! Rules, put together from what they ask and what they do.
+//! A builder for nftables rules, from matches and actions.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

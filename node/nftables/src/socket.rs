@@ -1,4 +1,4 @@
-//! Sending to the kernel and reading what it answers.
+//! The netfilter netlink socket: sends batches, and reads the kernel's acknowledgements and errors.
 
 use std::os::fd::OwnedFd;
 

@@ -1,4 +1,4 @@
-//! Tables and what is in them, but for rules.
+//! nftables tables, chains, sets and set elements.
 
 use std::time::Duration;
 

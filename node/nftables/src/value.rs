@@ -1,4 +1,4 @@
-//! What fields are compared with and sets hold: bytes as they lie in the kernel's registers.
+//! nftables values and data types: comparison operands and set contents, laid out as in the kernel's registers.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -1,4 +1,5 @@
-//! Endpoints as the rules need them, and which of them take a Service's traffic on this node.
+//! Endpoint selection: which EndpointSlice endpoints receive a Service's traffic on this node, by readiness, traffic
+//! policy and topology hints.
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
-//! Connections over UDP that go where nobody answers any more.
+//! Cleanup of stale UDP conntrack entries.
 //!
-//! Upstream's rule: an entry whose destination is an address of a Service, and whose answers come from none of
-//! its endpoints, is forgotten, so that the next packet meets the rules as they are now.
+//! As in Kubernetes' kube-proxy, an entry is deleted if its destination is a Service address and its reply source is not
+//! one of that Service's endpoints. The next packet is then evaluated against the current rules.
 
 #[cfg(test)]
 mod tests;

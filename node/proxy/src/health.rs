@@ -1,7 +1,7 @@
-//! Answers to balancers that ask whether this node has endpoints of a Service (`healthCheckNodePort`).
+//! The `healthCheckNodePort` server: reports to load balancers whether this node has local endpoints of a Service.
 //!
-//! A balancer sends traffic of Services with `externalTrafficPolicy: Local` only to nodes that say yes: 200 with
-//! endpoints, 503 without. The body is upstream's.
+//! For `externalTrafficPolicy: Local`, a load balancer sends traffic only to nodes that return 200; a node without
+//! endpoints returns 503. The response body matches that of Kubernetes' kube-proxy.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv6Addr, SocketAddr};

@@ -1,4 +1,4 @@
-//! Settings of the kernel without which Services do not work.
+//! Enables the sysctls that Services need: IP forwarding and bridge netfilter.
 
 use std::path::Path;
 

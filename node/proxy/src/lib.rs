@@ -1,14 +1,14 @@
-//! The service proxy: Services as rules of nftables, spoken over netlink.
+//! kube-proxy: implements Services as nftables rules, programmed over netlink.
 //!
 //! ```text
-//! Services, EndpointSlices ─▶ source ─▶ rules (pure) ─▶ table: from what is to what should be ─▶ one transaction
-//!                                         └▶ endpoint: who takes the traffic on this node        └▶ flows (UDP)
+//! Services, EndpointSlices ─▶ source ─▶ rules (pure) ─▶ table: diff of current and desired ─▶ one transaction
+//!                                         └▶ endpoint: endpoint selection for this node       └▶ flows (UDP)
 //! ```
-//! A change touches what belongs to its Service and nothing else. Connections that are established stay where they
-//! are, except over UDP when their endpoint is gone.
+//! Updates are incremental: a change touches only the rules of its Service. Established connections keep their endpoint,
+//! except UDP flows whose endpoint was removed.
 //!
-//! What is done is upstream's `kube-proxy` in its mode `nftables`, in a table of the same name, so that one takes
-//! over from the other. [`routes`] makes pods of other nodes reachable, which upstream leaves to others.
+//! The behavior is that of Kubernetes' `kube-proxy` in `nftables` mode, in a table of the same name, so that either can
+//! take over from the other. [`routes`] makes pods on other nodes reachable, which Kubernetes leaves to network plugins.
 
 mod endpoint;
 pub mod firewall;

@@ -1,8 +1,8 @@
-//! Routes to the pods of other nodes, through the nodes' own addresses (as flannel's `host-gw`).
+//! Routes to the pod CIDRs of other nodes, with each node's IP as the gateway (like flannel's `host-gw`).
 //!
-//! Each node has a network of pod addresses (`spec.podCIDRs`); whoever sends there hands the packet to that node.
-//! That takes nodes which share a link. Our routes carry a mark of their own in the kernel's table, so that what
-//! an earlier run left is known, and nobody else's route is touched.
+//! Each node has pod CIDRs (`spec.podCIDRs`), and packets to them are sent to that node, which requires the nodes to
+//! share a layer 2 network. The routes carry their own protocol number in the kernel's table, so routes from a previous
+//! run are recognized and foreign routes are never touched.
 
 mod kernel;
 #[cfg(test)]

@@ -1,13 +1,13 @@
-//! What a Service means in the packet filter: pure, as data that can be compared.
+//! nftables rule generation for one Service: a pure function that returns comparable data.
 //!
 //! ```text
 //! packet ─▶ service-ips: address, protocol, port ─▶ cluster-…  any endpoint
 //!                                                └▶ local-…    one on this node
 //!        ─▶ service-nodeports: protocol, port ───▶ external-…  masquerades, then one of the above
 //! ```
-//! There is a chain for each port of a Service and way of choosing, and none for endpoints (but with affinity): a
-//! rule draws a number and looks the endpoint up in a map of its own. So a Service costs the kernel one lookup and one chain,
-//! however many endpoints it has.
+//! There is one chain per Service port and traffic policy, and none per endpoint (except with session affinity): a rule
+//! picks a random number and looks the endpoint up in an anonymous map. So a Service costs the kernel one lookup and one
+//! chain, however many endpoints it has.
 
 mod affinity;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The command `kube-proxy`, with upstream's flags as far as what they ask for exists.
+//! The `kube-proxy` command: startup, and the Kubernetes flags whose features are implemented.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! What the rules depend on of a Service: pure extraction from the object.
+//! The proxy's model of a Service: the fields that rules are built from.
 
 use std::net::IpAddr;
 use std::time::Duration;

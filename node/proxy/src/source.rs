@@ -1,4 +1,4 @@
-//! What the server says, indexed by Service, and what of it has changed.
+//! Informers for Services, EndpointSlices and this Node, indexed by Service, with change tracking.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! Keeping the packet filter as it should be: facts of the source, parts by [`rules`](crate::rules), one
-//! transaction for each family and change.
+//! The nftables sync loop: turns changed Services into rules with [`rules`](crate::rules), and applies one transaction
+//! per IP family and change.
 //!
-//! What the kernel holds is known from what it has acknowledged. If it refuses a change, or somebody else has
-//! removed a table, all is made anew, again in one transaction, so that no packet meets half of it.
+//! The kernel's state is inferred from the transactions that it has acknowledged. If it rejects one, or another program
+//! has deleted a table, a full resync rebuilds the table, also in one transaction, so that no packet sees half of it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,13 +1,13 @@
-//! The table of one family: what is always in it, what Services add, and the batch from what is to what
-//! should be.
+//! The kube-proxy nftables table of one IP family: its base chains, the entries of Services, and the diff from the
+//! current to the desired state.
 //!
-//! Upstream's names, so that its tools and this proxy find each other's work. Where a packet meets what:
+//! Names match Kubernetes' kube-proxy, so that its tools and this proxy recognize each other's rules. Hooks and priorities:
 //!
 //! ```text
-//! prerouting, output ─ -110 ─▶ firewall-ips: may this client use the balancer's address?
-//!                    ─ -100 ─▶ services: cluster IPs, external IPs, balancers, node ports ─▶ an endpoint
-//! input, forward, output ─ 0 ─▶ addresses that have no endpoint: refused or dropped
-//! postrouting ─ 100 ─▶ masquerade what was marked, and pods that speak to themselves
+//! prerouting, output ─ -110 ─▶ firewall-ips: load balancer source ranges
+//!                    ─ -100 ─▶ services: cluster IPs, external IPs, load balancers, node ports ─▶ an endpoint
+//! input, forward, output ─ 0 ─▶ addresses without endpoints: rejected or dropped
+//! postrouting ─ 100 ─▶ masquerade marked packets and hairpin traffic
 //! ```
 
 #[cfg(test)]

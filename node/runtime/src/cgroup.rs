@@ -1,7 +1,7 @@
-//! Control groups, of version 1 (a tree for each controller) and 2 (one tree).
+//! cgroup management for v1 (one hierarchy per controller) and v2 (the unified hierarchy).
 //!
-//! Paths are always absolute: what they are relative to otherwise is the group of whoever asks,
-//! and a server may itself run in a container.
+//! Paths are always absolute: a relative path would resolve against the caller's own cgroup, and the server may itself
+//! run in a container.
 
 pub(crate) mod devices;
 mod limits;

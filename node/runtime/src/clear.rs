@@ -1,4 +1,4 @@
-//! Taking back everything that the runtime has on this machine, but for its files.
+//! Runtime teardown: removes everything that the runtime has set up on this host, except its files.
 
 use proto::cri::runtime_service_server::RuntimeService as _;
 use proto::cri::{ListPodSandboxRequest, RemovePodSandboxRequest, StopPodSandboxRequest};

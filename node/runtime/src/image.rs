@@ -1,12 +1,11 @@
-//! Images: a store of configurations and unpacked layers on disk, what brings images there, and CRI's image
-//! service.
+//! Image management: the on-disk store of image configs and unpacked layers, pull and import, and the CRI image service.
 //!
-//! - [`Images`] is the store to all others; several processes may have it open at once.
-//! - `archive` reads archives of images, `registry` pulls from registries; both end in `layer`, which makes
-//!   directories of archives, and in `store`, which makes an image of directories.
-//! - [`Service`] speaks CRI.
+//! - [`Images`] is the store's API; several processes may have the store open at once.
+//! - `archive` reads image archives and `registry` pulls from registries. Both feed `layer`, which unpacks layer
+//!   tarballs into directories, and `store`, which assembles those into an image.
+//! - [`Service`] implements CRI's `ImageService`.
 //!
-//! An image is there once the table names it, which happens after everything is checked and on disk.
+//! An image exists once the image table lists it, which happens only after all of it is verified and on disk.
 
 mod archive;
 mod digest;

@@ -1,8 +1,8 @@
-//! The first process of a container, and processes started in one later: they arrange everything
-//! about themselves, step by step, and then become the program that was asked for.
+//! Container init, the equivalent of `runc init`: sets up a container's first process, or an exec process, from the
+//! inside and then executes the requested program.
 //!
-//! Such a process is this binary started anew by the shim, already in the right namespace of
-//! processes. Its standard input is a socket to the shim; it has one thread and must not get more.
+//! The shim starts it by re-executing this binary, already in the target PID namespace. Its stdin is a socket to the
+//! shim. It is single-threaded and must stay so.
 
 mod devices;
 mod mounts;

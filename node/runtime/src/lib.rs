@@ -1,17 +1,17 @@
-//! The embedded container runtime: a CRI v1 server on overlayfs, namespaces and control groups.
+//! The embedded container runtime: a CRI v1 server built on overlayfs, namespaces and cgroups.
 //!
 //! ```text
 //! kubelet, crictl ── CRI ──▶ server ── one socket for each pod ──▶ shim ── starts ──▶ init, which becomes
 //!                            image, network    pods outlive it      namespaces, logs   the container's program
 //! ```
 //!
-//! - `server` answers calls, knows what is on disk, and never starts a container itself;
-//! - `plan` decides what a container is told, from what the kubelet asks for and the image says;
-//! - `shim` is a small process for each pod; `init` the first steps of each container's process;
-//! - `image` and `network` bring images to disk and pods to the network.
+//! - `server` handles CRI calls, tracks the on-disk state, and never starts a container itself;
+//! - `plan` builds a container's spec from the kubelet's request and the image config;
+//! - `shim` is a small process for each pod; `init` sets up each container process before `exec`;
+//! - `image` pulls and stores images; `network` connects pods to the network.
 //!
-//! Server, shims and first steps are one binary, which starts itself anew under a hidden role
-//! ([`shim::ROLE`]); whoever embeds the server must let that role through to [`shim::run`].
+//! Server, shim and init are one binary, which re-executes itself with a hidden subcommand
+//! ([`shim::ROLE`]); a program that embeds the server must dispatch that subcommand to [`shim::run`].
 
 mod cgroup;
 mod clear;

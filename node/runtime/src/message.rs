@@ -1,4 +1,4 @@
-//! What is said over [`crate::wire`].
+//! Message types of the shim protocol, exchanged by server, shims and init processes over [`crate::wire`].
 
 use std::path::PathBuf;
 

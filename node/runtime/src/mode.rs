@@ -1,4 +1,4 @@
-//! Files and directories that containers see. Their modes must not depend on the server's umask.
+//! Creates files and directories that containers see, with permission modes that do not depend on the server's umask.
 
 use std::fs::{self, Permissions};
 use std::io;

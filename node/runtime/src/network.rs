@@ -1,7 +1,7 @@
-//! The network of pods: a bridge of our own, or the plugins that CNI configuration names.
+//! Pod networking: the built-in bridge, or CNI plugins if a CNI configuration exists.
 //!
-//! Whoever starts pods makes their network namespaces; [`Network`] connects these to the node and to each other, and
-//! remembers on disk what it gave to whom.
+//! The caller creates a pod's network namespace; [`Network`] connects it to the node and to other pods, and records the
+//! IP allocations on disk.
 
 mod addresses;
 mod bridge;

@@ -1,5 +1,5 @@
-//! From what a kubelet asks for and what an image says to what the first process of a container
-//! is told. Pure: whatever has to be looked up on the machine is handed in.
+//! Container spec generation: builds the init process's spec from the CRI container config and the image config. It is
+//! pure: the caller passes in everything that depends on the host.
 //!
 //! Defaults are containerd's, so that images behave as they do elsewhere.
 

@@ -1,4 +1,4 @@
-//! The role `pintle runtime`: the runtime alone, for a kubelet or `crictl`.
+//! The `pintle runtime` command: flags and startup of the standalone CRI server, for a kubelet or `crictl`.
 
 use std::ffi::OsString;
 use std::io::Write as _;

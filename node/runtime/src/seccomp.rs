@@ -1,9 +1,8 @@
-//! Filters of system calls, from profiles as container runtimes know them to the kernel's programs.
+//! seccomp: compiles profiles in the format of container runtimes into BPF filters.
 //!
-//! A compiled filter knows two outcomes, a profile any number. So a profile becomes several
-//! filters, which the kernel asks all, and obeys the strictest: one for each outcome other than
-//! "allow", which lets everything else pass, and a last one that knows what is in the profile at
-//! all.
+//! A compiled filter has only two actions, while a profile can have any number. So a profile becomes several filters;
+//! the kernel evaluates all of them and applies the strictest result. There is one filter for each action other than
+//! "allow", which allows all other system calls, and a last one for the calls that the profile does not list.
 
 mod default;
 

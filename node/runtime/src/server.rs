@@ -1,4 +1,4 @@
-//! The server: pods and containers by CRI's calls, each carried out by the shim of its pod.
+//! The CRI server's state: its pods and containers. Operations on them are delegated to each pod's shim.
 
 mod container;
 mod devices;

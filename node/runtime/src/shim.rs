@@ -1,9 +1,8 @@
-//! One small process for each pod. It holds the pod's namespaces, starts its containers, writes
-//! their logs and keeps their exit codes; so containers outlive the server, and a server that
-//! starts anew finds everything as it was.
+//! The shim: one small process per pod that holds the pod's namespaces, starts its containers, writes their logs and
+//! keeps their exit codes. Containers therefore outlive the server, and a restarted server finds them unchanged.
 //!
-//! It has a single thread: namespaces belong to threads, and each of its own would cost memory in
-//! every pod. Mounts that it makes are in a namespace of its own and end with it.
+//! The shim is single-threaded: namespaces are per thread, and every extra thread would cost memory in every pod. Its
+//! mounts are in its own mount namespace and disappear when it exits.
 
 mod attached;
 mod children;

@@ -1,4 +1,5 @@
-//! What the first process of a container is told. All decisions are made; it only carries them out.
+//! The container spec passed to the init process, comparable to an OCI runtime spec. It is fully resolved: init only
+//! applies it.
 
 use std::path::PathBuf;
 

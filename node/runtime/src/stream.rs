@@ -1,4 +1,4 @@
-//! Pipes and terminals, read and written without blocking a thread.
+//! Async I/O on pipes and pseudo-terminals.
 
 use std::io;
 use std::os::fd::OwnedFd;

@@ -1,4 +1,4 @@
-//! Errors of the operating system as Go prints them, since users and tests know runc's texts.
+//! Formats OS errors as Go does, because users and tests know runc's messages.
 
 use std::io;
 

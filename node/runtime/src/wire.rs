@@ -1,4 +1,4 @@
-//! How the server, the shims of pods and the processes that they start talk: over Unix sockets, in messages of
+//! Framing of the shim protocol, which server, shims and init processes speak over Unix sockets:
 //!
 //! ```text
 //! length (4 bytes, little endian) | JSON of that length       and beside the first byte: file descriptors

@@ -1,4 +1,4 @@
-//! Commands, and those that run already (`attach`): which streams there are, and how it ended.
+//! The remote command protocol server (exec and attach): negotiates the streams, and reports the exit status.
 
 use std::io;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Ports: connections that a client has taken on its side, each to be led to a port here.
+//! The port-forward protocol server: yields a data stream and an error stream for each forwarded connection.
 
 use std::collections::HashMap;
 

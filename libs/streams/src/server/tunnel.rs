@@ -1,4 +1,4 @@
-//! SPDY within a WebSocket, for proxies that let only those through.
+//! SPDY tunneled over WebSocket, for proxies that only pass WebSocket upgrades.
 
 use futures::FutureExt as _;
 use http::request::Parts;

@@ -1,4 +1,4 @@
-//! A connection: one task that reads, one that writes.
+//! A SPDY connection: the stream table, one reader task and one writer task.
 
 use std::collections::HashMap;
 use std::io;

@@ -1,11 +1,11 @@
-//! Frames.
+//! SPDY frame encoding and decoding.
 //!
 //! ```text
 //! control  1 version(15) kind(16) flags(8) length(24) …       version 3
 //! data     0 stream(31)           flags(8) length(24) bytes
 //! ```
 //!
-//! Data is passed on piece by piece as it comes: a frame may say that 16 MiB follow, and nobody waits for them.
+//! Data is delivered in chunks as it arrives: a frame may announce 16 MiB, which is never buffered whole.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 

@@ -1,7 +1,6 @@
-//! Header blocks: names and values, compressed by zlib with a dictionary of SPDY's own.
+//! SPDY header blocks: name-value pairs, zlib-compressed with the SPDY dictionary.
 //!
-//! One compressed stream goes through all blocks of a direction, so blocks have to be read in the order in
-//! which they were sent, and none may be left out.
+//! All blocks in one direction share a compression context, so they must be decoded in order and none may be skipped.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use flate2::{Decompress, FlushDecompress};

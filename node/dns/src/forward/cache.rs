@@ -1,4 +1,4 @@
-//! Answers for as long as they may be kept.
+//! TTL cache of upstream DNS responses.
 
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};

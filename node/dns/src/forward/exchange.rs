@@ -1,4 +1,4 @@
-//! One question to one server: over UDP, and over TCP if the answer does not fit.
+//! A single DNS query to an upstream server: over UDP, and again over TCP if the response is truncated.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};

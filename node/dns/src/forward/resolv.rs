@@ -1,4 +1,4 @@
-//! The servers of `resolv.conf`, read again when the file has changed.
+//! Upstream name servers from `resolv.conf`, reloaded when the file changes.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};

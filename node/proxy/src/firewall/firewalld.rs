@@ -1,6 +1,6 @@
 //! The firewalld backend: binds the pod bridge and the other nodes to the `trusted` zone.
 //!
-//! firewalld owns its nftables table, so it is asked over D-Bus. `busctl` does that at a small fraction of the cost of
+//! firewalld owns its nftables table, so it is called over D-Bus. `busctl` does that at a small fraction of the cost of
 //! starting `firewall-cmd`. Only the runtime configuration changes, and a binding that the administrator has made, to
 //! any zone, is left alone: a file records the ones that are ours.
 

@@ -1,4 +1,4 @@
-//! The kernel's table of routes.
+//! Syncs the kernel's routing table with the desired pod routes, over rtnetlink.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};

@@ -1,11 +1,11 @@
-//! Clients that keep their endpoint (`sessionAffinity: ClientIP`).
+//! Session affinity rules (`sessionAffinity: ClientIP`).
 //!
-//! Each endpoint has a dynamic set of its clients, whose time begins anew with each connection, and a chain that
-//! adds the client and leads there. A Service's chain first looks whose client it is, then draws an endpoint. The
-//! set goes with its endpoint, so that clients of one that has gone are new to the others.
+//! Each endpoint has a dynamic set of client IPs, whose timeout is refreshed by every connection, and a chain that adds
+//! the client and DNATs to the endpoint. A Service's chain first checks these sets, then picks a random endpoint. A set
+//! is deleted with its endpoint, so that its clients are balanced again.
 //!
-//! One map of clients to endpoints would do for the kernel, but `nft list` dies of rules that look up what they
-//! have looked up.
+//! A single map from clients to endpoints would work in the kernel, but `nft list` crashes on rules that use the result
+//! of one lookup in another.
 
 use std::net::SocketAddr;
 use std::time::Duration;

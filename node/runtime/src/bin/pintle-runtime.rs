@@ -1,4 +1,4 @@
-//! The runtime as a binary of its own, for work on it; users have `pintle runtime`.
+//! Standalone binary of the container runtime, for development. Users run `pintle runtime`.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,5 @@
-//! Which devices a container may use: one allow list, enforced by the `devices` controller on
-//! cgroup v1 and by an eBPF program on cgroup v2.
+//! Device access control: one allow list per container, enforced by the `devices` controller on cgroup v1 and by an
+//! eBPF program on cgroup v2.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! Limits of a control group, from CRI's resources to the files of either version.
+//! cgroup resource limits: translates CRI container resources into the control files of cgroup v1 and v2.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! What the processes of a control group use.
+//! cgroup accounting: reads the resource usage of a cgroup's processes.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Archives of images as `docker save`, `podman save`, `skopeo` and builders write them: an OCI layout or
-//! Docker's older form, in a tar archive or in a directory.
+//! Image archive reader for the output of `docker save`, `podman save`, `skopeo` and image builders: an OCI image
+//! layout or Docker's legacy format, as a tarball or a directory.
 
 use std::collections::HashMap;
 use std::fs::File;

@@ -1,4 +1,4 @@
-//! Digests: what content is known by, and the check that it is the content meant.
+//! SHA-256 content digests: parsing, and hashing content while it is read in order to verify it.
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
-//! What can go wrong with images.
+//! Errors of image pull, import and storage.
 //!
-//! The texts reach users in events of pods, so they follow containerd's, which people search for.
+//! The messages reach users in pod events, so they follow containerd's, which people search for.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Our own service beside CRI's: archives on this machine become images.
+//! The image import gRPC service, Pintle's extension to CRI: loads image archives from the local file system.
 
 use std::path::Path;
 

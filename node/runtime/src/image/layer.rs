@@ -1,11 +1,11 @@
-//! Layers: archives of strangers on one side, directories for overlayfs on the other.
+//! Image layers: unpacks untrusted layer tarballs into overlayfs lower directories.
 //!
-//! Each layer has a directory `layers/<number>`: `fs` is what overlayfs gets, `implied` names directories in it
-//! that the archive did not describe. While a process fills or uses it, it holds a lock on the directory, and
-//! whoever wants to remove one must get that lock alone.
+//! Each layer has a directory `layers/<number>`: `fs` is the overlayfs lower directory, and `implied` lists the
+//! directories in it that had no entry in the tarball. A process holds a lock on the directory while it fills or uses
+//! the layer; removal requires that lock exclusively.
 //!
-//! Layers are unpacked each for itself, in any order, and shared by images. Only one whose archive leaves out
-//! directories depends on what it lies upon: where that matters, the image gets a copy that fits (`fit`).
+//! Layers are unpacked independently, in any order, and shared between images. Only a layer whose tarball omits
+//! directories depends on the layers below it: where that matters, the image gets an adjusted copy (`fit`).
 
 mod below;
 mod budget;

@@ -1,4 +1,4 @@
-//! Names of images, made complete as containerd and Docker do: `busybox` is `docker.io/library/busybox:latest`.
+//! Image references, parsed and normalized as by containerd and Docker: `busybox` is `docker.io/library/busybox:latest`.
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,8 @@
-//! Pulls images from registries.
+//! Image pull from OCI registries.
 //!
-//! Layers stream from the network into the directory that they are unpacked to, a few at a time, and are
-//! hashed on the way; nothing is kept twice, and no more in memory than the pieces on their way. A connection
-//! that breaks goes on where it stopped.
+//! Layers are streamed from the network straight into their directories, a few in parallel, and hashed on the way.
+//! Nothing is stored twice, and only the chunks in flight are held in memory. An interrupted download resumes at the
+//! offset that it reached.
 
 mod access;
 mod hosts;

@@ -1,4 +1,4 @@
-//! CRI's `ImageService`. What a kubelet is answered follows containerd.
+//! The CRI `ImageService` implementation. Responses to the kubelet follow containerd's.
 
 use std::collections::HashMap;
 use std::time::{SystemTime, UNIX_EPOCH};

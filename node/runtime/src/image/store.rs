@@ -1,5 +1,4 @@
-//! The store of images on disk, as several processes see it at once: a daemon that runs containers, and
-//! commands that import.
+//! The on-disk image store, shared between processes: the daemon that runs containers, and commands that import images.
 //!
 //! ```text
 //! <root>/images.json    the table, replaced as a whole

@@ -1,7 +1,7 @@
-//! The table of images: which there are, what they are called, and where their layers lie.
+//! The image metadata table (`images.json`): images, their names and their layer directories.
 //!
-//! It is one file, and the truth: a directory of a layer that does not stand here was never finished. An image
-//! that was removed while containers use it stays here without names until they are gone.
+//! This one file is the source of truth: a layer directory that it does not list is incomplete. An image that was
+//! removed while containers use it stays in the table, without names, until those containers are removed.
 
 #[cfg(test)]
 mod tests;

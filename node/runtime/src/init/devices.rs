@@ -1,4 +1,4 @@
-//! Device files in a container's `/dev`, and the links that programs expect beside them.
+//! Creates the device nodes in a container's `/dev`, and the standard symlinks next to them.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! What is mounted in a container, once it has its own root.
+//! Container mounts, masked paths and read-only paths, applied after `pivot_root`.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! The last steps before a program runs: terminal, user, capabilities, filter of system calls.
+//! Process setup right before `exec`: TTY, user, capabilities and seccomp filter.
 
 use std::fs;
 use std::io;

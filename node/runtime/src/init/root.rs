@@ -1,9 +1,8 @@
-//! The file system of a container: an overlay over the image's layers becomes the root of a new
-//! namespace of mounts, and the host's files disappear from it.
+//! Container rootfs setup: mounts an overlayfs over the image's layers in a new mount namespace and pivots into it,
+//! which hides the host's files.
 //!
-//! What is mounted from the host is picked up before the host disappears and put into place
-//! afterwards, so that a symbolic link in an image cannot lead a mount out of the container.
-//! The overlay exists in this namespace only, and ends with it.
+//! Bind mount sources are opened before the pivot and attached after it, so that a symlink in an image cannot redirect
+//! a mount out of the container. The overlay exists only in this namespace and disappears with it.
 
 use std::fs::File;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};

@@ -1,4 +1,4 @@
-//! Users and groups of a container, by its own `/etc/passwd` and `/etc/group`.
+//! UID and GID resolution from the container's own `/etc/passwd` and `/etc/group`.
 
 use crate::spec::{Identity, User};
 

@@ -1,6 +1,6 @@
-//! Which pod has which addresses. The table is a file, so that a new process knows what an older one gave away.
+//! IP address management (IPAM) for pods. Allocations are kept in a file, so that they survive a restart of the runtime.
 //!
-//! It is replaced as a whole, and not forced to disk: whatever takes the power from it takes the pods as well.
+//! The file is replaced atomically but without fsync: a power loss that loses it also ends the pods.
 
 #[cfg(test)]
 mod tests;

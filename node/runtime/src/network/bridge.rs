@@ -1,12 +1,12 @@
-//! Our own network: a bridge on the node, and a pair of interfaces for each pod.
+//! The built-in bridge network: a Linux bridge on the node, and a veth pair for each pod.
 //!
 //! ```text
 //! pod: eth0 10.88.0.2/24 ── veth… ┐
 //! pod: eth0 10.88.0.3/24 ── veth… ┴ pintle0 10.88.0.1/24 ── routing and rules of the node
 //! ```
 //!
-//! Hardware addresses follow from addresses: whoever gets an address that another pod had is known under it at
-//! once, whatever neighbours remember.
+//! MAC addresses are derived from IP addresses, so a pod that reuses another pod's IP is reachable at once, even
+//! through stale ARP and neighbor cache entries.
 
 use std::fs::File;
 use std::net::IpAddr;

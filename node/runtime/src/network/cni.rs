@@ -1,7 +1,7 @@
-//! Networks of others: plugins by the Container Network Interface, up to version 1.1.
+//! CNI (Container Network Interface) plugin support, up to specification version 1.1.
 //!
-//! What a pod was connected with is kept until it is disconnected, configuration and result: by then another
-//! configuration may count, and another process may have to do it.
+//! The configuration and result of a pod's ADD are kept on disk until its DEL: by then the configuration may have
+//! changed, and the runtime may have restarted.
 
 mod call;
 mod config;

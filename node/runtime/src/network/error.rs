@@ -1,4 +1,4 @@
-//! What can go wrong with the network of pods.
+//! Errors of pod networking.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Interfaces, addresses and routes of this machine's network namespaces, by netlink.
+//! rtnetlink operations on links, addresses and routes, in the host's or a pod's network namespace.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

@@ -1,14 +1,12 @@
-//! Rules of the node for pods on the bridge: they take the node's address on their way out, and ports of the node
-//! lead to them.
+//! nftables rules for the bridge network: masquerading (SNAT) of outbound pod traffic, and DNAT for host ports.
 //!
 //! ```text
 //! prerouting, output ─ -100 ─▶ host ports: to this node, at a port that a pod has ─▶ that pod
-//! postrouting ─ 100 ─▶ masquerade what leaves the cluster, and who would otherwise answer past the node
-//! prerouting ─ -300 ─▶ pods have no business with the node's loopback addresses
+//! postrouting ─ 100 ─▶ masquerade traffic that leaves the cluster, or whose replies would bypass the node
+//! prerouting ─ -300 ─▶ block pod traffic to the node's loopback addresses
 //! ```
 //!
-//! There are two tables with the name of the bridge, one for each family, which are replaced as a whole whenever they
-//! would differ.
+//! There is one table per IP family, named after the bridge. A table is replaced atomically whenever its rules change.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Which addresses of a network are for whom: the first is the node's, the others are for pods.
+//! Address arithmetic on a pod CIDR: the first address is the node's gateway, the rest are allocated to pods.
 
 #[cfg(test)]
 mod tests;

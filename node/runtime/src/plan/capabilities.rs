@@ -1,4 +1,4 @@
-//! Capabilities by name.
+//! Linux capabilities: their names, the default set, and a container's additions and drops.
 
 use proto::cri::{Capability, LinuxContainerSecurityContext};
 

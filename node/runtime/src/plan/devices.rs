@@ -1,4 +1,4 @@
-//! Confining a container on a host that cannot filter devices by cgroup.
+//! Fallback device confinement (nodev mounts, no `CAP_MKNOD`) for hosts that cannot filter devices by cgroup.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,4 @@
-//! What is mounted in a container: what every Linux program expects, the pod's own files, and
-//! what the pod asks for.
+//! The mount list of a container: the standard Linux file systems, the pod's own files, and the requested volumes.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The profile `RuntimeDefault`: the calls that containerd and Docker allow too, so that what runs
-//! there runs here. Whoever has a capability may also make the calls that it is for.
+//! The `RuntimeDefault` seccomp profile: allows the same system calls as containerd and Docker, so that the same
+//! workloads run. A capability also allows the system calls that it governs.
 
 use super::{Condition, Profile, Rule};
 use crate::plan::capabilities;

@@ -1,4 +1,4 @@
-//! Containers: making and starting them.
+//! CRI `CreateContainer`, `StartContainer` and `UpdateContainerResources`.
 
 use std::fs::File;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Device files of the host that containers get.
+//! Device passthrough: selects the host device nodes that a container gets.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! Why a call fails, and how gRPC says so.
+//! Errors of CRI calls, and their gRPC status codes.
 
 use tonic::{Code, Status};
 

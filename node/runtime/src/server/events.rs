@@ -1,4 +1,4 @@
-//! What happens to pods and containers, told to kubelets that would rather not ask all the time.
+//! CRI container events (`GetContainerEvents`): pod and container state changes, for kubelets that do not want to poll.
 
 use proto::cri::{ContainerEventResponse, ContainerEventType};
 

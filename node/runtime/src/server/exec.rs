@@ -1,4 +1,4 @@
-//! Commands in containers.
+//! CRI `ExecSync`: runs a command in a container and collects its output.
 
 use std::fs::File;
 use std::os::fd::OwnedFd;

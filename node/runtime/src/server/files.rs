@@ -1,4 +1,4 @@
-//! The files of a pod that its containers see in `/etc`.
+//! Writes a pod's `/etc/hosts`, `/etc/hostname` and `/etc/resolv.conf`, which its containers share.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! Pod ownership when a root directory and its running pods have parted: the directory was copied, moved or deleted.
+//! Pod ownership checks for a root directory that was copied, moved or deleted while its pods were running.
 
 use std::io;
 use std::path::Path;

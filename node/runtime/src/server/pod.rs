@@ -1,4 +1,4 @@
-//! Pods: making them.
+//! CRI `RunPodSandbox`: creates a pod sandbox, and rolls it back on failure.
 
 use std::fs;
 use std::sync::Arc;

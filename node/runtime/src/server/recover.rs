@@ -1,5 +1,5 @@
-//! Learning what happens to containers: from the shims as long as they live, and from the disk
-//! what happened while nobody listened.
+//! State recovery and exit monitoring: watches live shims for container exits, and reads from disk the exits that
+//! happened while the server was down.
 
 use std::sync::Arc;
 

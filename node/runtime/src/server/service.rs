@@ -1,4 +1,4 @@
-//! CRI's `RuntimeService`: one method for each call, in the order in which CRI has them.
+//! The CRI `RuntimeService` implementation: one method per RPC, in the order of the CRI definition.
 
 use std::collections::HashMap;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! Clients' streams, led to a container's.
+//! Exec, attach and port-forward sessions: copies data between a client's streams and the container.
 
 use std::fs::File;
 use std::io;

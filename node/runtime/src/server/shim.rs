@@ -1,4 +1,4 @@
-//! The server's side of a pod's shim.
+//! The shim client: starts a pod's shim and sends requests to it.
 
 use std::fs::File;
 use std::io;

@@ -1,5 +1,5 @@
-//! What containers and pods use: processor and memory from their control groups, network from the
-//! pod's namespace, disk from the container's own layer.
+//! CRI container and pod stats: CPU and memory from cgroups, network from the pod's namespace, and disk from the
+//! container's writable layer.
 
 use std::fs;
 use std::path::Path;

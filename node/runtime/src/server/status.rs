@@ -1,4 +1,4 @@
-//! Pods and containers in CRI's words.
+//! CRI status and list responses for pod sandboxes and containers.
 
 use std::collections::HashMap;
 

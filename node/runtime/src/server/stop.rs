@@ -1,4 +1,4 @@
-//! Ending containers and pods. All of it can be repeated, also on what is not there any more.
+//! Stopping and removing containers and pod sandboxes. All operations are idempotent, also after the object is removed.
 
 use std::fs;
 use std::path::PathBuf;

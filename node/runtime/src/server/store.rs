@@ -1,10 +1,10 @@
-//! What is known of pods and containers, on disk and in memory. The disk is the truth: a server
-//! that starts anew reads it and asks the shims.
+//! The metadata store of pod and container records. The disk is the source of truth: a restarted server reads it and
+//! queries the shims.
 //!
 //! ```text
 //! <root>/pods/<id>/        record  hosts  hostname  resolv.conf
 //! <root>/containers/<id>/  record  started  ended (both by the shim)  upper/ work/ root/ (overlay)
-//! <state>/<id>/            socket  log  shm/       gone when the machine starts anew
+//! <state>/<id>/            socket  log  shm/       lost on reboot
 //! ```
 
 use std::fs::{self, File};

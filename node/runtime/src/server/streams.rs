@@ -1,8 +1,8 @@
-//! Streams into containers: a call of CRI promises an address, and whoever asks there gets the
-//! streams, over SPDY or a WebSocket.
+//! The CRI streaming server: `Exec`, `Attach` and `PortForward` return a URL, at which the client opens the streams over
+//! SPDY or WebSocket.
 //!
-//! The server listens on the machine's own loopback only. An address can be used once, within a
-//! minute, and has a part that nobody can guess.
+//! The server listens on loopback only. A URL contains an unguessable token, can be used once, and expires after a
+//! minute.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

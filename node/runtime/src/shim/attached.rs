@@ -1,7 +1,7 @@
-//! Who hears what a program says.
+//! Attached clients: fans a container's stdout and stderr out to the clients of `attach`.
 //!
-//! `kubectl run -i` comes after the start of its container, when a quick program has said everything already. So a container
-//! that wants its input once, which is how it tells that somebody will come, has its first words kept for whoever does.
+//! `kubectl run -i` attaches after the container has started, when a fast program has already written all its output.
+//! A container with `stdinOnce` expects a client, so its early output is buffered for the first one.
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Processes that a shim starts, and how they end.
+//! Child processes of the shim: spawning them into a PID namespace, and reaping them.
 
 use std::cell::RefCell;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! A container from its start to its end.
+//! The container lifecycle in the shim: starts the init process, copies its output to the log, and records its exit.
 
 use std::cell::RefCell;
 use std::fs::File;

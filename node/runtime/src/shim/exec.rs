@@ -1,4 +1,4 @@
-//! Processes that join a container, and people who join its streams.
+//! Exec and attach in the shim: starts extra processes in a container, and connects clients to its streams.
 
 use std::cell::RefCell;
 use std::fs::File;

@@ -1,7 +1,7 @@
-//! What a shim leaves on disk about a container, for servers that come later.
+//! Container state files that the shim writes, so that a restarted server can recover.
 //!
-//! `started` appears when the program runs, `ended` when nothing of it is left. Both appear at
-//! once, and the second is durable first.
+//! `started` appears when the program runs, and `ended` when all of the container's processes have exited. Each appears
+//! atomically, and `ended` is made durable before it appears.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

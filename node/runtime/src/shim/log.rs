@@ -1,4 +1,4 @@
-//! The log of a container, as kubelets read it:
+//! The container log writer, in the CRI log format that kubelets read:
 //!
 //! ```text
 //! 2026-01-02T03:04:05.678901234Z stdout F a whole line

@@ -1,4 +1,4 @@
-//! From a new process to the shim of a pod: namespaces first, then a loop that serves requests.
+//! Shim startup and main loop: creates the pod's namespaces, then serves requests.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! What a server can ask of a shim: one request for each connection.
+//! The shim's request handlers. Each connection from the server carries one request.
 
 use std::io;
 use std::net::Ipv4Addr;

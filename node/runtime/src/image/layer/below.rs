@@ -1,4 +1,4 @@
-//! What lies below a layer, as overlayfs would show it.
+//! Path lookup in the lower layers of an image, with overlayfs semantics for whiteouts and opaque directories.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

@@ -1,5 +1,5 @@
-//! How much an image may take: never the last of the disk, which others on this machine live from, the store
-//! of the cluster among them.
+//! Disk space accounting for layer unpacking. An image may never use the last bytes or inodes of the disk, which other
+//! processes on this host need, the cluster's etcd store among them.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Layers come plain, by gzip or by zstd; their first bytes tell, whatever the manifest calls them.
+//! Layer decompression: gzip, zstd or none, detected from the magic bytes regardless of the manifest's media type.
 
 use std::io::{self, BufReader, Chain, Cursor, Read};
 

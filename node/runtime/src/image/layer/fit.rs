@@ -1,8 +1,8 @@
-//! Layers whose archives leave out directories, upon layers that have these.
+//! Implied parent directories: adjusts a layer whose tarball omits directories that lower layers define.
 //!
-//! An archive may hold `lib/a` and not `lib`. Whoever applies it to the whole tree below finds `lib` there, with its
-//! owner and permissions, or as a link to `usr/lib`, and `a` goes where it leads. In a layer that was unpacked for
-//! itself there is a plain directory `lib`, and overlayfs would show that.
+//! A tarball may contain `lib/a` but not `lib`. Applied on top of the lower layers, it would find `lib` there, with its
+//! owner and mode, or as a symlink to `usr/lib`, and `a` would land at the symlink's target. A layer that was unpacked
+//! on its own has a plain directory `lib` instead, and overlayfs would show that.
 
 #[cfg(test)]
 mod tests;

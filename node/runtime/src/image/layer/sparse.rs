@@ -1,7 +1,7 @@
-//! Files with holes in tar archives: the archive holds the data alone, and a map says where it belongs.
+//! Sparse files in tar archives: the archive holds only the data, and a sparse map gives the offsets.
 //!
-//! Four notations are about: GNU's old one in the header and in blocks behind it, and pax records of the
-//! versions 0.0, 0.1 (the map stands in the records) and 1.0 (it stands in front of the data, in decimal lines).
+//! There are four encodings: the old GNU format (map in the header and in blocks after it), PAX 0.0 and 0.1 (map in the
+//! PAX records), and PAX 1.0 (map before the data, as decimal lines).
 
 use std::io::{self, Read};
 

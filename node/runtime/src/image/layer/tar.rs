@@ -1,4 +1,4 @@
-//! Reads tar archives as they are found in images: ustar, GNU's and pax.
+//! Tar reader for image layers: the ustar, GNU and PAX formats.
 //!
 //! ```text
 //! archive   = { [extension header, data]* header, data } 1024 zeros
@@ -8,8 +8,8 @@
 //!             of "LENGTH KEY=VALUE\n", where VALUE may hold any byte)
 //! ```
 //!
-//! Archives come from strangers: whatever a header says, no more than [`EXTENSION`] bytes of it are kept.
-//! (The crate `tar` keeps all, and takes a newline in an extended attribute for the end of its record.)
+//! Archives are untrusted: whatever size a header claims, at most [`EXTENSION`] bytes of it are buffered.
+//! (The `tar` crate buffers all of it, and treats a newline in an extended attribute as the end of its record.)
 
 #[cfg(test)]
 mod tests;

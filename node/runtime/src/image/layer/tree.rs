@@ -1,10 +1,10 @@
-//! A directory tree that files are put into, and that nothing put into it leads out of.
+//! Path resolution confined to a layer's directory, which prevents path traversal and symlink escapes during unpacking.
 //!
-//! Every path is walked from the root, component by component, by handles of directories: a symbolic link on
-//! the way is followed as a process would that has the tree as its root, and `..` at the root stays there.
+//! Every path is walked from the root, one component at a time, through directory file descriptors: symlinks resolve as
+//! they would in a chroot at the layer's root, and `..` at the root stays at the root.
 //!
-//! A tree may lie upon others. Then directories and links that it lacks are taken from below, as overlayfs takes them
-//! when something is written into them.
+//! A tree may have lower layers. Directories and symlinks that it lacks are then copied up from them, as overlayfs does
+//! on a write.
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsRawFd, OwnedFd};

@@ -1,8 +1,8 @@
-//! Turns the archive of a layer into a directory that overlayfs takes as one of its lower ones.
+//! Layer extraction: unpacks a layer tarball into an overlayfs lower directory.
 //!
-//! What an archive says of the layers below becomes what overlayfs knows: `.wh.NAME` a character device 0/0
-//! called `NAME`, `.wh..wh..opq` the attribute `trusted.overlay.opaque` of its directory. By the rules of image
-//! specification they never touch what comes with the same layer, whatever the order.
+//! OCI whiteouts are converted to their overlayfs form: `.wh.NAME` becomes a 0/0 character device called `NAME`, and
+//! `.wh..wh..opq` the `trusted.overlay.opaque` attribute of its directory. As the OCI image specification requires,
+//! whiteouts never affect entries of the same layer, whatever their order.
 
 #[cfg(test)]
 mod tests;

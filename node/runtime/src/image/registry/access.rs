@@ -1,4 +1,5 @@
-//! Who we are to a registry: it refuses the first request and says whom it believes, by which the next ones are let in.
+//! Registry authentication: handles the `WWW-Authenticate` challenge of a rejected first request with Basic credentials
+//! or a Bearer token, which later requests then carry.
 
 #[cfg(test)]
 mod tests;

@@ -1,13 +1,13 @@
-//! Where a registry is reached: at its own address, or where containerd's `certs.d/<host>/hosts.toml` says.
+//! Registry endpoints and mirrors: a registry's own address, or those in containerd's `certs.d/<host>/hosts.toml`.
 //!
 //! ```toml
-//! server = "https://registry.k8s.io"          # asked last
+//! server = "https://registry.k8s.io"          # tried last
 //!
-//! [host."https://mirror.example:5000"]         # asked first, in the order of the file
+//! [host."https://mirror.example:5000"]         # tried first, in file order
 //!   capabilities = ["pull", "resolve"]
 //!   ca = "mirror.pem"                          # or several; beside this file, if not absolute
 //!   skip_verify = false
-//!   override_path = false                      # the url says where the API starts; otherwise /v2 is behind it
+//!   override_path = false                      # true: the URL is the API root; false: /v2 is appended
 //!   [host."https://mirror.example:5000".header]
 //!     x-name = "value"                         # or several
 //! ```

@@ -1,4 +1,4 @@
-//! What a `certs.d` directory may hold without effect.
+//! Warnings about files and `hosts.toml` settings in a `certs.d` directory that have no effect.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
-//! One repository at one address, and what is said to it by the rules of OCI's distribution specification.
+//! OCI distribution API client for one repository at one registry endpoint.
 //!
-//! (The crate `oci-client` panics on a machine that trusts no authority, asks before each request who it is, and hides
-//! why a registry does not believe it.)
+//! (The `oci-client` crate panics on a host without trusted CAs, authenticates again before every request, and hides
+//! why a registry rejected the credentials.)
 
 use std::io::{self, Read};
 use std::time::Duration;

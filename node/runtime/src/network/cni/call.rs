@@ -1,4 +1,5 @@
-//! One call of a plugin: a program that is told what to do by its environment, reads configuration and writes a result.
+//! CNI plugin invocation: runs the binary with the command in its environment and the configuration on stdin, and parses
+//! the result.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! CNI configuration: which plugins make a pod's network, in which order, and what each is told.
+//! CNI configuration: loads the ordered plugin list, and builds each plugin's input.
 
 #[cfg(test)]
 mod tests;
