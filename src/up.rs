@@ -70,7 +70,7 @@ pub(crate) struct Up {
     #[arg(long)]
     no_node: bool,
     /// How long a node may be silent until it counts as lost
-    #[arg(long, default_value = "40s", value_parser = duration)]
+    #[arg(long, default_value = "40s", value_parser = gocompat::duration::parse_non_negative)]
     node_monitor_grace_period: Duration,
     /// How long pods stay on nodes that are lost or not ready, in seconds, if they do not say
     #[arg(long, default_value_t = 300)]
@@ -380,11 +380,6 @@ impl Up {
         });
         Ok(Running { stop, parts })
     }
-}
-
-/// As Go writes durations: `1m30s`.
-fn duration(text: &str) -> Result<Duration, String> {
-    apiserver::go::duration(text).map_err(|error| error.to_string())
 }
 
 fn is_ready(node: Option<&Node>) -> bool {

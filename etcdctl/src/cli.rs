@@ -195,7 +195,7 @@ fn subcommand(parent: &'static Command, word: &[u8]) -> Option<&'static Command>
 fn unknown_command(session: &mut Session<'_>, word: &[u8]) -> Done {
     let err = &mut session.io.stderr;
     let word = lossy(word);
-    let shown = crate::go::quote::quote(word.as_bytes());
+    let shown = gocompat::quote::quote(word.as_bytes());
     writeln!(err, "Error: unknown command {shown} for \"etcdctl\"")?;
     let mut near: Vec<_> = command::ROOT.commands.iter().map(|c| c.name).collect();
     near.retain(|name| name.starts_with(&word) || distance(&word, name) <= 2);

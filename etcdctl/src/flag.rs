@@ -9,7 +9,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::go::{duration, number, quote::quote};
+use gocompat::duration;
+use gocompat::quote::quote;
+
+use crate::go::number;
 
 pub(crate) use table::table;
 

@@ -4,11 +4,11 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gocompat::quote::quote;
 use tls::{Settings, Trust};
 
 use crate::exit::{self, BAD_CONNECTION, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
-use crate::go::quote::quote;
 use crate::io::Io;
 use crate::password;
 

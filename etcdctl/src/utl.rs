@@ -18,10 +18,10 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::ffi::OsStringExt;
 
 use command::{Command, GLOBAL_FLAGS, is_prefix};
+use gocompat::quote::quote;
 
 use crate::exit::{self, Done, Failure};
 use crate::flag::{self, Parsed, lossy};
-use crate::go::quote::quote;
 
 static ROOT: Command = Command {
     name: "etcdutl",

@@ -1,7 +1,7 @@
 //! Words of a line that is typed into `txn` or `watch -i`: bare, in `'…'` (as is), or in `"…"` (a
 //! Go literal).
 
-use crate::go::quote::unquote;
+use gocompat::quote::unquote;
 
 /// Splits a line; a `"…"` that is no literal is an error in Go's words.
 ///

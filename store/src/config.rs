@@ -9,7 +9,6 @@
 //! error, a file excludes both); a setting whose feature comes later never passes silently.
 
 pub mod discovery;
-pub mod duration;
 mod environment;
 mod file;
 pub mod flags;
@@ -17,7 +16,6 @@ pub mod gates;
 mod help;
 mod ignored;
 mod parse;
-mod quote;
 mod rotation;
 mod security;
 mod settings;
@@ -28,10 +26,10 @@ pub mod value;
 mod yaml;
 
 pub use discovery::Discovery;
-pub(crate) use duration::parse as parse_duration;
+pub use gocompat::duration;
+pub use gocompat::quote::quote;
 pub use help::{FLAGS as HELP_FLAGS, USAGE, full as help_text};
 pub use parse::{Parsed, parse};
-pub use quote::quote;
 pub use rotation::Rotation;
 pub use security::Security;
 pub use typed::{

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, Parser};
+use gocompat::duration;
 
 /// The Kubernetes controller manager brings what is there to what is wanted.
 #[derive(Clone, Debug, Parser)]
@@ -29,13 +30,13 @@ pub struct Flags {
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub leader_elect: bool,
     /// How long a leader is believed that is not heard
-    #[arg(long, default_value = "15s", value_parser = duration)]
+    #[arg(long, default_value = "15s", value_parser = duration::parse_non_negative)]
     pub leader_elect_lease_duration: Duration,
     /// How long a leader tries to be heard
-    #[arg(long, default_value = "10s", value_parser = duration)]
+    #[arg(long, default_value = "10s", value_parser = duration::parse_non_negative)]
     pub leader_elect_renew_deadline: Duration,
     /// The pause between tries
-    #[arg(long, default_value = "2s", value_parser = duration)]
+    #[arg(long, default_value = "2s", value_parser = duration::parse_non_negative)]
     pub leader_elect_retry_period: Duration,
     /// The namespace of the lease
     #[arg(long, default_value = "kube-system")]
@@ -54,13 +55,13 @@ pub struct Flags {
     )]
     pub controllers: Vec<String>,
     /// How often nodes are looked at
-    #[arg(long, default_value = "5s", value_parser = duration)]
+    #[arg(long, default_value = "5s", value_parser = duration::parse_non_negative)]
     pub node_monitor_period: Duration,
     /// How long a node may be silent
-    #[arg(long, default_value = "50s", value_parser = duration)]
+    #[arg(long, default_value = "50s", value_parser = duration::parse_non_negative)]
     pub node_monitor_grace_period: Duration,
     /// How long a new node may take to speak
-    #[arg(long, default_value = "1m0s", value_parser = duration)]
+    #[arg(long, default_value = "1m0s", value_parser = duration::parse_non_negative)]
     pub node_startup_grace_period: Duration,
     /// Nodes per second that are emptied in a healthy zone
     #[arg(long, default_value_t = 0.1)]
@@ -109,7 +110,7 @@ pub struct Flags {
     #[arg(long)]
     pub cluster_signing_key_file: Option<PathBuf>,
     /// How long certificates last, at most
-    #[arg(long, default_value = "8760h0m0s", value_parser = duration)]
+    #[arg(long, default_value = "8760h0m0s", value_parser = duration::parse_non_negative)]
     pub cluster_signing_duration: Duration,
 
     // What is told
@@ -119,13 +120,6 @@ pub struct Flags {
     /// Prints the version and ends
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub version: Option<String>,
-}
-
-/// As Go writes durations: `1h0m5s`.
-fn duration(text: &str) -> Result<Duration, String> {
-    let nanoseconds = api::wire::parse_duration(text)?;
-    let nanoseconds = u64::try_from(nanoseconds).map_err(|_| "it is negative".to_owned())?;
-    Ok(Duration::from_nanos(nanoseconds))
 }
 
 impl Flags {

@@ -7,8 +7,8 @@ use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
+use gocompat::duration;
 use reconcile::election::Election;
 use reconcile::process::{self, Failure};
 use reconcile::{Loop, supervise};
@@ -127,7 +127,9 @@ fn merge_election(flags: &mut Flags, file: LeaderElection, warnings: &mut Warnin
             continue;
         }
         match value.as_str() {
-            Some(text) if name.starts_with("resource") || duration(text).is_ok() => {
+            Some(text)
+                if name.starts_with("resource") || duration::parse_non_negative(text).is_ok() =>
+            {
                 text.clone_into(place)
             }
             _ => warnings.add_field(
@@ -149,14 +151,8 @@ fn election(flags: &Flags) -> Result<Election, Failure> {
         &flags.leader_elect_resource_name,
         identity,
     );
-    election.lease_duration = duration(&flags.leader_elect_lease_duration)?;
-    election.renew_deadline = duration(&flags.leader_elect_renew_deadline)?;
-    election.retry_period = duration(&flags.leader_elect_retry_period)?;
+    election.lease_duration = duration::parse_non_negative(&flags.leader_elect_lease_duration)?;
+    election.renew_deadline = duration::parse_non_negative(&flags.leader_elect_renew_deadline)?;
+    election.retry_period = duration::parse_non_negative(&flags.leader_elect_retry_period)?;
     Ok(election)
-}
-
-/// A length of time as Go's flags have it.
-fn duration(text: &str) -> Result<Duration, Failure> {
-    let nanos = u64::try_from(api::wire::parse_duration(text)?)?;
-    Ok(Duration::from_nanos(nanos))
 }

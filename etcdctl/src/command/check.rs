@@ -8,6 +8,7 @@ mod statistics;
 use std::io::Write;
 use std::time::Duration;
 
+use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 
 use super::get::span;
@@ -16,7 +17,6 @@ use crate::cli::{Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
-use crate::go::quote::quote;
 use crate::session::Context;
 
 pub(super) const COMMAND: Command = group(

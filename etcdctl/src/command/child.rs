@@ -6,11 +6,11 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
 
+use gocompat::quote::quote;
 use tokio::process::Child;
 
 use crate::Env;
 use crate::exit::Failure;
-use crate::go::quote::quote;
 use crate::io::ChildOutput;
 use crate::session::Context;
 

@@ -2,11 +2,12 @@
 
 use std::io::Write as _;
 
+use gocompat::quote::quote;
+
 use crate::cli::{Action, Command, Found, Group};
 use crate::command::ROOT;
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
-use crate::go::quote::quote;
 use crate::help;
 use crate::session::Session;
 use crate::shell;

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use gocompat::duration;
 use proto::etcdserverpb as pb;
 
 use super::endpoint;
@@ -9,7 +10,6 @@ use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
-use crate::go::duration;
 use crate::progress;
 use crate::session::Session;
 

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::time::Duration;
 
+use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 
 use super::get::span;
@@ -10,7 +11,6 @@ use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Parsed};
-use crate::go::quote::quote;
 use crate::session::Session;
 
 pub(super) const COMMAND: Command = Command {

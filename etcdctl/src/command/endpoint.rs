@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use gocompat::duration;
 use proto::etcdserverpb as pb;
 use tokio::task::JoinSet;
 use tonic::Code;
@@ -11,7 +12,6 @@ use crate::cli::{Action, Command, Group};
 use crate::client::{Client, method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
-use crate::go::duration;
 use crate::io::Clock;
 use crate::print::{Hash, Health, Status};
 use crate::session::{Context, Session};

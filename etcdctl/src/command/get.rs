@@ -192,7 +192,7 @@ pub(super) fn serializable(flags: &Parsed) -> Result<bool, Failure> {
         b"s" => Ok(true),
         b"l" => Ok(false),
         other => {
-            let shown = crate::go::quote::quote(other);
+            let shown = gocompat::quote::quote(other);
             Err(Failure::feature(format!(
                 "unknown consistency flag {shown}"
             )))

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 use store::config::Url;
 
@@ -11,7 +12,7 @@ use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
-use crate::go::{number, quote::quote};
+use crate::go::number;
 use crate::session::Session;
 
 pub(super) const COMMAND: Command = group(

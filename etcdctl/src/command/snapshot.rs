@@ -10,6 +10,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use gocompat::duration;
 use proto::etcdserverpb as pb;
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
@@ -19,7 +20,7 @@ use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
-use crate::go::{bytes, duration};
+use crate::go::bytes;
 use crate::log::{Level, Value};
 use crate::progress;
 use crate::session::{Context, Session};

@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, Write};
 
+use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -12,7 +13,6 @@ use crate::cli::{Action, Command, Group};
 use crate::client::watch::{Event, Watch, is_progress, reason};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed, lossy};
-use crate::go::quote::quote;
 use crate::print::event_type;
 use crate::session::{Context, Session};
 use crate::words;

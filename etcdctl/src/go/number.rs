@@ -1,6 +1,6 @@
 //! `strconv`'s number and boolean parsers, with their error sentences.
 
-use super::quote::quote;
+use gocompat::quote::quote;
 
 /// `ParseInt(text, base, 64)`. Base 0 takes the base from a prefix (`0x`, `0o`, `0b`, `0`) and
 /// allows `_`.

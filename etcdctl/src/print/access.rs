@@ -2,6 +2,7 @@
 
 use std::io;
 
+use gocompat::quote::quote;
 use prost::Message as _;
 use proto::authpb::Permission;
 use proto::authpb::permission::Type;
@@ -10,7 +11,6 @@ use proto::etcdserverpb as pb;
 use super::Out;
 use super::json_text::{Object, string};
 use crate::command::prefix_end;
-use crate::go::quote::quote;
 
 /// Up to the end of all keys.
 const OPEN_END: &[u8] = &[0];

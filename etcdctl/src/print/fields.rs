@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::io;
 
+use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::response_op::Response;
 use proto::mvccpb::KeyValue;
@@ -10,7 +11,6 @@ use proto::mvccpb::KeyValue;
 use super::rows::{Hash, Health, Status};
 use super::{Out, Printer, access, alarm_type, event_type, unsupported};
 use crate::exit::Done;
-use crate::go::quote::quote;
 
 pub(super) struct Fields {
     /// Ids in hexadecimal.

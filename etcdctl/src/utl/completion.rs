@@ -2,11 +2,12 @@
 
 use std::io::Write;
 
+use gocompat::quote::quote;
+
 use super::command::{Command, GLOBAL_FLAGS};
 use super::{ROOT, usage};
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
-use crate::go::quote::quote;
 use crate::shell;
 
 pub(super) const COMMAND: Command = Command {

@@ -8,6 +8,7 @@ use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
+use gocompat::quote::quote;
 use store::datadir::DataDir;
 use store::version;
 
@@ -15,7 +16,6 @@ use super::command::Command;
 use super::{status, text};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
-use crate::go::quote::quote;
 
 /// The oldest version that may be asked for.
 const OLDEST: (u64, u64) = (3, 5);

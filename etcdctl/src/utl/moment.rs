@@ -7,6 +7,7 @@ use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+use gocompat::quote::quote;
 use jiff::Timestamp;
 use store::snapshot::{Digest, Moment, rebuild};
 
@@ -14,7 +15,6 @@ use super::command::Command;
 use super::{restore, status, text};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
-use crate::go::quote::quote;
 
 pub(super) const COMMAND: Command = Command {
     name: "restore",

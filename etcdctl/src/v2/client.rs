@@ -13,6 +13,7 @@ use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::Write;
 use std::time::Duration;
 
+use gocompat::quote::quote;
 use http::StatusCode;
 use http::header::LOCATION;
 use tokio::time::Instant;
@@ -21,7 +22,6 @@ pub(super) use self::action::{Action, Answer};
 pub(super) use self::error::Error;
 pub(super) use self::url::Url;
 pub(super) use self::wire::Secure;
-use crate::go::quote::quote;
 
 mod action;
 pub(super) mod auth;

@@ -5,8 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use gocompat::duration;
+use gocompat::quote::quote;
+
 use crate::flag::lossy;
-use crate::go::{duration, number, quote::quote};
+use crate::go::number;
 
 /// What a flag's value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,13 +5,13 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use gocompat::quote::quote;
 use tokio::runtime::Runtime;
 
 use super::client::{Login, Secure, Url};
 use super::flag::{Flag, Kind, Set};
 use crate::Env;
 use crate::flag::lossy;
-use crate::go::quote::quote;
 use crate::io::Io;
 use crate::password;
 

@@ -32,8 +32,8 @@ pub mod yaml;
 use serde_json::Value;
 
 pub use error::{DecodeError, EncodeError};
+pub use gocompat::duration::{format as print_duration, parse as parse_duration};
 pub use normal::normalize;
-pub use time::duration::{parse as parse_duration, print as print_duration};
 
 /// An object that is written nests at most so deep, apart from its managed fields. Go's bound for JSON is
 /// 10,000; no kind comes near this one, and a thread's stack holds it.

@@ -31,7 +31,7 @@ pub(crate) struct Members {
 /// # Errors
 /// Go's text for the fault.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let nanoseconds = store::config::duration::parse(text)?;
+    let nanoseconds = gocompat::duration::parse(text)?;
     // Go has negative ones too; here they mean what zero does.
     Ok(Duration::from_nanos(
         u64::try_from(nanoseconds).unwrap_or_default(),

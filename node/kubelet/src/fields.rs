@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use api::quantity::Quantity;
+use gocompat::quote::quote;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceFieldSelector};
 
 use crate::pod::PodExt;
@@ -55,29 +56,9 @@ fn map(map: Option<&BTreeMap<String, String>>) -> String {
             text.push('\n');
         }
         // Writing to a string cannot fail.
-        let _ = write!(text, "{key}={}", quoted(value));
+        let _ = write!(text, "{key}={}", quote(value));
     }
     text
-}
-
-/// A text as Go's `%q` has it.
-fn quoted(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for letter in text.chars() {
-        match letter {
-            '"' => quoted.push_str("\\\""),
-            '\\' => quoted.push_str("\\\\"),
-            '\n' => quoted.push_str("\\n"),
-            '\r' => quoted.push_str("\\r"),
-            '\t' => quoted.push_str("\\t"),
-            letter if letter.is_control() => {
-                let _ = write!(quoted, "\\x{:02x}", u32::from(letter));
-            }
-            letter => quoted.push(letter),
-        }
-    }
-    quoted.push('"');
-    quoted
 }
 
 /// A resource of a container, in units of the selector's divisor, rounded up. A limit that is not set is what

@@ -105,7 +105,7 @@ pub struct Flags {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub anonymous_auth: Option<bool>,
     /// How often the state of the node is looked at
-    #[arg(long, value_name = "DURATION", value_parser = file::duration)]
+    #[arg(long, value_name = "DURATION", value_parser = gocompat::duration::parse_non_negative)]
     pub node_status_update_frequency: Option<Duration>,
     /// Resources that pods do not get
     #[arg(long, value_name = "name=quantity", value_delimiter = ',')]
@@ -165,7 +165,9 @@ impl Flags {
         if self.client_ca_file.is_some() {
             settings.client_ca_file.clone_from(&self.client_ca_file);
         }
+        // Zero means unset, as in the config file.
         let frequency = self.node_status_update_frequency.as_ref();
+        let frequency = frequency.filter(|frequency| !frequency.is_zero());
         set(&mut settings.node_status_update_frequency, frequency);
         if self.pod_manifest_path.is_some() {
             settings

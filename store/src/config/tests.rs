@@ -598,30 +598,6 @@ fn faulty_rules_for_certificates_are_refused() {
 }
 
 #[test]
-fn durations_are_read_and_written_as_go_does() {
-    let cases = [
-        ("0", 0, "0s"),
-        ("5s", 5_000_000_000, "5s"),
-        ("2h", 7_200_000_000_000, "2h0m0s"),
-        ("1h30m", 5_400_000_000_000, "1h30m0s"),
-        ("1.5ms", 1_500_000, "1.5ms"),
-        ("-1.25s", -1_250_000_000, "-1.25s"),
-        ("100ns", 100, "100ns"),
-        ("1m0.001s", 60_001_000_000, "1m0.001s"),
-        ("3us", 3_000, "3µs"),
-        (".5s", 500_000_000, "500ms"),
-    ];
-    for (text, nanos, written) in cases {
-        assert_eq!(duration::parse(text), Ok(nanos), "{text}");
-        assert_eq!(duration::format(nanos), written);
-    }
-    let refused = ["", "5", "s", "1x", "-", "9999999999h", "1.s.", "1s-1s"];
-    for text in refused {
-        assert!(duration::parse(text).is_err(), "{text}");
-    }
-}
-
-#[test]
 fn help_lists_every_flag_with_its_group() {
     let text = help_text();
     assert!(text.contains("\nMember:\n  --name 'default'\n"), "{text}");

@@ -1,12 +1,13 @@
 //! One condition of a transaction: `mod("key") > "0"`.
 
+use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 
 use super::invalid;
 use crate::exit::Failure;
 use crate::flag::lossy;
-use crate::go::{number, quote::quote};
+use crate::go::number;
 use crate::words::literal;
 
 /// Key, operator and value, as far as they could be read.

@@ -3,10 +3,11 @@
 
 use std::os::unix::ffi::OsStrExt;
 
+use gocompat::quote::quote;
+
 use crate::Env;
 use crate::exit::Failure;
 use crate::flag::Parsed;
-use crate::go::quote::quote;
 
 /// Too few arguments.
 pub(super) const COUNT: &str = "bad number of arguments";

@@ -1,10 +1,10 @@
 //! Reading JSON as leniently as Go does: `null` is as good as nothing.
 
+use gocompat::quote::quote;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, IgnoredAny};
 use serde_json::error::Category;
 
 use super::Error;
-use crate::go::quote::quote;
 
 /// For serde: a value, its default for `null`.
 pub(super) fn or_default<'de, D, T>(from: D) -> Result<T, D::Error>

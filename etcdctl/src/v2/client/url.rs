@@ -2,9 +2,8 @@
 
 use std::fmt;
 
+use gocompat::quote::quote;
 use store::config::url::{check_authority, split_scheme};
-
-use crate::go::quote::quote;
 
 /// A URL, taken apart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,6 +5,7 @@ use std::io;
 
 use bytes::Bytes;
 use dial::{Stream, Target};
+use gocompat::quote::quote;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -12,7 +13,6 @@ use hyper_util::rt::TokioIo;
 use tls::{Settings, Trust};
 
 use super::{Answer, Error, Url};
-use crate::go::quote::quote;
 
 /// What TLS is set up from.
 pub(crate) struct Secure {

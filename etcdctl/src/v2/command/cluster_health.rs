@@ -3,10 +3,10 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use gocompat::quote::quote;
 use serde_json::Value;
 
 use crate::exit::{Done, Failure};
-use crate::go::quote::quote;
 use crate::io::Io;
 use crate::v2::cli::Command;
 use crate::v2::client::members::{self, Member};

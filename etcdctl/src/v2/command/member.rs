@@ -2,11 +2,11 @@
 
 use std::io::Write as _;
 
+use gocompat::quote::quote;
 use tokio::time::Instant;
 
 use crate::exit::{Done, Failure};
 use crate::flag::lossy;
-use crate::go::quote::quote;
 use crate::v2::cli::Command;
 use crate::v2::client::members::{self, Member};
 use crate::v2::client::{Client, Error};

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::field::{Error, Path, aggregate};
-use super::text::{json as go_json, number, quote};
+use super::text::{json as go_json, number};
 use super::*;
 
 #[test]
@@ -219,24 +219,6 @@ fn errors_of_fields_read_as_upstreams() {
         "a[b/c].d"
     );
     assert_eq!(Path::EMPTY.index(3).to_string(), "[3]");
-}
-
-#[test]
-fn text_is_quoted_as_in_go() {
-    let quoted = [
-        ("a\"b\\", r#""a\"b\\""#),
-        ("\n\r\t\x07\x08\x0b\x0c", r#""\n\r\t\a\b\v\f""#),
-        ("\0\x1f\x7f", r#""\x00\x1f\x7f""#),
-        ("ä日😀", "\"ä日😀\""),
-        // A combining mark is printable, a no-break space and a byte order mark are not.
-        (
-            "e\u{301}\u{a0}\u{feff}\u{e0001}",
-            "\"e\u{301}\\u00a0\\ufeff\\U000e0001\"",
-        ),
-    ];
-    for (text, expected) in quoted {
-        assert_eq!(quote(text), expected);
-    }
 }
 
 #[test]

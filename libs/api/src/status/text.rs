@@ -4,29 +4,12 @@ use std::fmt::Write as _;
 
 use serde_json::{Number, Value};
 
-/// Text in quotes, as Go's `%q` and `strconv.Quote` print it.
+pub use gocompat::quote::is_printable as printable;
+
+/// Quotes a string as Go's `%q` and `strconv.Quote` do.
 #[must_use]
 pub fn quote(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 2);
-    out.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            ' '..='~' => out.push(c),
-            '\x07' => out.push_str("\\a"),
-            '\x08' => out.push_str("\\b"),
-            '\x0c' => out.push_str("\\f"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            '\x0b' => out.push_str("\\v"),
-            c if printable(c) => out.push(c),
-            c => escape(&mut out, c),
-        }
-    }
-    out.push('"');
-    out
+    gocompat::quote::quote(text)
 }
 
 /// Texts in quotes, parted by a comma and a space.
@@ -34,28 +17,6 @@ pub fn quote(text: &str) -> String {
 pub fn quoted_list<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = texts.into_iter().map(quote).collect();
     quoted.join(", ")
-}
-
-/// Whether a character is shown as it is: letters, marks, numbers, punctuation and symbols; both languages take the same categories.
-#[must_use]
-pub fn printable(c: char) -> bool {
-    // A mark is escaped by Rust only at the start of a text, so that it is asked about behind a letter.
-    let mut text = [0; 5];
-    text[0] = b'x';
-    let len = 1 + c.encode_utf8(&mut text[1..]).len();
-    str::from_utf8(&text[..len]).is_ok_and(|text| text.escape_debug().nth(1) != Some('\\'))
-}
-
-fn escape(out: &mut String, c: char) {
-    let code = u32::from(c);
-    let written = if code < 0x80 {
-        write!(out, "\\x{code:02x}")
-    } else if code < 0x1_0000 {
-        write!(out, "\\u{code:04x}")
-    } else {
-        write!(out, "\\U{code:08x}")
-    };
-    written.expect("text takes all");
 }
 
 /// A number as Go's `%v` prints an integer or a float64.

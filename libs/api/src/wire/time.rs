@@ -1,9 +1,8 @@
 //! Moments and durations as Go reads and prints them.
 
-pub(super) mod duration;
 mod layout;
 
-pub(super) use duration::{parse as parse_duration, print as print_duration};
+pub(super) use gocompat::duration::{format as print_duration, parse as parse_duration};
 
 use std::fmt::Write;
 

@@ -147,8 +147,7 @@ impl File {
                 &self.crash_loop_back_off.max_container_restart_period,
             ),
         ] {
-            // `0s` is how Go writes an unset duration.
-            if let Some(Err(error)) = text.as_deref().filter(|text| *text != "0s").map(duration) {
+            if let Some(Err(error)) = text.as_deref().map(duration) {
                 warnings.add_field(field, format_args!("{error}; the default is used"));
             }
         }
@@ -195,7 +194,7 @@ impl File {
         let authorities = &self.authentication.x509.client_ca_file;
         settings.client_ca_file.clone_from(authorities);
         settings.pod_manifest_path.clone_from(&self.static_pod_path);
-        let time = |text: &Option<String>| text.as_deref().and_then(|text| duration(text).ok());
+        let time = |text: &Option<String>| text.as_deref().and_then(|text| duration(text).ok()?);
         let often = time(&self.node_status_update_frequency);
         set(&mut settings.node_status_update_frequency, often.as_ref());
         let seldom = time(&self.node_status_report_frequency);
@@ -227,33 +226,8 @@ pub(super) fn reserve(all: &mut BTreeMap<String, String>, more: &BTreeMap<String
     }
 }
 
-/// A time as Go writes it: `1m30s`, `500ms`.
-pub(super) fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("time: invalid duration {text:?}");
-    let mut rest = text;
-    let mut total = Duration::ZERO;
-    if text == "0" {
-        return Ok(total);
-    }
-    while !rest.is_empty() {
-        let end = rest.find(|letter: char| !letter.is_ascii_digit() && letter != '.');
-        let (number, after) = rest.split_at(end.ok_or_else(wrong)?);
-        let end = after.find(|letter: char| letter.is_ascii_digit());
-        let (unit, after) = after.split_at(end.unwrap_or(after.len()));
-        let seconds = match unit {
-            "ms" => 0.001,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            _ => return Err(wrong()),
-        };
-        let number: f64 = number.parse().map_err(|_| wrong())?;
-        total += Duration::try_from_secs_f64(number * seconds).map_err(|_| wrong())?;
-        rest = after;
-    }
-    if total.is_zero() {
-        Err(wrong())
-    } else {
-        Ok(total)
-    }
+/// Parses a duration field. Returns `None` for zero, which is how Go writes an unset duration.
+pub(super) fn duration(text: &str) -> Result<Option<Duration>, String> {
+    let duration = gocompat::duration::parse_non_negative(text)?;
+    Ok((!duration.is_zero()).then_some(duration))
 }

@@ -41,6 +41,18 @@ fn flags_count_more_than_the_file() {
 }
 
 #[test]
+fn durations_follow_go_and_zero_means_unset() {
+    assert_eq!(duration("1500us"), Ok(Some(Duration::from_micros(1500))));
+    assert_eq!(duration("0s"), Ok(None));
+    let flags = Flags::try_parse_from(["kubelet", "--node-status-update-frequency=0s"]).unwrap();
+    let settings = flags.settings(&File::default(), "machine").unwrap();
+    assert_eq!(
+        settings.node_status_update_frequency,
+        Duration::from_secs(10)
+    );
+}
+
+#[test]
 fn what_is_wrong_is_named() {
     let flags = Flags::try_parse_from(["kubelet", "--register-with-taints=a=b"]).unwrap();
     let error = flags.settings(&File::default(), "machine").unwrap_err();

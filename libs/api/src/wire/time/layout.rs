@@ -1,5 +1,7 @@
 //! Text to moment, by the rules and in the words of Go's `time.Parse`.
 
+use gocompat::quote::quote_time as quote;
+
 use super::{Moment, days};
 
 const SECONDS: &str = "2006-01-02T15:04:05Z07:00";
@@ -193,27 +195,4 @@ fn days_in(month: i64, year: i64) -> i64 {
         4 | 6 | 9 | 11 => 30,
         _ => 31,
     }
-}
-
-/// Quoted as Go's `time` package quotes in its errors: every byte beyond ASCII by its number.
-fn quote(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 2);
-    out.push('"');
-    for char in text.chars() {
-        match char {
-            '"' | '\\' => {
-                out.push('\\');
-                out.push(char);
-            }
-            ' '..='\u{7f}' => out.push(char),
-            _ => {
-                let mut buffer = [0; 4];
-                for byte in char.encode_utf8(&mut buffer).bytes() {
-                    out.push_str(&format!("\\x{byte:02x}"));
-                }
-            }
-        }
-    }
-    out.push('"');
-    out
 }

@@ -88,39 +88,3 @@ fn days_and_dates_are_each_others_inverse() {
         assert_eq!(days(year, month, date), day);
     }
 }
-
-#[test]
-fn durations_are_read_and_printed_as_go_does() {
-    for (text, expected) in [
-        ("1h15m30.918273645s", "1h15m30.918273645s"),
-        ("0", "0s"),
-        ("-1.5h", "-1h30m0s"),
-        ("1us", "1µs"),
-        ("100µs", "100µs"),
-        (".5s", "500ms"),
-        ("9223372036854775807ns", "2562047h47m16.854775807s"),
-        ("-9223372036854775808ns", "-2562047h47m16.854775808s"),
-        ("1.0000000000001s", "1s"),
-        ("+5m", "5m0s"),
-        ("1500ms", "1.5s"),
-        ("-.3ns", "0s"),
-    ] {
-        assert_eq!(
-            parse_duration(text).map(print_duration).as_deref(),
-            Ok(expected)
-        );
-    }
-    for (text, expected) in [
-        ("", r#"time: invalid duration """#),
-        ("1", r#"time: missing unit in duration "1""#),
-        ("3x", r#"time: unknown unit "x" in duration "3x""#),
-        (".s", r#"time: invalid duration ".s""#),
-        (
-            "9223372036854775808ns",
-            r#"time: invalid duration "9223372036854775808ns""#,
-        ),
-        ("3000000h", r#"time: invalid duration "3000000h""#),
-    ] {
-        assert_eq!(parse_duration(text).unwrap_err(), expected);
-    }
-}

@@ -1,12 +1,20 @@
-//! Durations such as `1h15m30.5s`, by the rules and in the words of Go's `time.ParseDuration`.
+//! Go durations such as `300ms` or `1h15m30.5s`: `time.ParseDuration` and `Duration.String`.
+//!
+//! As in Go, a duration is a signed 64-bit count of nanoseconds.
 
-/// Nanoseconds of a text.
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use crate::quote::quote_time as quote;
+
+/// Parses a duration such as `1h30m`, `-1.5s` or `0` into nanoseconds.
 ///
 /// # Errors
-///
-/// Go's text, if it is none.
+/// Returns Go's message, for example `time: missing unit in duration "5"`.
 pub fn parse(text: &str) -> Result<i64, String> {
-    let invalid = || format!("time: invalid duration {text:?}");
+    let invalid = || format!("time: invalid duration {}", quote(text));
     let (negative, mut rest) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
         Some(b'+') => (false, &text[1..]),
@@ -19,7 +27,7 @@ pub fn parse(text: &str) -> Result<i64, String> {
         return Err(invalid());
     }
     // The most negative duration has no positive counterpart, so the sum is unsigned.
-    let most = 1_u64 << 63;
+    let limit = 1_u64 << 63;
     let mut sum: u64 = 0;
     while !rest.is_empty() {
         let whole_len = digits(rest);
@@ -37,7 +45,7 @@ pub fn parse(text: &str) -> Result<i64, String> {
             .count();
         let (unit, next) = after.split_at(unit_len);
         if unit.is_empty() {
-            return Err(format!("time: missing unit in duration {text:?}"));
+            return Err(format!("time: missing unit in duration {}", quote(text)));
         }
         let nanos: u64 = match unit {
             "ns" => 1,
@@ -46,7 +54,10 @@ pub fn parse(text: &str) -> Result<i64, String> {
             "s" => 1_000_000_000,
             "m" => 60_000_000_000,
             "h" => 3_600_000_000_000,
-            _ => return Err(format!("time: unknown unit {unit:?} in duration {text:?}")),
+            _ => {
+                let (unit, text) = (quote(unit), quote(text));
+                return Err(format!("time: unknown unit {unit} in duration {text}"));
+            }
         };
         let value = if whole.is_empty() {
             Some(0)
@@ -54,12 +65,12 @@ pub fn parse(text: &str) -> Result<i64, String> {
             whole.parse::<u64>().ok()
         };
         sum = value
-            .filter(|value| *value <= most)
+            .filter(|value| *value <= limit)
             .and_then(|value| value.checked_mul(nanos))
-            .filter(|value| *value <= most)
+            .filter(|value| *value <= limit)
             .and_then(|value| value.checked_add(part(fraction, nanos)))
             .and_then(|value| sum.checked_add(value))
-            .filter(|sum| *sum <= most)
+            .filter(|sum| *sum <= limit)
             .ok_or_else(invalid)?;
         rest = next;
     }
@@ -69,11 +80,21 @@ pub fn parse(text: &str) -> Result<i64, String> {
     i64::try_from(sum).map_err(|_| invalid())
 }
 
+/// Parses a duration that must not be negative, such as a timeout or an interval.
+///
+/// # Errors
+/// Returns the error of [`parse`], or says that the duration is negative.
+pub fn parse_non_negative(text: &str) -> Result<Duration, String> {
+    u64::try_from(parse(text)?)
+        .map(Duration::from_nanos)
+        .map_err(|_| format!("duration {} is negative", quote(text)))
+}
+
 fn digits(text: &str) -> usize {
     text.bytes().take_while(u8::is_ascii_digit).count()
 }
 
-/// That fraction of a unit in nanoseconds, rounded down.
+/// Converts the decimal places of a unit of `nanos` nanoseconds to nanoseconds, rounding down.
 fn part(fraction: &str, nanos: u64) -> u64 {
     let mut value: u128 = 0;
     let mut scale: u128 = 1;
@@ -84,9 +105,9 @@ fn part(fraction: &str, nanos: u64) -> u64 {
     u64::try_from(value * u128::from(nanos) / scale).unwrap_or(0)
 }
 
-/// The text of nanoseconds, as Go prints a duration: `1h0m5.5s`.
+/// Formats nanoseconds as `Duration.String` does: `0s`, `1.5ms`, `1h0m5.5s`.
 #[must_use]
-pub fn print(nanos: i64) -> String {
+pub fn format(nanos: i64) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let all = nanos.unsigned_abs();
     if all == 0 {
@@ -109,7 +130,7 @@ pub fn print(nanos: i64) -> String {
     }
 }
 
-/// So many units, without trailing zeros after the point.
+/// Formats `nanos / unit` as a decimal number without trailing zeros.
 fn decimal(nanos: u64, unit: u64) -> String {
     let rest = nanos % unit;
     if rest == 0 {
