@@ -1,4 +1,4 @@
-//! What probes and hooks do: run a command, ask by HTTP, TCP or gRPC, sleep.
+//! Probe and lifecycle hook handlers: exec, HTTP GET, TCP socket, gRPC and sleep.
 //!
 //! Source of the texts: Kubernetes, `pkg/probe` and `pkg/kubelet/lifecycle`.
 

@@ -1,5 +1,5 @@
-//! How long containers wait that fail again and again: the first restart comes at once, each further one
-//! after twice the pause of the last.
+//! Container restart backoff (`CrashLoopBackOff`): the first restart is immediate, and the delay doubles with each
+//! further one.
 //!
 //! Source of the rule: client-go, `util/flowcontrol`, as the kubelet uses it.
 

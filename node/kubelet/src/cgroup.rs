@@ -1,4 +1,4 @@
-//! The cgroups of pods, which are the kubelet's: the runtime makes those of containers below them.
+//! Pod-level and QoS cgroups, which the kubelet manages. The runtime creates the container cgroups below them.
 //!
 //! ```text
 //! <root>/kubepods/pod<uid>              Guaranteed
@@ -6,7 +6,7 @@
 //! <root>/kubepods/besteffort/pod<uid>   cpu.weight, cpu.max, memory.max                     (v2)
 //! ```
 //!
-//! Both versions are known; in the first each controller has a tree of its own.
+//! Both cgroup v1 (one hierarchy per controller) and v2 are supported.
 
 use std::fs;
 use std::io;

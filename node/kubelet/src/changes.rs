@@ -1,5 +1,5 @@
-//! Hearing of containers that start and end: from the runtime itself if it tells, else by looking each second
-//! while there are pods.
+//! The pod lifecycle event generator (PLEG): wakes a pod's worker when one of its containers starts or exits. It uses CRI
+//! container events if the runtime supports them, and otherwise relists every second while the node has pods.
 
 use std::collections::HashMap;
 use std::time::Duration;

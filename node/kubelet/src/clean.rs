@@ -1,5 +1,5 @@
-//! What pods left behind that went away while no kubelet was there: containers, volumes, cgroups, logs. And the end of
-//! all pods, when no kubelet will come.
+//! Orphaned pod cleanup: removes the containers, volumes, cgroups and logs of pods that were deleted while the kubelet was
+//! down. Also removes all pods when the node is torn down for good.
 
 use std::collections::HashMap;
 use std::fs;

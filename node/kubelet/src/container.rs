@@ -1,4 +1,4 @@
-//! A container, as the runtime takes it.
+//! Builds the CRI `ContainerConfig` for a container of a pod.
 
 use std::collections::HashMap;
 

@@ -1,6 +1,6 @@
-//! Speaking to the container runtime: the services of CRI v1 over a Unix socket.
+//! The CRI v1 client: calls the container runtime's runtime and image services over a Unix socket.
 //!
-//! Errors keep the runtime's own words, which end up in events and in the status of pods.
+//! Errors keep the runtime's message, which ends up in events and in pod status.
 
 use std::time::Duration;
 

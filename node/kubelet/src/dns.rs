@@ -1,4 +1,4 @@
-//! What a pod's `/etc/resolv.conf` says.
+//! Pod DNS configuration: builds a pod's `/etc/resolv.conf` from its `dnsPolicy` and `dnsConfig`.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/network/dns`.
 

@@ -1,7 +1,7 @@
-//! The variables of a container.
+//! Container environment variables.
 //!
-//! Those of services come first, then whole config maps and secrets, then single ones, which may name all
-//! that is before them. Source of the rules: Kubernetes, `pkg/kubelet/kubelet_pods.go`.
+//! Service variables come first, then `envFrom` (whole ConfigMaps and Secrets), then `env` entries, which may reference
+//! any earlier variable. Source of the rules: Kubernetes, `pkg/kubelet/kubelet_pods.go`.
 
 mod services;
 #[cfg(test)]

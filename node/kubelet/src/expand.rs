@@ -1,6 +1,6 @@
-//! `$(NAME)` in commands, arguments, variables and paths.
+//! Variable expansion of `$(NAME)` in commands, arguments, environment values and subpaths.
 //!
-//! `$$` is a dollar sign; a name that nobody knows stays as it is written.
+//! `$$` is an escaped dollar sign; a reference to an undefined variable is left as written.
 //! Source of the rules: Kubernetes, `third_party/forked/golang/expansion`.
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What a pod may know of itself: its fields and its resources, as variables and as files.
+//! The Downward API: resolves `fieldRef` and `resourceFieldRef` for environment variables and volume files.
 //!
 //! Source of the rules: Kubernetes, `pkg/fieldpath`, `pkg/api/v1/resource`.
 

@@ -1,6 +1,6 @@
-//! The flags of `kubelet`, and the file that they point to. Flags count more than the file.
+//! The kubelet's command-line flags. They take precedence over the `--config` file.
 //!
-//! Names and defaults are upstream's (`cmd/kubelet/app/options`, `kubelet.config.k8s.io/v1beta1`).
+//! Names and defaults match Kubernetes (`cmd/kubelet/app/options`, `kubelet.config.k8s.io/v1beta1`).
 
 mod file;
 pub(crate) mod ignored;

@@ -1,4 +1,4 @@
-//! Hooks: what containers do right after they start and before they end.
+//! Container lifecycle hooks: `postStart` and `preStop`.
 
 use std::time::Duration;
 

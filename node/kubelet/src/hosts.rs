@@ -1,4 +1,4 @@
-//! What a pod's `/etc/hosts` says, and what the pod calls itself.
+//! A pod's hostname and its managed `/etc/hosts` file, including `hostAliases`.
 //!
 //! Source of the form: Kubernetes, `pkg/kubelet/kubelet_pods.go`.
 

@@ -1,4 +1,4 @@
-//! What there is of the machine, and what pods get of it.
+//! Machine info: the node's capacity, allocatable resources, addresses and system info.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/nodestatus` and `pkg/kubelet/cm`.
 

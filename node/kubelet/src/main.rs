@@ -1,4 +1,4 @@
-//! The kubelet as a program of its own; `pintle kubelet` is the same.
+//! The standalone `kubelet` binary, equivalent to `pintle kubelet`.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,5 @@
-//! What the kubelet remembers of a pod between two looks at it. None of it outlives the kubelet: what must
-//! is in the runtime or in the pod's status.
+//! Pod worker state that is kept between syncs: backoffs, start failures and probe results. It is lost when the kubelet
+//! restarts; anything that must survive is in the runtime or in the pod's status.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

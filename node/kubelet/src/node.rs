@@ -1,4 +1,4 @@
-//! The node's own object: made once, its status told when it changes, its lease renewed.
+//! Node registration and status: creates the Node object, patches its status when it changes, and renews its Lease.
 
 mod conditions;
 mod lease;

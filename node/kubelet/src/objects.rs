@@ -1,5 +1,5 @@
-//! Config maps and secrets, followed one by one for as long as a pod of this node names them: a node may read
-//! no others.
+//! The watch-based ConfigMap and Secret cache. Each object has its own watch while a pod on this node references it,
+//! because a node is not authorized to read any others.
 
 use std::collections::HashMap;
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! What the runtime says there is of a pod: its sandboxes and containers, the newest first.
+//! The runtime's status of a pod: its sandboxes and containers as reported over CRI, newest first.
 
 use jiff::Timestamp;
 use proto::cri::{

@@ -1,5 +1,5 @@
-//! What is to be done for a pod: a function of how it should be, what there is, what is remembered and the
-//! time. The worker does the steps in their order and looks again.
+//! Computes the actions of a pod sync (Kubernetes' `computePodActions`): a pure function of the pod spec, the runtime's
+//! status, the worker's state and the time. The worker executes the steps in order, then reads the status again.
 //!
 //! ```text
 //! no live sandbox ──▶ stop all, new sandbox, first init container or all containers

@@ -1,4 +1,4 @@
-//! Reading pods: who they are and what containers they have.
+//! Accessors for Pod objects: identity, phase, and iteration over init, regular and ephemeral containers.
 
 use std::borrow::Cow;
 

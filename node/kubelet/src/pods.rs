@@ -1,4 +1,4 @@
-//! The pods of this node, as those see them who only look.
+//! A read-only view of this node's pods, for the kubelet's HTTP server.
 
 use std::sync::Arc;
 

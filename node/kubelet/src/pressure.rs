@@ -1,4 +1,4 @@
-//! What the node is short of: memory, disk or processes.
+//! Node pressure detection: compares available memory, disk and PIDs with the eviction thresholds.
 //!
 //! Source of thresholds and texts: Kubernetes, `pkg/kubelet/eviction`, the defaults of `evictionHard`.
 

@@ -1,4 +1,4 @@
-//! The config maps and secrets that a pod names.
+//! Lists the ConfigMaps and Secrets that a pod references.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

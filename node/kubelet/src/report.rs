@@ -1,4 +1,5 @@
-//! Telling the server how pods are. Each pod is told of by one at a time, always with its newest status.
+//! The status manager: patches pod status to the API server. Each pod has at most one update in flight, which always
+//! carries its newest status.
 
 use std::sync::Arc;
 

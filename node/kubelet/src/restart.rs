@@ -1,6 +1,6 @@
-//! Whether a container that is not running is started again.
+//! Restart policy evaluation: decides whether a container that is not running is restarted.
 //!
-//! Its own policy counts before that of its pod, and its rules on exit codes before both.
+//! A container's `restartPolicyRules` take precedence over its `restartPolicy`, and that over the pod's.
 
 use k8s_openapi::api::core::v1::{Container, Pod};
 

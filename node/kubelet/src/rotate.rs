@@ -1,5 +1,4 @@
-//! Keeping the logs of running containers short: a file that has grown too long gets another name, and the
-//! runtime begins a new one.
+//! Container log rotation: renames a log file that exceeds the size limit, and has the runtime reopen it.
 //!
 //! Source of names and numbers: Kubernetes, `pkg/kubelet/logs`; older files are not compressed here.
 

@@ -1,4 +1,4 @@
-//! The role `kubelet`: flags, the client of the API server, signals.
+//! The `kubelet` command: parses flags, creates the API client, and handles signals.
 
 use std::ffi::OsString;
 use std::io::Write as _;

@@ -1,6 +1,6 @@
-//! A pod's sandbox, as the runtime takes it.
+//! Builds the CRI `PodSandboxConfig` for a pod.
 //!
-//! Labels and folders are upstream's, so that tools which read them (and another kubelet) find their way.
+//! Labels and directories match Kubernetes, so that tools that read them, and other kubelets, keep working.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Security contexts of pods and containers, as the runtime takes them.
+//! Translates pod and container security contexts to CRI.
 //!
 //! Source of the rules: Kubernetes, `pkg/securitycontext`, `pkg/kubelet/kuberuntime/security_context.go`.
 

@@ -1,18 +1,17 @@
-//! What the kubelet tells and does when asked: logs, commands, ports, figures.
+//! The kubelet API server: container logs, exec, attach, port-forward, stats and metrics.
 //!
 //! ```text
-//! front (TLS) ─▶ auth: who, may they ─▶ route ─┬─▶ pods, health, config, files      what is known here
-//!                                              ├─▶ logs                              files of the runtime
-//!                                              ├─▶ exec, forward ═▶ streaming URL    the runtime (CRI)
-//!                                              └─▶ stats: /proc and the runtime ─▶ JSON, metrics
+//! front (TLS) ─▶ auth: authn, authz ─▶ route ─┬─▶ pods, health, config, files      local state
+//!                                             ├─▶ logs                              the runtime's log files
+//!                                             ├─▶ exec, forward ═▶ streaming URL    the runtime (CRI)
+//!                                             └─▶ stats: /proc and the runtime ─▶ JSON, metrics
 //! ```
 //!
-//! - Paths, codes and texts are upstream's (`pkg/kubelet/server`), so that API servers, metrics-server and
-//!   Prometheus find what they look for.
-//! - Nobody gets an answer who is not known and allowed; the API server says who is, and its answers hold for a
-//!   while.
-//! - Streams go through as they are, but for those that container runtimes do not speak: `v5` over WebSockets
-//!   becomes SPDY, and SPDY in a WebSocket is unpacked.
+//! - Paths, status codes and messages match Kubernetes (`pkg/kubelet/server`), so that API servers, metrics-server and
+//!   Prometheus work unchanged.
+//! - Every request is authenticated and authorized. Both are delegated to the API server, and the results are cached.
+//! - Streams are proxied as they are, except for protocols that container runtimes do not support: `v5` over WebSocket
+//!   is translated to SPDY, and SPDY tunneled over WebSocket is unwrapped.
 
 mod auth;
 mod container;

@@ -1,4 +1,4 @@
-//! What a kubelet is told: by flags, by a file, or by whoever starts it in the same process.
+//! The kubelet's effective configuration, from flags, a config file, or the program that embeds it.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};

@@ -1,4 +1,4 @@
-//! What the workers of all pods share.
+//! State and clients shared by all pod workers.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Static pods: manifests in a folder of the node, which run without an API server. If there is one, it has
-//! a copy of each, the mirror pod, so that people see them.
+//! Static pods: manifests in a directory on the node, which run without an API server. If one is reachable, a mirror pod
+//! makes each of them visible there.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/config` and `pkg/kubelet/pod`.
 

@@ -1,5 +1,4 @@
-//! The status of a pod: a function of the pod, what there is of it, what is remembered, and what was told
-//! last.
+//! Pod status generation: a pure function of the pod, the runtime's status, the worker's state and the previous status.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/kubelet_pods.go` and `pkg/kubelet/status`.
 

@@ -1,5 +1,4 @@
-//! The pods of this node with the status that the kubelet knows, and the statuses that the server has yet to
-//! hear.
+//! The pod and status cache: this node's pods with their latest status, and the updates not yet written to the API server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! How much of everything has to stay free: upstream's `evictionHard`.
+//! Hard eviction thresholds (`evictionHard`): the minimum available memory, disk space, inodes and PIDs.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Tokens of a pod's service account: asked for when the pod starts, and again before they end.
+//! Projected service account tokens: requested (TokenRequest) when a pod starts, and refreshed before they expire.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The volumes of a pod: folders of the node that its containers see.
+//! Volume setup: prepares the host directories that a pod's containers mount.
 //!
 //! ```text
 //! <root>/pods/<uid>/volumes/kubernetes.io~configmap/<name>   files of the API ([payload], [writer])
@@ -6,8 +6,8 @@
 //! <root>/pods/<uid>/etc-hosts, containers/<name>/<random>    what [mounts] adds
 //! ```
 //!
-//! Preparing is repeated whenever the pod is looked at, and changes only what has changed. What it does on
-//! the disk is short, but for the ownership of big persistent volumes.
+//! Setup is idempotent and runs on every pod sync. Its disk I/O is brief, except for applying `fsGroup` to a large
+//! PersistentVolume.
 
 mod mount;
 pub mod mounts;

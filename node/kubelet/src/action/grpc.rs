@@ -1,4 +1,4 @@
-//! Asking by gRPC: the standard health service.
+//! The gRPC probe: calls the standard health checking service (`grpc.health.v1`).
 
 use std::time::Duration;
 

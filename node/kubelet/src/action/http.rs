@@ -1,4 +1,4 @@
-//! Asking by HTTP.
+//! The HTTP GET handler of probes and lifecycle hooks.
 
 use std::time::Duration;
 

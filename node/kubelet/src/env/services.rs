@@ -1,4 +1,4 @@
-//! Variables that tell where services are: `NAME_SERVICE_HOST` and those that links of Docker had.
+//! Service environment variables: `NAME_SERVICE_HOST`, `NAME_SERVICE_PORT` and the Docker link variables.
 //!
 //! Source of the names: Kubernetes, `pkg/kubelet/envvars`.
 

@@ -1,4 +1,4 @@
-//! Removing images that no container uses: when they fill the disk, the longest unused first.
+//! Image garbage collection: when disk usage is high, removes unused images, least recently used first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

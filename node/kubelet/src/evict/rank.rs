@@ -1,4 +1,5 @@
-//! Who goes first: whoever uses more than it asked for, then the lower priority, then the bigger surplus.
+//! Eviction ranking: pods that exceed their requests go first, then those of lower priority, then those with the larger
+//! excess.
 
 #[cfg(test)]
 mod tests;

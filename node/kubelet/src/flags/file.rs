@@ -1,4 +1,4 @@
-//! A `KubeletConfiguration`. Fields that this kubelet has no use for yield warnings.
+//! The `KubeletConfiguration` file. Fields that this kubelet does not implement produce warnings.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! Names and passwords for registries, from a pod's secrets.
+//! The registry credential keyring, built from a pod's `imagePullSecrets`.
 //!
 //! Source of the rules: Kubernetes, `pkg/credentialprovider`.
 

@@ -1,4 +1,4 @@
-//! Names of images.
+//! Image reference parsing: validation, the default tag, and the registry host.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The conditions of the node: whether it can run pods, and what it is short of.
+//! Node conditions: `Ready`, `MemoryPressure`, `DiskPressure` and `PIDPressure`.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{NodeCondition, NodeStatus};

@@ -1,4 +1,4 @@
-//! The node's heartbeat: a lease that it renews four times in its duration.
+//! The node heartbeat: a Lease that is renewed four times per lease duration.
 
 use std::time::Duration;
 

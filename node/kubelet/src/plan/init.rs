@@ -1,4 +1,4 @@
-//! Init containers: one after the other, each once; sidecars among them stay, and are kept up.
+//! Init container sequencing: each runs once, in order. Sidecar containers keep running and are restarted.
 
 use super::Draft;
 use crate::observed::Found;

@@ -1,4 +1,4 @@
-//! Counting outcomes until they are enough for a verdict.
+//! Counts consecutive probe results against `successThreshold` and `failureThreshold`.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The kubelet's own server: where it listens, and by which certificate.
+//! Listener setup for the kubelet's HTTP server: binds the ports and loads or generates the serving certificate.
 
 use std::fs;
 use std::io;

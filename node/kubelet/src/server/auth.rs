@@ -1,5 +1,5 @@
-//! Who asks, and whether they may: by a certificate of the cluster's authority or by a token that the API server
-//! knows, and by its leave for this node. Its answers hold as long as upstream lets them.
+//! Authentication and authorization of kubelet API requests: a client certificate from the cluster CA or a TokenReview,
+//! then a SubjectAccessReview for this node. Results are cached with the Kubernetes default TTLs.
 
 mod attributes;
 mod cache;

@@ -1,4 +1,4 @@
-//! The containers of a pod, and the ids by which the runtime knows them.
+//! Pod and container lookup for kubelet API requests: resolves names to runtime container IDs.
 
 use std::sync::Arc;
 

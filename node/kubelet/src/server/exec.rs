@@ -1,4 +1,4 @@
-//! Commands in containers, and clients that are attached to them.
+//! The `/exec` and `/attach` endpoints.
 
 use http::request::Parts;
 use proto::cri::{AttachRequest, ExecRequest};

@@ -1,4 +1,4 @@
-//! The system's logs: folders and files below one folder, and nothing beside it.
+//! The `/logs` endpoint: serves the node's system logs, confined to one directory.
 
 use std::path::{Component, Path};
 

@@ -1,4 +1,4 @@
-//! Ports of pods.
+//! The `/portForward` endpoint.
 
 use http::request::Parts;
 use k8s_openapi::api::core::v1::Pod;

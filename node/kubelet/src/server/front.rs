@@ -1,4 +1,4 @@
-//! The front doors: TLS for all that is asked, and one without that only tells that the kubelet is well.
+//! Accept loops of the kubelet's HTTPS server and of its plain HTTP `/healthz` port.
 
 use std::convert::Infallible;
 use std::sync::Arc;

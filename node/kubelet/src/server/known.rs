@@ -1,4 +1,4 @@
-//! What the kubelet knows without looking: its pods, those that run, its settings.
+//! The `/pods`, `/runningpods` and `/configz` endpoints.
 
 use std::collections::BTreeMap;
 

@@ -1,10 +1,10 @@
-//! Logs of containers: lines as the runtime writes them (`/var/log/pods/<namespace>_<name>_<uid>/<container>/
-//! <count>.log`), chosen and shown as was asked for.
+//! The `/containerLogs` endpoint: reads and filters the runtime's log files
+//! (`/var/log/pods/<namespace>_<name>_<uid>/<container>/<count>.log`).
 //!
 //! ```text
-//! query ─▶ options        pod's status ─▶ which container ─▶ runtime: which file
-//! file ─ read ─▶ line ─▶ choice: since, stream, limit, stamps ─▶ client
-//!          ▲ watch: the kernel tells when there is more, or when the runtime has closed the file
+//! query ─▶ options        pod status ─▶ container instance ─▶ runtime: log path
+//! file ─ read ─▶ line ─▶ filter: since, stream, limit, timestamps ─▶ client
+//!          ▲ watch: inotify reports new data, or that the runtime has closed the file
 //! ```
 
 mod choice;

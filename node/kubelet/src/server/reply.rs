@@ -1,4 +1,4 @@
-//! Answers.
+//! HTTP response and error helpers of the kubelet API.
 
 use std::convert::Infallible;
 use std::fmt::Display;

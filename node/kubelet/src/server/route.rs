@@ -1,4 +1,4 @@
-//! Which path asks for what.
+//! Request routing of the kubelet API.
 
 use http::Method;
 

@@ -1,4 +1,4 @@
-//! Commands whose output is the answer.
+//! The `/run` endpoint: executes a command in a container and returns its output.
 
 use proto::cri::ExecSyncRequest;
 

@@ -1,4 +1,4 @@
-//! Figures of the node and its pods: as a summary, and as metrics.
+//! Node and pod stats: the Summary API and the Prometheus metrics endpoints.
 //!
 //! ```text
 //! /proc ─▶ node (pure) ─┐

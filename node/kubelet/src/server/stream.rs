@@ -1,5 +1,4 @@
-//! The runtime's streaming URLs: requests that are upgraded at both ends, and bytes that go both ways from then
-//! on.
+//! The upgrade-aware proxy to the runtime's streaming URLs: upgrades both connections, then copies bytes both ways.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A manifest as the pod that runs, and that pod as its copy on the server.
+//! Converts a static pod manifest to the pod that runs, and that pod to its mirror pod.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The conditions of a pod that are the kubelet's to tell.
+//! The pod conditions that the kubelet owns, such as `Initialized`, `ContainersReady` and `Ready`.
 
 use k8s_openapi::api::core::v1::{ContainerStatus, PodCondition, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;

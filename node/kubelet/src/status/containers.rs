@@ -1,4 +1,4 @@
-//! The statuses of containers: as the runtime has them, or why they wait.
+//! Container statuses: converted from the runtime's, or the reason why a container is waiting.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{

@@ -1,4 +1,4 @@
-//! The phase of a pod, by how many of its containers wait, run and have ended.
+//! The pod phase, computed from the numbers of waiting, running and terminated containers.
 
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus};
 

@@ -1,4 +1,4 @@
-//! Mounting memory, and taking everything down that is mounted below a folder.
+//! Mount operations for volumes: tmpfs and bind mounts, and unmounting everything below a directory.
 
 use std::ffi::CString;
 use std::fs;

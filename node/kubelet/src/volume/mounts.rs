@@ -1,4 +1,4 @@
-//! What of the node a container sees, and where.
+//! Builds a container's CRI mounts: volume mounts with their `subPath`, `/etc/hosts` and the termination message file.
 
 use std::fs;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};

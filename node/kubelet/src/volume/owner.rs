@@ -1,4 +1,4 @@
-//! Giving a volume to the group of its pod.
+//! Applies a pod's `fsGroup` ownership and permissions to a volume.
 //!
 //! Source of the modes: Kubernetes, `pkg/volume/volume_linux.go`.
 

@@ -1,4 +1,5 @@
-//! What files a volume of the API's objects has: a function of its source and of those objects.
+//! The file contents of ConfigMap, Secret, Downward API and projected volumes: a pure function of the volume source and
+//! the objects that it references.
 //!
 //! Source of the rules: Kubernetes, `pkg/volume/{configmap,secret,projected,downwardapi}`.
 

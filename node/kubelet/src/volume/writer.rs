@@ -1,12 +1,12 @@
-//! Files that change all at once: readers see the old set or the new one, never a mixture.
+//! The atomic writer for volume files: readers see the old set of files or the new one, never a mixture.
 //!
 //! ```text
-//! config.yaml ─▶ ..data/config.yaml          one link for each first part of a path
+//! config.yaml ─▶ ..data/config.yaml          one symlink per top-level name
 //! ..data      ─▶ ..2026_12_18_14_58.123456789   swapped by a rename
 //! ..2026_12_18_14_58.123456789/config.yaml
 //! ```
 //!
-//! The names are upstream's (`pkg/volume/util/atomic_writer.go`): programs watch `..data`.
+//! The names match Kubernetes (`pkg/volume/util/atomic_writer.go`): programs watch `..data`.
 
 #[cfg(test)]
 mod tests;

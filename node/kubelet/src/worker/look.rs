@@ -1,4 +1,4 @@
-//! Asking the runtime what there is of a pod, with the messages that containers left.
+//! Reads a pod's sandbox and container statuses from the runtime, including termination messages.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;

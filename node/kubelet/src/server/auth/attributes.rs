@@ -1,4 +1,4 @@
-//! What part of a node a path belongs to, as upstream asks for leave
+//! Authorization attributes: maps a request's method and path to a verb and `nodes` subresources, as Kubernetes does
 //! (`GetRequestAttributes` in `pkg/kubelet/server/auth.go`).
 
 use http::Method;

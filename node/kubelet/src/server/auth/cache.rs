@@ -1,4 +1,4 @@
-//! Answers that hold for a while. As many are kept as upstream keeps of tokens; then the oldest make room.
+//! An LRU cache with TTLs for TokenReview and SubjectAccessReview results, of the size of Kubernetes' token cache.
 
 use std::borrow::Borrow;
 use std::hash::Hash;

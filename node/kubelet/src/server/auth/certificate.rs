@@ -1,4 +1,4 @@
-//! Certificates of clients.
+//! X.509 client certificate authentication.
 
 use std::fmt::Display;
 use std::io;

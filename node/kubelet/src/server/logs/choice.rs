@@ -1,4 +1,4 @@
-//! Which lines are shown, and how.
+//! Log line filtering and formatting: start time, stream, byte limit and timestamps.
 
 use bytes::{BufMut as _, BytesMut};
 use jiff::Timestamp;

@@ -1,7 +1,7 @@
-//! A line of a log.
+//! Parses a line of the CRI log format.
 //!
 //! ```text
-//! 2026-01-02T03:04:05.123456789Z stdout F text        F: whole   P: part of a longer one
+//! 2026-01-02T03:04:05.123456789Z stdout F text        F: full line   P: partial line
 //! ```
 
 use jiff::Timestamp;

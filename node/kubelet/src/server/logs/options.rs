@@ -1,4 +1,4 @@
-//! What a query says of a log: upstream's `PodLogOptions`.
+//! Parses `PodLogOptions` from a query string.
 
 use http::StatusCode;
 use jiff::Timestamp;

@@ -1,4 +1,4 @@
-//! Reads a log to its end, and on while its container runs.
+//! The container log reader: reads to the end of the file and, with `follow`, continues while the container runs.
 
 use std::io::{self, SeekFrom};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Where the last lines of a file begin.
+//! `tailLines` support: finds the offset of the last lines of a log file.
 
 use std::io::SeekFrom;
 

@@ -1,4 +1,4 @@
-//! What the kernel tells about a file that somebody else writes.
+//! An inotify watch on a log file that the runtime writes.
 
 use std::ffi::OsStr;
 use std::io;

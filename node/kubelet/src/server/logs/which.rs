@@ -1,4 +1,4 @@
-//! Which container's log is meant: the one that runs, or the last that has.
+//! Selects the container instance whose log is requested: the running one, or the previous one.
 
 use k8s_openapi::api::core::v1::ContainerStatus;
 

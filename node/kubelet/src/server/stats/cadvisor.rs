@@ -1,4 +1,5 @@
-//! The metrics that dashboards read, under cAdvisor's names and labels: those of them that a runtime tells.
+//! The `/metrics/cadvisor` endpoint: the subset of cAdvisor's metrics that CRI stats provide, with the same names and
+//! labels.
 
 use proto::cri::NetworkInterfaceUsage;
 

@@ -1,4 +1,4 @@
-//! The node's figures, out of the texts of `/proc`.
+//! Node CPU, memory, network and process stats, parsed from `/proc`.
 
 use std::collections::HashMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! What the kubelet tells of itself.
+//! The `/metrics` endpoint: the kubelet's own Prometheus metrics.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

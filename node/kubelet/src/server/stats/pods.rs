@@ -1,4 +1,4 @@
-//! What pods use, as the runtime tells it.
+//! Pod and container stats from the runtime, over CRI.
 
 use std::path::Path;
 

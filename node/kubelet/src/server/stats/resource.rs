@@ -1,4 +1,4 @@
-//! The metrics that metrics-server reads, by which `kubectl top` and autoscalers live.
+//! The `/metrics/resource` endpoint, which metrics-server scrapes for `kubectl top` and the HPA.
 
 use super::node::Node;
 use super::pods::{Pod, number};

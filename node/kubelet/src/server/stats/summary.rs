@@ -1,4 +1,4 @@
-//! The summary: upstream's `stats/v1alpha1`.
+//! The Summary API (`/stats/summary`), in the `stats/v1alpha1` format of Kubernetes.
 
 use jiff::Timestamp;
 use proto::cri::{CpuUsage, FilesystemUsage, MemoryUsage, NetworkUsage, SwapUsage};

@@ -1,4 +1,4 @@
-//! Prometheus' text form.
+//! A writer for the Prometheus text exposition format.
 
 use std::fmt::{Display, Write as _};
 
