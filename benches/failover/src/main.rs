@@ -1,5 +1,5 @@
-//! How long a cluster refuses writes after its leader was killed or paused: ours and the real etcd,
-//! in one run with the same flags; see README.md.
+//! Leader failover benchmark: how long writes fail after the leader is killed or paused, for Pintle and etcd in one run
+//! with the same flags; see README.md.
 
 mod outage;
 mod side;
@@ -14,13 +14,13 @@ use clap::Parser;
 
 use self::side::{Fault, Side};
 
-/// Measures how long writes fail after the loss of a leader: our etcd beside the real one
+/// Measures how long writes fail after the loss of a leader: Pintle compared with etcd
 #[derive(Debug, Parser)]
 struct Options {
-    /// How often each side's leader is killed
+    /// Number of times each side's leader is killed (SIGKILL)
     #[arg(long, default_value_t = 10)]
     kills: usize,
-    /// How often each side's leader is paused
+    /// Number of times each side's leader is paused (SIGSTOP)
     #[arg(long, default_value_t = 10)]
     pauses: usize,
     /// `--heartbeat-interval` of all members, in milliseconds
@@ -29,13 +29,13 @@ struct Options {
     /// `--election-timeout` of all members, in milliseconds
     #[arg(long, default_value_t = 1000)]
     election: u32,
-    /// After how many milliseconds without an answer a put is tried again beside the last
+    /// Milliseconds without a response after which another put is sent, while earlier ones stay in flight
     #[arg(long, default_value_t = 100)]
     try_ms: u64,
-    /// Our server; by default the one that stands beside this program
+    /// Path of Pintle's etcd binary [default: the one next to this program]
     #[arg(long)]
     ours: Option<PathBuf>,
-    /// The real etcd; by default the one that `cargo xtask peers` builds
+    /// Path of the reference etcd binary [default: the one that `cargo xtask peers` builds]
     #[arg(long)]
     theirs: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! From a fault to the first write that is acknowledged again.
+//! Measures one write outage: the time from a fault to the next acknowledged write.
 
 use std::time::{Duration, Instant};
 
@@ -9,8 +9,8 @@ use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::transport::Channel;
 
-/// The pause after a try that failed at once, as it does at a member that is gone.
-const PAUSE: Duration = Duration::from_millis(2);
+/// Delay after an attempt that failed immediately, as it does against a dead member.
+const RETRY_INTERVAL: Duration = Duration::from_millis(2);
 /// Tries under way at one member at most: with the pause between them, how long one may take.
 const TRIES_MAX: usize = 50;
 
@@ -46,7 +46,7 @@ async fn until_acknowledged(client: &KvClient<Channel>, patience: Duration) -> I
         }
         match tokio::time::timeout(patience, tries.join_next()).await {
             Ok(Some(Ok(Ok(at)))) => return at,
-            Ok(_) => tokio::time::sleep(PAUSE).await,
+            Ok(_) => tokio::time::sleep(RETRY_INTERVAL).await,
             Err(_) => {}
         }
     }

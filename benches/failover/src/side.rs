@@ -1,4 +1,4 @@
-//! A cluster of three, and the loss of its leader.
+//! One side of the failover benchmark: a three-member cluster, and fault injection on its leader.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -18,10 +18,10 @@ use crate::outage::first_write;
 const SIZE: usize = 3;
 /// How long anything may take that must happen in the end.
 const LIMIT: Duration = Duration::from_secs(120);
-/// How long a question to one member may take.
-const QUESTION: Duration = Duration::from_secs(1);
-/// The longest rest before a fault, in milliseconds: several heartbeats.
-const REST_MS: u64 = 1_000;
+/// Timeout of a request to one member.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+/// The longest delay before a fault, in milliseconds: several heartbeats.
+const MAX_FAULT_DELAY_MS: u64 = 1_000;
 
 /// How a leader is lost.
 #[derive(Debug, Clone, Copy)]
@@ -65,7 +65,7 @@ impl Side {
         let mut members = Vec::new();
         for member in 0..SIZE {
             let endpoint = Endpoint::from_shared(cluster.client_url(member))?;
-            members.push(endpoint.connect_timeout(QUESTION).connect_lazy());
+            members.push(endpoint.connect_timeout(REQUEST_TIMEOUT).connect_lazy());
         }
         Ok(Side {
             name,
@@ -79,7 +79,7 @@ impl Side {
     /// how long no write was acknowledged.
     pub(crate) async fn lose_leader(&mut self, fault: Fault) -> anyhow::Result<Duration> {
         self.settle().await?;
-        let rest = rand::rng().random_range(0..REST_MS);
+        let rest = rand::rng().random_range(0..MAX_FAULT_DELAY_MS);
         tokio::time::sleep(Duration::from_millis(rest)).await;
         let leader = self.settle().await?;
         let begin = Instant::now();
@@ -93,14 +93,16 @@ impl Side {
             Fault::Pause => self.cluster.resume(leader)?,
         }
         let name = self.name;
-        let first = first.with_context(|| format!("{name}: no write {LIMIT:?} after a {fault}"))?;
+        let first = first.with_context(|| {
+            format!("{name}: no write succeeded within {LIMIT:?} after a {fault}")
+        })?;
         Ok(first - begin)
     }
 
     /// Pauses a member and waits until it stands still: a signal takes a moment to be seen.
     fn pause(&mut self, member: usize) -> anyhow::Result<()> {
         self.cluster.pause(member)?;
-        let pid = self.cluster.pid(member).context("the leader is gone")?;
+        let pid = self.cluster.pid(member).context("leader is not running")?;
         let stopped = harness::eventually(LIMIT, || {
             let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
             // The name before the state may hold anything, even parentheses.
@@ -108,7 +110,7 @@ impl Side {
                 .next()
                 .is_some_and(|rest| rest.starts_with('T'))
         });
-        ensure!(stopped, "process {pid} does not stop");
+        ensure!(stopped, "failed to stop process {pid}");
         Ok(())
     }
 
@@ -131,7 +133,10 @@ impl Side {
         for member in &self.members {
             let mut maintenance = MaintenanceClient::new(member.clone());
             let status = maintenance.status(StatusRequest::default());
-            let status = tokio::time::timeout(QUESTION, status).await.ok()?.ok()?;
+            let status = tokio::time::timeout(REQUEST_TIMEOUT, status)
+                .await
+                .ok()?
+                .ok()?;
             leaders.push(status.get_ref().leader);
             ids.push(status.get_ref().header.as_ref()?.member_id);
             let mut kv = KvClient::new(member.clone());
@@ -139,7 +144,10 @@ impl Side {
                 key: "failover".into(),
                 ..RangeRequest::default()
             });
-            tokio::time::timeout(QUESTION, read).await.ok()?.ok()?;
+            tokio::time::timeout(REQUEST_TIMEOUT, read)
+                .await
+                .ok()?
+                .ok()?;
         }
         let first = leaders[0];
         let agreed = leaders.iter().all(|leader| *leader == first);

@@ -1,4 +1,4 @@
-//! The table of all outages.
+//! The failover benchmark's result table: outage statistics for each fault and side.
 
 #[cfg(test)]
 mod tests;

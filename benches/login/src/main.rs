@@ -1,4 +1,4 @@
-//! What an `Authenticate` costs in processor time: ours and the real etcd, in one run; see README.md.
+//! Login benchmark: the CPU time of an `Authenticate` request, for Pintle and etcd in one run; see README.md.
 
 use std::fs;
 use std::io::{Write as _, stderr, stdout};
@@ -18,19 +18,19 @@ const PASSWORD: &str = "secret";
 /// Ticks a second of the times in `/proc`; fixed on Linux.
 const TICKS: f64 = 100.0;
 
-/// Measures what logging in costs: our etcd beside the real one
+/// Measures the CPU cost of logging in: Pintle compared with etcd
 #[derive(Debug, Parser)]
 struct Options {
-    /// Clients that log in side by side
+    /// Number of concurrent clients
     #[arg(long, default_value_t = 8)]
     clients: usize,
-    /// Seconds that each server is asked for
+    /// Duration of the load on each server, in seconds
     #[arg(long, default_value_t = 10)]
     seconds: u64,
-    /// Our server; by default the one that stands beside this program
+    /// Path of Pintle's etcd binary [default: the one next to this program]
     #[arg(long)]
     ours: Option<PathBuf>,
-    /// The real etcd; by default the one that `cargo xtask peers` builds
+    /// Path of the reference etcd binary [default: the one that `cargo xtask peers` builds]
     #[arg(long)]
     theirs: Option<PathBuf>,
 }
@@ -65,7 +65,7 @@ async fn measure(name: &str, binary: PathBuf, options: &Options) -> anyhow::Resu
     let channel = Channel::from_shared(server.client_url())?.connect().await?;
     enable(&channel).await?;
     log_in(&channel).await?;
-    let pid = server.pid().context("the server runs")?;
+    let pid = server.pid().context("server is not running")?;
     let before = cpu_seconds(pid)?;
     let end = Instant::now() + Duration::from_secs(options.seconds);
     let mut clients = tokio::task::JoinSet::new();
@@ -124,7 +124,7 @@ async fn log_in(channel: &Channel) -> anyhow::Result<()> {
         .await?;
     anyhow::ensure!(
         !reply.into_inner().token.is_empty(),
-        "a login without a token"
+        "Authenticate returned no token"
     );
     Ok(())
 }
@@ -133,12 +133,12 @@ async fn log_in(channel: &Channel) -> anyhow::Result<()> {
 fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     // The name, which may hold anything, ends with the last bracket.
-    let (_, figures) = stat.rsplit_once(')').context("a line of /proc/*/stat")?;
+    let (_, figures) = stat.rsplit_once(')').context("malformed /proc/*/stat")?;
     let figures: Vec<&str> = figures.split_whitespace().collect();
     let ticks = |at: usize| -> anyhow::Result<f64> {
         Ok(figures
             .get(at)
-            .context("a figure of /proc/*/stat")?
+            .context("missing CPU time field in /proc/*/stat")?
             .parse()?)
     };
     // utime and stime are the 14th and 15th field; the state, behind the name, is the third.

@@ -1,4 +1,4 @@
-//! `pintle up` as a process, and what all of its processes use.
+//! Runs `pintle up` as a child process, and measures the CPU time and memory of all its processes.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
@@ -67,15 +67,21 @@ impl Cluster {
             .stdout(Stdio::piped())
             .stderr(File::create(&log)?)
             .spawn()
-            .context("start the cluster")?;
-        let told = child.stdout.take().context("no output")?;
+            .context("failed to start the cluster")?;
+        let told = child
+            .stdout
+            .take()
+            .context("failed to capture the cluster's stdout")?;
         self.child = Some(child);
         for line in BufReader::new(told).lines() {
             if line?.contains(" is ready after ") {
                 return Ok(began.elapsed());
             }
         }
-        bail!("it has ended: {}", fs::read_to_string(log)?)
+        bail!(
+            "pintle up exited before it was ready: {}",
+            fs::read_to_string(log)?
+        )
     }
 
     /// Ends the process as a service manager does.
@@ -136,7 +142,9 @@ impl Cluster {
             };
             let pss = shares.lines().find_map(|line| line.strip_prefix("Pss:"));
             let pss = pss.and_then(|text| text.trim().strip_suffix(" kB"));
-            let pss: u32 = pss.context("no Pss")?.parse()?;
+            let pss: u32 = pss
+                .context("no Pss field in the process's memory statistics")?
+                .parse()?;
             used.cpu += usage.cpu;
             used.rss_mib += usage.rss_kib as f64 / 1024.0;
             used.pss_mib += f64::from(pss) / 1024.0;

@@ -1,4 +1,4 @@
-//! What was measured, and what it has to reach.
+//! Results of the node benchmark: measured values, their targets, and the result table.
 
 use std::io::Write;
 use std::path::Path;
@@ -87,7 +87,7 @@ pub(crate) fn quantile(times: &mut [Duration], part: f64) -> f64 {
 }
 
 /// Writes the table for a terminal, and as Markdown into a file.
-pub(crate) fn tell(
+pub(crate) fn print(
     figures: &[Figure],
     about: &About,
     markdown: Option<&Path>,

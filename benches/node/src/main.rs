@@ -1,9 +1,9 @@
-//! The `nodeload` command: a whole cluster on this machine, measured from outside.
+//! The node benchmark `nodeload`: starts a complete cluster on this machine and measures it from outside.
 //!
 //!     cargo xtask bench node
 //!
-//! It runs in a network of its own, as root, and leaves nothing. The bars are limits that no ratio can stand for: nobody
-//! else has all of this in one process.
+//! It runs as root in its own network namespace, and leaves nothing behind. The targets are absolute limits rather than
+//! ratios, because no other system runs all of this in one process.
 
 mod cluster;
 mod figure;
@@ -27,31 +27,31 @@ use crate::figure::{Figure, Unit, median};
 #[derive(Debug, Parser)]
 #[command(name = "nodeload", disable_version_flag = true)]
 struct Cli {
-    /// The program
+    /// Path of the pintle binary
     #[arg(long, default_value = "target/release/pintle")]
     program: PathBuf,
-    /// Starts of a new cluster
+    /// Number of times a new cluster is started
     #[arg(long, default_value_t = 5)]
     starts: usize,
-    /// Seconds of rest over which the idle processor time is taken
+    /// Seconds over which idle CPU time is measured
     #[arg(long, default_value_t = 300)]
     idle: u64,
-    /// Pods that are started one after the other
+    /// Number of pods started sequentially
     #[arg(long, default_value_t = 50)]
     pods: usize,
-    /// Pods that are started at once
+    /// Number of pods started at once
     #[arg(long, default_value_t = 100)]
     crowd: usize,
-    /// Services
+    /// Number of Services
     #[arg(long, default_value_t = 1_000)]
     services: usize,
-    /// Changes of Services
+    /// Number of Service updates whose propagation is timed
     #[arg(long, default_value_t = 300)]
     changes: usize,
-    /// Where data directories are made and removed; must be on a disk
+    /// Directory for temporary data directories; must be on a disk
     #[arg(long, default_value = "target/load")]
     dir: PathBuf,
-    /// Write the table here, as Markdown
+    /// Also write the result table to this file, as Markdown
     #[arg(long)]
     markdown: Option<PathBuf>,
 }
@@ -77,7 +77,7 @@ fn run() -> anyhow::Result<ExitCode> {
         });
     }
     std::fs::create_dir_all(&cli.dir)
-        .with_context(|| format!("cannot create {}", cli.dir.display()))?;
+        .with_context(|| format!("failed to create {}", cli.dir.display()))?;
     check_disk(&cli.dir)?;
     netns::machine()?;
     let about = About::here(1, 1, "pintle up".into(), String::new())?;
@@ -87,14 +87,14 @@ fn run() -> anyhow::Result<ExitCode> {
         .build()?;
     let ended = runtime.block_on(measure(&cli, &mut figures));
     // What was measured until something went wrong took its time, so it is told in any case.
-    figure::tell(&figures, &about, cli.markdown.as_deref(), &mut stdout())?;
+    figure::print(&figures, &about, cli.markdown.as_deref(), &mut stdout())?;
     ended.map(|()| ExitCode::SUCCESS)
 }
 
 async fn measure(cli: &Cli, figures: &mut Vec<Figure>) -> anyhow::Result<()> {
     ensure!(cli.starts > 0, "at least one start is needed");
     let program = std::fs::canonicalize(&cli.program)
-        .with_context(|| format!("find {}", cli.program.display()))?;
+        .with_context(|| format!("failed to find {}", cli.program.display()))?;
     let (mut ready, mut again) = (Vec::new(), Vec::new());
     for start in 1..cli.starts {
         progress(&format!("start {start}"))?;

@@ -1,4 +1,4 @@
-//! How fast pods run.
+//! Measures pod startup and deletion latency, for single pods and for a batch.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -38,7 +38,10 @@ fn pod(name: &str) -> anyhow::Result<Pod> {
 /// Creates pods of these names, and waits until all run; when that was seen of each.
 async fn run(pods: &Api<Pod>, names: &[String]) -> anyhow::Result<BTreeMap<String, Seen>> {
     let version = pods.list(&ListParams::default().limit(1)).await?;
-    let version = version.metadata.resource_version.context("no version")?;
+    let version = version
+        .metadata
+        .resource_version
+        .context("list has no resourceVersion")?;
     let mut events = pods.watch(&WatchParams::default(), &version).await?.boxed();
     let create = async {
         for name in names {
@@ -50,7 +53,7 @@ async fn run(pods: &Api<Pod>, names: &[String]) -> anyhow::Result<BTreeMap<Strin
         let mut seen: BTreeMap<String, Seen> = BTreeMap::new();
         let mut running = 0;
         while running < names.len() {
-            let event = events.try_next().await?.context("the watch has ended")?;
+            let event = events.try_next().await?.context("pod watch closed")?;
             let (WatchEvent::Added(pod) | WatchEvent::Modified(pod)) = event else {
                 continue;
             };
@@ -76,7 +79,7 @@ async fn run(pods: &Api<Pod>, names: &[String]) -> anyhow::Result<BTreeMap<Strin
     let both = async { tokio::try_join!(create, watch) };
     let ((), seen) = tokio::time::timeout(LIMIT, both)
         .await
-        .context("pods that never run")??;
+        .context("timed out waiting for pods to run")??;
     Ok(seen)
 }
 
@@ -93,7 +96,7 @@ async fn clear(pods: &Api<Pod>) -> anyhow::Result<Duration> {
     };
     tokio::time::timeout(LIMIT, gone)
         .await
-        .context("pods that never end")??;
+        .context("timed out waiting for pods to be deleted")??;
     Ok(began.elapsed())
 }
 

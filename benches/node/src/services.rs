@@ -1,4 +1,4 @@
-//! How soon a changed Service is reached.
+//! Measures Service programming latency: the time from a Service update until a connection succeeds.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -18,8 +18,8 @@ use crate::figure::{Figure, Unit, median, quantile};
 const HOST: &str = "10.99.0.1";
 /// Requests under way at once while Services are made.
 const AT_ONCE: usize = 16;
-/// A try that is not answered by then is given up: a packet was dropped.
-const TRY: Duration = Duration::from_millis(5);
+/// A connection attempt that takes longer is abandoned: a packet was dropped.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(5);
 /// How long a change may take that is not on its way at all.
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -98,7 +98,7 @@ async fn make(
     let made = services.create(&PostParams::default(), &service).await?;
     made.spec
         .and_then(|spec| spec.cluster_ip)
-        .context("a Service without an address")
+        .context("Service has no cluster IP")
 }
 
 /// Waits until somebody takes a connection there.
@@ -106,12 +106,14 @@ async fn reached(address: &str, port: u16) -> anyhow::Result<()> {
     let address = SocketAddr::new(address.parse()?, port);
     let trying = async {
         loop {
-            if let Ok(Ok(_)) = tokio::time::timeout(TRY, TcpStream::connect(address)).await {
+            if let Ok(Ok(_)) =
+                tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await
+            {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
     let ended = tokio::time::timeout(LIMIT, trying).await;
-    ended.with_context(|| format!("{address} is never reached"))
+    ended.with_context(|| format!("timed out connecting to {address}"))
 }

@@ -1,4 +1,4 @@
-//! How many pods the scheduler decides about in a second: the decision alone, without requests.
+//! Scheduler throughput benchmark: scheduling cycles per second, without API requests.
 //!
 //!     cargo run --release -p decisions -- --nodes 5000 --pods 10000
 
@@ -15,14 +15,14 @@ use scheduler::snapshot::Snapshot;
 use scheduler::view::{Node, Pod};
 use serde_json::{Value, json};
 
-/// Measures decisions
+/// Measures the throughput of the scheduling cycle
 #[derive(Debug, Parser)]
 #[command(name = "decisions")]
 struct Cli {
-    /// Nodes, in three zones
+    /// Number of nodes, spread over three zones
     #[arg(long, default_value_t = 5000)]
     nodes: usize,
-    /// Pods, one after the other
+    /// Number of pods, scheduled sequentially
     #[arg(long, default_value_t = 10_000)]
     pods: usize,
 }

@@ -1,14 +1,14 @@
-//! A cluster of members, each a process with a directory of its own.
+//! A multi-member etcd cluster for tests; each member is a child process with its own directory.
 //!
 //! ```text
 //! <temp dir>/            removed when the Cluster is dropped, unless the test has failed
 //!   m0/data/             --data-dir
-//!   m0/server.log        stdout and stderr of every start, one after the other
+//!   m0/server.log        stdout and stderr of every start, appended
 //!   m1/ ...
 //! ```
 //!
-//! Members find each other through [`Links`], which can be cut; clients reach each directly. Ports
-//! are reserved for as long as the cluster lives, so that a killed member finds its own again.
+//! Peer traffic goes through [`Links`], which can be cut; clients connect to each member directly. Ports are reserved
+//! for the cluster's lifetime, so that a killed member gets the same ones on restart.
 
 use std::fs;
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! Running a command to its end, and finding tools.
+//! Runs a subprocess to completion with a timeout, and finds installed tools.
 
 use std::fs::{self, File};
 use std::io::Read;

@@ -1,5 +1,5 @@
-//! Debian's containerd with the plugins of CNI (packages `containerd`, `runc`, `containernetworking-plugins` and
-//! `iptables`), in a folder of its own.
+//! A containerd instance for tests, with the CNI plugins, in its own directory. Needs the Debian packages `containerd`,
+//! `runc`, `containernetworking-plugins` and `iptables`.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
-//! Who dialled a connection: the kernel knows which process owns the other end.
+//! Finds the process that opened a local TCP connection, through procfs.
 //!
-//! A TCP connection on this machine stands in `/proc/net/tcp` twice, once for each end, with the
-//! number of the socket that is that end; and `/proc/<pid>/fd` lists the sockets of a process. So a
-//! proxy that all members dial can tell them apart without their help.
+//! A local connection appears twice in `/proc/net/tcp`, once for each end, with that end's socket inode; and
+//! `/proc/<pid>/fd` lists the sockets of a process. So a proxy that all members dial can identify them without their
+//! cooperation.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The one error of the harness. A test prints it, so each text says what to do next.
+//! The error type of the test harness. Tests print it, so each message says what to do next.
 
 use std::io;
 use std::path::PathBuf;
@@ -24,8 +24,8 @@ pub enum Error {
         /// What to install.
         hint: String,
     },
-    /// The server process ended before it was ready.
-    #[error("{command} ended before it was ready ({status}); the end of its log:\n{log}")]
+    /// The server process exited before it was ready.
+    #[error("{command} exited before it was ready ({status}); the end of its log:\n{log}")]
     Exited {
         /// The whole command line.
         command: String,
@@ -45,7 +45,7 @@ pub enum Error {
         log: String,
     },
     /// A process outlived its deadline; it has been killed.
-    #[error("{command} did not end within {limit:?}; its output so far:\n{output}")]
+    #[error("{command} did not exit within {limit:?}; its output so far:\n{output}")]
     Deadline {
         /// The command line.
         command: String,
@@ -55,7 +55,7 @@ pub enum Error {
         output: String,
     },
     /// An HTTP reply could not be read as one.
-    #[error("no HTTP reply from {url}: {reason}")]
+    #[error("no HTTP response from {url}: {reason}")]
     Http {
         /// What was asked for.
         url: String,
@@ -64,7 +64,7 @@ pub enum Error {
     },
     /// A command in a network of the test's own failed.
     #[error(
-        "it went wrong in a network of its own (which takes root, and the package iproute2):\n{output}"
+        "failed in a private network namespace (which requires root and the package iproute2):\n{output}"
     )]
     Network {
         /// What it wrote.

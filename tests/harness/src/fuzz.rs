@@ -1,7 +1,7 @@
-//! Decoders of bytes from outside get bytes that are nearly right: seeds, changed at random.
+//! A mutation fuzzer for decoders of untrusted input: feeds them valid seeds with random changes.
 //!
-//! Each is tried for a moment, or for `PINTLE_FUZZ_SECONDS`. A decoder may refuse; it must not panic,
-//! and must not take more memory than its input warrants. What made one panic is told in hex.
+//! Each decoder runs briefly, or for `PINTLE_FUZZ_SECONDS`. It may reject its input; it must not panic, nor allocate
+//! more memory than the input warrants. An input that caused a panic is printed in hex.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::{Duration, Instant};
@@ -10,8 +10,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-/// How long a decoder is tried if nobody says.
-const MOMENT: Duration = Duration::from_millis(200);
+/// How long a decoder is fuzzed without `PINTLE_FUZZ_SECONDS`.
+const DEFAULT_DURATION: Duration = Duration::from_millis(200);
 /// The longest input.
 const BYTES_MAX: usize = 64 * 1024;
 /// Values that make trouble where lengths and counts stand.
@@ -24,7 +24,7 @@ const TROUBLE: [u8; 8] = [0x00, 0x01, 0x7f, 0x80, 0xff, b'{', b'"', b'\\'];
 pub fn nearly(seeds: &[Vec<u8>], mut decode: impl FnMut(&[u8])) {
     let asked = std::env::var("PINTLE_FUZZ_SECONDS").ok();
     let asked = asked.map(|text| Duration::from_secs(text.parse().expect("a number of seconds")));
-    let end = Instant::now() + asked.unwrap_or(MOMENT);
+    let end = Instant::now() + asked.unwrap_or(DEFAULT_DURATION);
     let mut random = StdRng::from_os_rng();
     let mut rounds = 0_u64;
     while rounds < 100 || Instant::now() < end {
@@ -36,7 +36,9 @@ pub fn nearly(seeds: &[Vec<u8>], mut decode: impl FnMut(&[u8])) {
         let outcome = catch_unwind(AssertUnwindSafe(|| decode(&bytes)));
         if let Err(panic) = outcome {
             let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-            resume_unwind(Box::new(format!("{hex} made it panic: {panic:?}")));
+            resume_unwind(Box::new(format!(
+                "decoder panicked on input {hex}: {panic:?}"
+            )));
         }
         rounds += 1;
     }

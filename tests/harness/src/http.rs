@@ -1,4 +1,4 @@
-//! The smallest HTTP client that can ask a server for `/health` or `/metrics`.
+//! A minimal HTTP client, for a server's `/health` and `/metrics`.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -1,5 +1,4 @@
-//! An image for containers, made of the machine's static busybox (Debian: `busybox-static`) as `docker save` writes
-//! images.
+//! Builds a test container image, in `docker save` format, from the host's static busybox (Debian: `busybox-static`).
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! A whole API server with its store, as `pintle up --no-node` starts it.
+//! A Kubernetes control plane for tests: the API server and its store, started by `pintle up --no-node`.
 
 use std::fs::{self, File};
 use std::path::PathBuf;

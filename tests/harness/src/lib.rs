@@ -1,21 +1,20 @@
-//! What every process-level test needs: servers started as real processes, on ports the kernel
-//! gives, in a directory of their own, and gone when the test ends, however it ends.
+//! The harness for process-level tests: starts servers as child processes, on ephemeral ports and in temporary
+//! directories, and cleans them up however the test ends.
 //!
-//! - [`Server`]: one etcd-compatible member as a child process. It is told everything by etcd's
-//!   own flags, so the same test runs against our binary and against the real etcd.
-//! - [`Cluster`]: several of them, which can be killed, paused and replaced, with [`Links`] between
-//!   them that can be cut.
-//! - [`peers`]: where the real etcd, etcdctl and etcdutl stand; [`binary`]: where ours stand.
-//! - [`Kubernetes`]: an API server with its store; [`netns`]: networks of a test's own.
-//! - [`script`]: command lines with what they print; [`image`]: an image for containers; [`Registry`]: whence it is
-//!   pulled; [`Containerd`]: who else runs it.
-//! - [`eventually`]: wait for a condition with a deadline, in place of a sleep.
-//! - [`nearly`]: give a decoder bytes that are nearly right.
-//! - [`output`]: run a command to its end, with a deadline.
+//! - [`Server`]: one etcd-compatible member. It is configured only with etcd's flags, so the same test runs against
+//!   Pintle and against etcd.
+//! - [`Cluster`]: several members, which can be killed, paused and replaced, and partitioned by cutting [`Links`].
+//! - [`peers`]: paths of the reference etcd, etcdctl and etcdutl; [`binary`]: paths of Pintle's.
+//! - [`Kubernetes`]: an API server with its store; [`netns`]: private network namespaces.
+//! - [`script`]: shell commands with their expected output; [`image`]: a container image; [`Registry`]: a registry to
+//!   pull it from; [`Containerd`]: an external runtime to run it.
+//! - [`eventually`]: poll a condition with a timeout, in place of a sleep.
+//! - [`nearly`]: fuzz a decoder with mutated seeds.
+//! - [`output`]: run a command to completion, with a timeout.
 //!
 //! Nothing here speaks the etcd protocol: tests bring the client they want to test with.
 //!
-//! Invariants: traffic stays on 127.0.0.1; a process is ended by its own id and never by a name;
+//! Invariants: traffic stays on 127.0.0.1; a process is killed by its PID and never by name;
 //! a dropped [`Server`] leaves neither a process nor a file behind.
 
 mod cluster;

@@ -1,15 +1,15 @@
-//! The network between the members of a cluster: one link for each ordered pair of them.
+//! Network partition injection between cluster members: one link for each ordered pair of them.
 //!
 //! ```text
 //!   member 0 ──dials──▶ proxy of member 1 ──▶ peer port of member 1
 //!                │            │
 //!                │      bytes to 1 take link 0→1, bytes back take link 1→0
-//!                └ the process at the other end tells which member dialled
+//!                └ the process at the other end identifies the member that dialled
 //! ```
 //!
-//! A member is told only the proxies' addresses, so that all its peers' traffic passes here. A cut
-//! link holds bytes back, as a network does: nobody is told. When it is healed, what was held is
-//! either delivered late, or lost together with its connections ([`Held`]).
+//! Members are configured only with the proxies' addresses, so all peer traffic passes through here. A cut link holds
+//! bytes back silently, as a real network does. When it is healed, the held bytes are either delivered late or lost
+//! together with their connections ([`Held`]).
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,5 @@
-//! Networks that a test makes for itself: nothing of them is seen outside, and all of it goes with the test, as do all
-//! processes.
+//! Private network namespaces for tests: nothing in them is visible outside, and they end with the test, as do all
+//! processes in them.
 
 use std::fs::File;
 use std::os::fd::AsFd;
@@ -26,7 +26,7 @@ pub fn alone(test: &str) -> Result<bool, Error> {
     if is_alone() {
         return Ok(true);
     }
-    told(again()?.args([test, "--exact", "--nocapture"])).map(|_| false)
+    stdout_of(again()?.args([test, "--exact", "--nocapture"])).map(|_| false)
 }
 
 /// Whether this process was started by [`again`].
@@ -80,7 +80,7 @@ pub fn machine() -> Result<(), Error> {
 /// # Errors
 /// [`Error::Network`] if one fails.
 pub fn script(lines: &str) -> Result<String, Error> {
-    told(Command::new("sh").args(["-ec", lines]))
+    stdout_of(Command::new("sh").args(["-ec", lines]))
 }
 
 /// Runs `work` in a thread within a network that `ip netns add` has made.
@@ -100,7 +100,7 @@ pub fn within<T: Send + 'static>(
     }))
 }
 
-fn told(command: &mut Command) -> Result<String, Error> {
+fn stdout_of(command: &mut Command) -> Result<String, Error> {
     let output = output(command, LIMIT)?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() {

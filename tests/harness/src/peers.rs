@@ -1,4 +1,4 @@
-//! The real etcd's binaries, which our own are compared with and are asked to work with.
+//! Paths of the reference etcd binaries, for differential and interoperability tests.
 //!
 //! `cargo xtask peers` builds them into `target/peers/bin`; the environment variable
 //! `PINTLE_PEERS_DIR` names another directory.

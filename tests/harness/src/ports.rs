@@ -1,8 +1,8 @@
-//! Ports from the kernel.
+//! Ephemeral port allocation for test servers.
 //!
-//! A server which prints no port of its own must be told one before it starts, so there is a
-//! moment between the asking and the use. [`crate::Server`] starts again with new ports when
-//! another process was quicker; the members of a [`crate::Cluster`] have theirs reserved.
+//! A server that does not print its port must be given one before it starts, so there is a race between allocating the
+//! port and binding it. [`crate::Server`] restarts with new ports when it loses that race; the members of a
+//! [`crate::Cluster`] have theirs reserved.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! A server's process: started by a command line, ready when its log says so, ended by its id.
+//! A server's child process: spawns it, waits for the ready line in its log, and signals it by PID.
 
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};

@@ -1,5 +1,5 @@
-//! The proxy in front of one member's peer port: it knows who dialled, and passes bytes as the
-//! links between the two allow.
+//! The TCP proxy in front of a member's peer port: identifies the dialling member, and forwards bytes while the links
+//! between the two are up.
 
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
@@ -22,8 +22,8 @@ const CHUNK_BYTES: usize = 16 * 1024;
 const CHUNKS_MAX: usize = 64;
 /// How often and how long a dialler is looked for: a process can dial before its parent, which is
 /// the test, has written down its id.
-const LOOKS: u32 = 100;
-const LOOK_PAUSE: Duration = Duration::from_millis(10);
+const LOOKUP_ATTEMPTS: u32 = 100;
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Why a connection is over: it must be closed at once, at both ends.
 struct Broken;
@@ -70,14 +70,14 @@ pub(crate) fn listen(
 /// The member whose process dialled `proxy` from `dialler`. None for a stranger, who is not let in,
 /// and for a connection that is over.
 async fn member_at(shared: &Shared, dialler: SocketAddrV4, proxy: SocketAddrV4) -> Option<usize> {
-    for _ in 0..LOOKS {
+    for _ in 0..LOOKUP_ATTEMPTS {
         let processes = shared.processes();
         let running: Vec<u32> = processes.iter().copied().flatten().collect();
         let find = move || dialer::find(dialler, proxy, &running);
         if let Ok(Some(found)) = tokio::task::spawn_blocking(find).await {
             return processes.iter().position(|process| *process == Some(found));
         }
-        tokio::time::sleep(LOOK_PAUSE).await;
+        tokio::time::sleep(LOOKUP_INTERVAL).await;
     }
     None
 }

@@ -1,9 +1,9 @@
-//! A registry of images on the loopback. For those who only read, the API of OCI's distribution specification is a tree
-//! of files, which busybox serves as they lie there:
+//! A read-only OCI image registry on loopback. For pulls, the OCI distribution API is a tree of files, which busybox
+//! serves statically:
 //!
 //! ```text
-//! v2/busybox/manifests/1              what an image is made of, by its tag
-//! v2/busybox/manifests/sha256:…       the same by its digest
+//! v2/busybox/manifests/1              the image manifest, by tag
+//! v2/busybox/manifests/sha256:…       the same by digest
 //! v2/busybox/blobs/sha256:…           its configuration and its layer
 //! ```
 

@@ -1,20 +1,20 @@
-//! Scripts of command lines with what they print.
+//! Transcript tests: scripts of shell commands with their expected output.
 //!
 //! ```text
-//! # said of what follows
+//! # a comment
 //! $ kubectl get ns          a command, run by the shell in the files' folder
-//! NAME   STATUS   AGE       what it prints on stdout and stderr, line by line; `*` stands for anything
+//! NAME   STATUS   AGE       what it prints on stdout and stderr, line by line; `*` matches anything
 //! default * *
 //! ...                       any number of lines
 //! ! 1                       the exit code, if it is not 0
 //! $-1.27 kubectl auth …     a command that this version cannot do
-//! $~ kubectl get pods       a command that is run again until it comes out as expected
+//! $~ kubectl get pods       a command that is retried until its output matches
 //! <<< name.yaml             a file for the commands that follow, up to
 //! >>>
 //! ```
 //!
-//! Blanks that follow one another are one, since columns are as wide as what stands in them. One line is not counted as
-//! printed: kubectl's remark that it has cancelled a watch of its own, which no server causes or can prevent.
+//! Runs of spaces compare as one, since column widths depend on their content. One output line is ignored: kubectl's
+//! warning that it has cancelled its own watch, which no server causes or can prevent.
 
 use std::path::Path;
 use std::process::Command;
@@ -23,7 +23,7 @@ use std::time::Duration;
 use crate::eventually;
 
 /// How long a command may take to come out as expected.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What client-go's reflector logs when `kubectl wait` has seen its condition and cancels its own watch, if the reader of
 /// the stream notices that before the reflector does. A watch that the server breaks has another error in this place.
@@ -85,7 +85,7 @@ fn squeeze(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Whether a line is as expected: `*` stands for anything.
+/// Whether a line is as expected: `*` matches anything.
 fn fits(expected: &str, found: &str) -> bool {
     let mut parts = expected.split('*');
     let first = parts.next().unwrap_or_default();
@@ -138,7 +138,7 @@ pub fn run(
         let mut ended = ask(step, folder, environment)?;
         if step.again && !step.is_met(&ended) {
             // What went wrong with the last try is told below.
-            let _ = eventually(PATIENCE, || match ask(step, folder, environment) {
+            let _ = eventually(RETRY_TIMEOUT, || match ask(step, folder, environment) {
                 Ok(again) => {
                     ended = again;
                     step.is_met(&ended)

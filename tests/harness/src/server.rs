@@ -1,9 +1,9 @@
-//! One member as a child process.
+//! A single etcd-compatible server for tests, as a child process.
 //!
 //! ```text
 //! <temp dir>/            removed when the Server is dropped
 //!   data/                --data-dir
-//!   server.log           stdout and stderr of every start, one after the other
+//!   server.log           stdout and stderr of every start, appended
 //! ```
 
 use std::path::PathBuf;

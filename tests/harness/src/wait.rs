@@ -1,4 +1,4 @@
-//! Waiting for a condition that no one tells of.
+//! Polls a condition until it holds or a timeout passes.
 
 use std::io;
 use std::thread;

@@ -8,7 +8,7 @@ use super::*;
 use crate::uninterrupted;
 
 /// How long bytes that must not arrive are waited for.
-const SILENCE: Duration = Duration::from_millis(100);
+const QUIET_PERIOD: Duration = Duration::from_millis(100);
 /// How long bytes that must arrive are waited for.
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -58,7 +58,7 @@ fn receives(stream: &mut TcpStream, text: &str) {
 
 #[track_caller]
 fn is_silent(stream: &mut TcpStream) {
-    stream.set_read_timeout(Some(SILENCE)).unwrap();
+    stream.set_read_timeout(Some(QUIET_PERIOD)).unwrap();
     let error = uninterrupted(|| stream.read(&mut [0])).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::WouldBlock);
 }
