@@ -22,7 +22,7 @@ pub use union::{Role, rules};
 /// Upstream starts five workers.
 const WORKERS: usize = 5;
 
-/// The loop.
+/// The ClusterRole aggregation controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClusterRoleAggregation;
 

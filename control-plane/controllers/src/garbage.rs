@@ -33,10 +33,10 @@ use reconcile::{Error, FailureLog, Loop};
 
 /// Objects that are examined at the same time; upstream's default of `--concurrent-gc-syncs`.
 const WORKERS: usize = 20;
-/// Misplaced references that wait to be told; further ones are dropped.
+/// The capacity of the queue of invalid ownerReferences to report; further ones are dropped.
 const REPORTS: usize = 100;
 
-/// The loop.
+/// The garbage collector controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GarbageCollector;
 
@@ -90,7 +90,7 @@ impl Loop for GarbageCollector {
     }
 }
 
-/// Work that waits until all monitors have told what is there: nothing that depends may be overlooked.
+/// Holds `work` until all monitors have synced, so that no dependent is overlooked.
 async fn gate(mut ready: watch::Receiver<bool>, work: impl Future<Output = Next>) -> Next {
     let _ = ready.wait_for(|synced| *synced).await;
     work.await
@@ -109,7 +109,7 @@ struct Collector {
 }
 
 impl Collector {
-    /// Does what the graph answers, in its order.
+    /// Executes the graph's effects, in order.
     fn apply(&self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
@@ -129,7 +129,7 @@ impl Collector {
         }
     }
 
-    /// Tells the graph that nothing is there by this identity.
+    /// Reports to the graph that no object has this identity.
     fn is_absent(&self, identity: &Identity) {
         let effects = self.graph.lock().absent(identity);
         self.apply(effects);

@@ -27,14 +27,14 @@ use wake::Remaining;
 
 /// What keeps a namespace until this loop has emptied it.
 const FINALIZER: &str = "kubernetes";
-/// The longest pause after failures.
+/// The maximum backoff after failures.
 const LONGEST: Duration = Duration::from_secs(60);
 /// Namespaces that are emptied at the same time; upstream's default of `--concurrent-namespace-syncs`.
 const WORKERS: usize = 10;
 /// Namespaces that wait to be watched for becoming empty.
 const WATCHED: usize = 64;
 
-/// The loop.
+/// The namespace controller.
 #[derive(Clone, Copy, Debug)]
 pub struct Namespaces {
     /// How long after its deletion a namespace is emptied. Servers that do not know of the deletion yet may

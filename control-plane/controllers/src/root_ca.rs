@@ -29,7 +29,7 @@ const DESCRIPTION_TEXT: &str = "Contains a CA bundle that can be used to verify 
 /// Upstream starts one worker.
 const WORKERS: usize = 1;
 
-/// The loop.
+/// The root CA publisher.
 #[derive(Clone, Debug)]
 pub struct RootCa {
     certificates: String,

@@ -99,7 +99,7 @@ async fn until_told(flags: Flags) -> Result<(), Failure> {
     working.await
 }
 
-/// Works, when it is this process's turn, until `stop`.
+/// Runs the controllers, after winning the leader election if that is enabled, until `stop`.
 async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
     let settings = settings(flags)?;
     let config = connection(flags).await?;
@@ -144,7 +144,7 @@ async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How the server is reached. Watches may be silent for long.
+/// The client configuration, without read and write timeouts because watches may be idle for long.
 async fn connection(flags: &Flags) -> Result<Config, Failure> {
     let mut config = match &flags.kubeconfig {
         Some(path) => {

@@ -19,7 +19,7 @@ const NAME: &str = "default";
 /// Upstream's default of `--concurrent-serviceaccount-token-syncs`.
 const WORKERS: usize = 5;
 
-/// The loop.
+/// The controller that creates `default` ServiceAccounts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ServiceAccounts;
 

@@ -23,7 +23,7 @@ use reconcile::{Error, FailureLog, Loop};
 /// Upstream's default of `--concurrent-ttl-after-finished-syncs`.
 const WORKERS: usize = 5;
 
-/// The loop.
+/// The TTL-after-finished controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TtlAfterFinished;
 

@@ -18,7 +18,7 @@ use crate::plugin::{self, Entry};
 use crate::profile::{DEFAULT, Profile};
 use crate::queue::Pauses;
 
-/// Plugins that exist without being rules about nodes: they cannot be taken away here.
+/// Kubernetes plugins that neither filter nor score here, and cannot be disabled.
 const BUILT_IN: [&str; 6] = [
     "SchedulingGates",
     "PrioritySort",
@@ -29,16 +29,16 @@ const BUILT_IN: [&str; 6] = [
 ];
 const PREEMPTION: &str = "DefaultPreemption";
 
-/// How the scheduler decides.
+/// The scheduler's configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// One for each name that pods ask for.
+    /// One profile for each `schedulerName`.
     pub profiles: Vec<Profile>,
-    /// How long refused pods pause.
+    /// The backoff of unschedulable pods.
     pub pauses: Pauses,
-    /// Where the API server is, if the file says so.
+    /// `clientConnection.kubeconfig`, if set.
     pub kubeconfig: Option<String>,
-    /// Whether one among several leads, if the file says so.
+    /// `leaderElection.leaderElect`, if set.
     pub elects: Option<bool>,
 }
 
@@ -53,21 +53,21 @@ impl Default for Config {
     }
 }
 
-/// Why a configuration is not taken.
+/// Why a configuration is rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("open {path}: {source}")]
     Open {
-        /// The file.
+        /// The path of the configuration file.
         path: String,
-        /// Why not.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// It is not of the form.
+    /// The file is not valid YAML, or does not match the schema.
     #[error("failed to parse the scheduler configuration: {0}")]
     Form(#[from] serde_norway::Error),
-    /// It asks for something that is not there, or makes no sense.
+    /// A setting is unsupported or invalid.
     #[error("{0}")]
     Meaning(String),
 }
@@ -125,7 +125,7 @@ struct ClientConnection {
 struct Written {
     scheduler_name: Option<String>,
     percentage_of_nodes_to_score: Option<usize>,
-    /// By extension point.
+    /// Enabled and disabled plugins, by extension point.
     plugins: BTreeMap<String, PluginSet>,
     plugin_config: Vec<PluginConfig>,
 }
@@ -154,11 +154,11 @@ struct PluginConfig {
 }
 
 impl Config {
-    /// Reads a file.
+    /// Loads a `KubeSchedulerConfiguration` file.
     ///
     /// # Errors
     ///
-    /// If it cannot be read, or asks for what is not there.
+    /// If it cannot be read, or has an unsupported or invalid setting.
     pub fn open(path: &Path) -> Result<Self, ConfigError> {
         Loaded::open(path).map(|loaded| loaded.config)
     }

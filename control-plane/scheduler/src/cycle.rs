@@ -20,33 +20,33 @@ use crate::profile::Profile;
 use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 
-/// What one decision leaves to the next.
+/// State carried from one scheduling cycle to the next.
 #[derive(Clone, Debug)]
 pub struct Turn {
-    /// The node to begin with, so that all get their turn in large clusters.
+    /// The index of the node at which the next search starts, so that all nodes of a large cluster are considered.
     pub start: usize,
-    /// Chooses among equals.
+    /// Breaks ties between nodes with equal scores.
     pub random: StdRng,
 }
 
-/// Where a pod goes.
+/// The result of a successful scheduling cycle.
 #[derive(Clone, Debug)]
 pub struct Placement {
     /// The name of the node.
     pub node: String,
-    /// What has to be done about volumes first.
+    /// The volume bindings to make before the pod is bound.
     pub volumes: Bindings,
-    /// How many nodes were looked at.
+    /// How many nodes were evaluated.
     pub evaluated: usize,
-    /// How many would have done.
+    /// How many of them were feasible.
     pub feasible: usize,
 }
 
-/// Decides where a pod goes.
+/// Runs one scheduling cycle for a pod.
 ///
 /// # Errors
 ///
-/// Why it can go nowhere.
+/// If no node is feasible.
 pub fn decide(
     profile: &Profile,
     pod: &Pod,
@@ -82,7 +82,7 @@ pub fn decide(
     }
 }
 
-/// Looks for nodes that fit, beginning where the last search ended.
+/// Finds feasible nodes, starting where the last search ended.
 fn search<'w>(
     profile: &Profile,
     world: &'w Snapshot,
@@ -116,7 +116,7 @@ fn search<'w>(
     (found, refused)
 }
 
-/// How good nodes are, in their order: the sum of what plugins say, by their weights.
+/// The weighted sum of all plugins' scores for each node, in order.
 #[must_use]
 pub fn score(profile: &Profile, pod: &Pod, world: &Snapshot, hosts: &[&Host]) -> Vec<i64> {
     let mut sums = vec![0; hosts.len()];
@@ -129,7 +129,7 @@ pub fn score(profile: &Profile, pod: &Pod, world: &Snapshot, hosts: &[&Host]) ->
     sums
 }
 
-/// The place of the highest score.
+/// The index of the highest score.
 fn pick(scores: &[i64], turn: &mut Turn) -> usize {
     let highest = scores.iter().max();
     let best = || (0..scores.len()).filter(|at| Some(&scores[*at]) == highest);

@@ -19,7 +19,7 @@ pub(crate) fn pod(name: &str, spec: Value) -> Pod {
     labelled(name, &json!({}), spec)
 }
 
-/// The same with labels.
+/// As [`pod`], with labels.
 pub(crate) fn labelled(name: &str, labels: &Value, mut spec: Value) -> Pod {
     if spec["containers"].is_null() {
         spec["containers"] = json!([{"name": "c"}]);

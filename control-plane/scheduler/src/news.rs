@@ -3,34 +3,34 @@
 use crate::view::storage::Claim;
 use crate::view::{Node, Pod};
 
-/// Something that has happened.
+/// A change in the cluster, passed to the plugins' queueing hints.
 #[derive(Clone, Copy, Debug)]
 pub enum News<'a> {
-    /// A node has come.
+    /// A node was added.
     NodeAdded(&'a Node),
-    /// A node is other than before: as it was, as it is.
+    /// A node was updated: old, new.
     NodeChanged(&'a Node, &'a Node),
-    /// A node has gone.
+    /// A node was deleted.
     NodeGone(&'a Node),
-    /// A pod has got a node.
+    /// A pod was assigned to a node.
     PodPlaced(&'a Pod),
-    /// A pod with a node is other than before: as it was, as it is.
+    /// An assigned pod was updated: old, new.
     PodChanged(&'a Pod, &'a Pod),
-    /// A pod has left its node, or the place that was meant for it.
+    /// A pod left its node, or released the capacity that was reserved for it.
     PodGone(&'a Pod),
-    /// The pod that waits is itself other than before: as it was, as it is.
+    /// The pending pod itself was updated: old, new.
     Itself(&'a Pod, &'a Pod),
-    /// Something about volumes.
+    /// A PVC, PV or StorageClass changed.
     Storage(Storage<'a>),
 }
 
-/// What has happened about volumes.
+/// A change to a storage object.
 #[derive(Clone, Copy, Debug)]
 pub enum Storage<'a> {
-    /// A claim has come, or is other than before.
+    /// A PVC was added or updated.
     Claim(&'a Claim),
-    /// The same of a volume.
+    /// A PV was added or updated.
     Volume,
-    /// The same of a class.
+    /// A StorageClass was added or updated.
     Class,
 }

@@ -35,20 +35,20 @@ use crate::news::News;
 use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 
-/// The best that a node can be.
+/// The maximum node score.
 pub const BEST: i64 = 100;
 
-/// Why a node, or all of them, will not do.
+/// Why a plugin rejects a node, or all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// In upstream's words; several if several things are missing.
+    /// The same reason strings as in Kubernetes; several if, for example, several resources are insufficient.
     pub reasons: Vec<Cow<'static, str>>,
-    /// Whether it stays so even if other pods go.
+    /// Whether preemption cannot help (`UnschedulableAndUnresolvable`).
     pub is_final: bool,
 }
 
 impl Refusal {
-    /// It stays so even if other pods go.
+    /// A rejection that preemption cannot resolve.
     pub fn lasting(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
             reasons: vec![reason.into()],
@@ -56,7 +56,7 @@ impl Refusal {
         }
     }
 
-    /// Other pods are in the way.
+    /// A rejection that preemption may resolve.
     pub fn passing(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
             reasons: vec![reason.into()],
@@ -65,17 +65,17 @@ impl Refusal {
     }
 }
 
-/// What a plugin has to look at for one pod.
+/// The result of a plugin's PreFilter for one pod.
 #[derive(Default)]
 pub struct Scope<'a> {
-    /// Asked of each node; without it all pass.
+    /// The filter to run on each node; without one, all nodes pass.
     pub check: Option<Box<dyn Check<'a> + 'a>>,
-    /// The only nodes that can do, by name.
+    /// The names of the only nodes that can be feasible.
     pub among: Option<Vec<&'a str>>,
 }
 
 impl<'a> Scope<'a> {
-    /// Each node is asked.
+    /// Runs `check` on every node.
     fn each(check: impl Check<'a> + 'a) -> Self {
         Self {
             check: Some(Box::new(check)),
@@ -84,60 +84,60 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// What is asked of each node for one pod.
+/// A plugin's Filter, prepared for one pod.
 pub trait Check<'a> {
-    /// Whether the pod can go there.
+    /// Checks whether the pod fits on the node.
     ///
     /// # Errors
     ///
-    /// Why not.
+    /// The reasons why it does not.
     fn fits(&self, host: &Host) -> Result<(), Refusal>;
 
-    /// Thinks of another pod as being on a node (`by` 1) or not being there (-1). Only rules that look
-    /// beyond the node itself need to know.
+    /// Simulates adding another pod to a node (`by` 1) or removing it (-1). Only filters with state beyond the node
+    /// itself need this.
     fn count(&mut self, _other: &Pod, _host: &Host, _by: i64) {}
 
-    /// The same once more, for thinking of something else.
+    /// Clones the filter, for an independent simulation.
     fn copy(&self) -> Box<dyn Check<'a> + 'a>;
 }
 
-/// A rule.
+/// A scheduling plugin.
 pub trait Plugin: Debug + Send + Sync {
-    /// Its name in configuration files.
+    /// The plugin's name in configuration files.
     fn name(&self) -> &'static str;
 
-    /// What has to be looked at for this pod.
+    /// PreFilter: prepares the filter for this pod.
     ///
     /// # Errors
     ///
-    /// If no node will do.
+    /// If no node can be feasible.
     fn prepare<'a>(&'a self, _pod: &'a Pod, _world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
         Ok(Scope::default())
     }
 
-    /// How good nodes are for this pod, from 0 to [`BEST`], in their order; nothing if all are equal.
+    /// Score: one score from 0 to [`BEST`] for each node, in order; `None` if all are equal.
     fn score(&self, _pod: &Pod, _world: &Snapshot, _hosts: &[&Host]) -> Option<Vec<i64>> {
         None
     }
 
-    /// Whether something that has happened may make the pod fit that this plugin has refused.
+    /// Queueing hint: whether the event may make a pod schedulable that this plugin rejected.
     fn helps(&self, _pod: &Pod, _news: &News<'_>, _world: &Snapshot) -> bool {
         false
     }
 }
 
-/// A plugin and its part in decisions.
+/// A plugin as configured in a profile.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// The plugin.
+    /// The plugin instance, with its arguments.
     pub plugin: Arc<dyn Plugin>,
-    /// Whether it may refuse nodes.
+    /// Whether its filter is enabled.
     pub filters: bool,
-    /// How much its opinion of nodes counts; 0 for not at all.
+    /// The weight of its score; 0 disables scoring.
     pub weight: i64,
 }
 
-/// All plugins in the order in which they are asked, with their weights.
+/// The default plugins in execution order, with their default weights.
 #[must_use]
 pub fn all() -> Vec<Entry> {
     let entry = |plugin: Arc<dyn Plugin>, weight| Entry {
@@ -163,7 +163,7 @@ pub fn all() -> Vec<Entry> {
     ]
 }
 
-/// Scores of any size as parts of the largest; the other way round if `reverse`.
+/// Scales scores so that the largest is [`BEST`]; inverts them if `reverse`.
 fn normalize(mut scores: Vec<i64>, reverse: bool) -> Vec<i64> {
     let largest = scores.iter().copied().max().unwrap_or(0).max(0);
     for score in &mut scores {

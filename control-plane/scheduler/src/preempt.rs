@@ -22,31 +22,31 @@ const LEAST_NODES: usize = 100;
 /// The percentage of nodes that is compared in large clusters.
 const PERCENTAGE: usize = 10;
 
-/// Who has to go, and where.
+/// A preemption candidate: a node and its victims.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The node.
+    /// The name of the node.
     pub node: String,
-    /// Its pods that have to go, the most important first.
+    /// The pods to delete, highest priority first.
     pub victims: Vec<Arc<Pod>>,
-    /// How many of them exceed their budgets.
+    /// How many of them violate a PodDisruptionBudget.
     pub violations: usize,
 }
 
-/// Why no room can be made.
+/// Why preemption cannot help a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Helpless {
-    /// In upstream's words.
+    /// The same message as in Kubernetes.
     pub reason: String,
-    /// Whether the pod goes on hoping for the node where room was made for it before.
+    /// Whether the pod keeps its `nominatedNodeName` from an earlier preemption.
     pub is_hopeful: bool,
 }
 
-/// Finds out who would have to go for a pod that has been refused everywhere.
+/// Selects a node and victims for a pod that no node is feasible for.
 ///
 /// # Errors
 ///
-/// Why that does not help.
+/// If the pod may not preempt, or preemption does not help.
 pub fn plan(
     profile: &Profile,
     pod: &Pod,
@@ -93,7 +93,7 @@ pub fn plan(
     best.ok_or_else(|| helpless(refused))
 }
 
-/// Whether a pod may make others go at all.
+/// Whether a pod is eligible to preempt others.
 fn may_preempt(pod: &Pod, world: &Snapshot, unfit: &Unfit) -> Result<(), &'static str> {
     if !pod.preempts {
         return Err("not eligible due to preemptionPolicy=Never.");
@@ -115,8 +115,8 @@ fn may_preempt(pod: &Pod, world: &Snapshot, unfit: &Unfit) -> Result<(), &'stati
     Ok(())
 }
 
-/// Finds out who would have to go on one node: all that are less important, but for those that can stay after
-/// all, asked by importance.
+/// Selects the victims on one node: removes all lower-priority pods, then reprieves as many as possible, highest
+/// priority first.
 fn on_host(
     checks: &Checks<'_>,
     pod: &Pod,
@@ -175,7 +175,7 @@ fn started(pod: &Pod) -> Timestamp {
     pod.started.unwrap_or(Timestamp::MAX)
 }
 
-/// The pods among these whose budgets would be exceeded if all went, in this order.
+/// The pods among these whose deletion, in this order, would violate a PodDisruptionBudget.
 fn exceeding(pods: &[Arc<Pod>], world: &Snapshot) -> BTreeSet<Arc<str>> {
     let mut left: Vec<_> = world
         .budgets
@@ -195,8 +195,8 @@ fn exceeding(pods: &[Arc<Pod>], world: &Snapshot) -> BTreeSet<Arc<str>> {
         .collect()
 }
 
-/// How bad a plan is. In this order: budgets exceeded, the most important victim, the importance of all
-/// together, their number, and how long the oldest of the most important ones has run.
+/// The cost of a plan, compared in this order: PDB violations, the highest victim priority, the sum of priorities, the
+/// number of victims, and the run time of the oldest highest-priority victim.
 fn harm(plan: &Plan) -> (usize, i32, i64, usize, Reverse<Timestamp>) {
     let highest = plan
         .victims

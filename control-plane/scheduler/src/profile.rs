@@ -4,21 +4,21 @@ use crate::plugin::{self, Entry};
 
 /// The scheduler of pods that name none.
 pub const DEFAULT: &str = "default-scheduler";
-/// How many nodes are always looked at, if there are so many.
+/// The minimum number of feasible nodes to search for.
 const LEAST_NODES: usize = 100;
-/// The least percentage of nodes that is looked at in large clusters.
+/// The minimum percentage of feasible nodes to search for in large clusters.
 const LEAST_PERCENTAGE: usize = 5;
 
-/// See the module.
+/// A scheduling profile.
 #[derive(Clone, Debug)]
 pub struct Profile {
-    /// The name that pods ask for.
+    /// The `schedulerName` that selects this profile.
     pub name: String,
-    /// The rules, in order.
+    /// The plugins, in execution order.
     pub plugins: Vec<Entry>,
-    /// Which part of the nodes is enough to choose from; 0 lets the size of the cluster decide.
+    /// `percentageOfNodesToScore`; 0 derives it from the cluster size.
     pub percentage: usize,
-    /// Whether less important pods may have to go.
+    /// Whether preemption is enabled.
     pub preempts: bool,
 }
 
@@ -34,7 +34,7 @@ impl Default for Profile {
 }
 
 impl Profile {
-    /// How many nodes that fit are enough to choose from.
+    /// How many feasible nodes end the search.
     #[must_use]
     pub fn enough(&self, nodes: usize) -> usize {
         if nodes < LEAST_NODES {

@@ -26,18 +26,18 @@ use tokio::time::Instant;
 
 use crate::view::Pod;
 
-/// A pod that nothing has helped for so long is tried again, in case something was missed.
+/// An unschedulable pod is retried after this long even without a cluster event, in case one was missed.
 const LONGEST_WAIT: Duration = Duration::from_secs(5 * 60);
 
-/// Who has refused a pod; none if something went wrong instead.
+/// The plugins that rejected a pod; empty after an error.
 pub type Refusers = BTreeSet<&'static str>;
 
-/// How long refused pods pause.
+/// The backoff of pods that failed to schedule.
 #[derive(Clone, Copy, Debug)]
 pub struct Pauses {
-    /// After the first refusal: 1 s.
+    /// The initial backoff: 1 s.
     pub first: Duration,
-    /// At most: 10 s.
+    /// The maximum backoff: 10 s.
     pub longest: Duration,
 }
 
@@ -50,16 +50,16 @@ impl Default for Pauses {
     }
 }
 
-/// See the module.
+/// The scheduling queue.
 #[derive(Debug, Default)]
 pub struct Queue {
     pauses: Pauses,
     entries: HashMap<Arc<str>, Entry>,
-    /// Pods that can be served, by importance and time.
+    /// The active queue, ordered by priority and time.
     ready: BTreeSet<(Reverse<i32>, Instant, Arc<str>)>,
-    /// Pods that pause, by the end of that.
+    /// Pods in backoff, ordered by its end.
     pausing: BTreeSet<(Instant, Arc<str>)>,
-    /// Pods that wait for something to happen, by since when.
+    /// Unschedulable pods that wait for a cluster event, ordered by since when.
     waiting: BTreeSet<(Instant, Arc<str>)>,
 }
 
@@ -71,9 +71,9 @@ struct Entry {
     refusals: u32,
     failures: u32,
     refusers: Refusers,
-    /// Whether it is making room for itself: until that is done it is not served.
+    /// Whether its preemption is in flight; until that ends it is not scheduled.
     is_busy: bool,
-    /// Whether something has helped meanwhile.
+    /// Whether a helpful cluster event arrived meanwhile.
     is_helped: bool,
 }
 
@@ -87,7 +87,7 @@ enum Place {
 }
 
 impl Queue {
-    /// An empty queue.
+    /// Creates an empty queue with the given backoff.
     #[must_use]
     pub fn new(pauses: Pauses) -> Self {
         Self {
@@ -96,7 +96,7 @@ impl Queue {
         }
     }
 
-    /// A pod wants a node, or is other than before. Tells how it was.
+    /// Adds or updates a pending pod. Returns its previous version.
     pub fn set(&mut self, pod: Arc<Pod>, now: Instant) -> Option<Arc<Pod>> {
         let uid = pod.uid.clone();
         let is_gated = !pod.gates.is_empty();
@@ -131,19 +131,19 @@ impl Queue {
         Some(old)
     }
 
-    /// A pod wants no node any more. This is how it was.
+    /// Removes a pod and returns it.
     pub fn remove(&mut self, uid: &str) -> Option<Arc<Pod>> {
         self.lift(uid);
         self.entries.remove(uid).map(|entry| entry.pod)
     }
 
-    /// A pod by its identity.
+    /// The pod with this UID.
     #[must_use]
     pub fn get(&self, uid: &str) -> Option<&Arc<Pod>> {
         self.entries.get(uid).map(|entry| &entry.pod)
     }
 
-    /// Takes the pod whose turn it is.
+    /// Pops the next pod to schedule.
     pub fn take(&mut self, now: Instant) -> Option<Arc<Pod>> {
         self.advance(now);
         let next = self.ready.first().map(|(_, _, uid)| uid.clone());
@@ -166,7 +166,7 @@ impl Queue {
         paused.into_iter().chain(waited).min()
     }
 
-    /// A pod that was taken has been refused.
+    /// Marks a popped pod as unschedulable.
     pub fn refused(&mut self, uid: &str, by: Refusers, now: Instant) {
         self.lift(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
@@ -178,7 +178,7 @@ impl Queue {
         }
     }
 
-    /// Something went wrong with a pod that was taken: it comes again after its pause.
+    /// Requeues a popped pod with backoff after an error.
     pub fn failed(&mut self, uid: &str, now: Instant) {
         self.lift(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
@@ -189,7 +189,7 @@ impl Queue {
         }
     }
 
-    /// A pod makes room for itself, or has done so.
+    /// Marks the start or end of a pod's preemption.
     pub fn set_busy(&mut self, uid: &str, is_busy: bool, now: Instant) {
         let Some(entry) = self.entries.get_mut(uid) else {
             return;
@@ -200,8 +200,7 @@ impl Queue {
         }
     }
 
-    /// Something has happened: pods that it `helps`, by what they are and who has refused them, are tried
-    /// again.
+    /// Handles a cluster event: requeues the pods for which `helps`, given the pod and its rejecting plugins, is true.
     pub fn hear(&mut self, now: Instant, mut helps: impl FnMut(&Pod, &Refusers) -> bool) {
         let waiting = self.waiting.iter().map(|(_, uid)| uid);
         let helped = waiting.filter(|uid| {
@@ -214,7 +213,7 @@ impl Queue {
         }
     }
 
-    /// A pod may be served again, after its pause.
+    /// Makes a pod schedulable again, after its backoff.
     pub fn wake(&mut self, uid: &str, now: Instant) {
         let Some(entry) = self.entries.get_mut(uid) else {
             return;

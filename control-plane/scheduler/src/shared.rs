@@ -5,13 +5,13 @@ use tokio::sync::{Notify, watch};
 
 use crate::state::State;
 
-/// See the module. The lock is held for a decision or a change, never across a request.
+/// The shared scheduler state. The lock is held for one decision or one update, never across a request.
 #[derive(Debug)]
 pub(crate) struct Shared {
     state: Mutex<State>,
-    /// Something has changed that may be work.
+    /// Notified when an update may have produced work.
     pub(crate) changed: Notify,
-    /// Something about volumes has changed.
+    /// Notified when a PV, PVC or StorageClass changes.
     pub(crate) storage: watch::Sender<()>,
     /// Rate-limits the warnings about failed requests.
     pub(crate) failures: reconcile::FailureLog,
@@ -27,14 +27,14 @@ impl Shared {
         }
     }
 
-    /// Changes the state and wakes those who look for work.
+    /// Updates the state and wakes the scheduling loop.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let outcome = change(&mut self.state.lock());
         self.changed.notify_one();
         outcome
     }
 
-    /// Looks at the state, or takes work from it.
+    /// Accesses the state without waking the scheduling loop.
     pub(crate) fn look<T>(&self, look: impl FnOnce(&mut State) -> T) -> T {
         look(&mut self.state.lock())
     }

@@ -31,31 +31,31 @@ pub use topology::Column;
 use topology::Columns;
 pub use workloads::{Owner, Workloads};
 
-/// See the module.
+/// The scheduler's cache of nodes, pods and related objects.
 #[derive(Debug, Default)]
 pub struct Snapshot {
     /// By slot; a slot is used again after its node has gone.
     hosts: Vec<Option<Host>>,
     slots: HashMap<String, usize>,
-    /// All pods that have a node, by identity.
+    /// All assigned pods, by UID.
     pods: HashMap<Arc<str>, Arc<Pod>>,
-    /// Those among them whose node is not known, by its name.
+    /// The assigned pods whose node is unknown, by node name.
     astray: HashMap<String, Vec<Arc<Pod>>>,
     order: OnceLock<Vec<usize>>,
     columns: Columns,
-    /// Pods on nodes, counted by what they have in common.
+    /// Assigned pods, counted by family.
     pub families: Families,
     /// The images on nodes.
     pub images: Images,
-    /// The namespaces.
+    /// The labels of all namespaces.
     pub namespaces: Namespaces,
-    /// Volumes, and who has them.
+    /// PVs, PVCs and StorageClasses.
     pub storage: Storage,
-    /// What tells which pods belong together.
+    /// The selectors of Services and workload controllers.
     pub workloads: Workloads,
-    /// Budgets, by namespace and name.
+    /// PodDisruptionBudgets, by namespace and name.
     pub budgets: BTreeMap<(String, String), Budget>,
-    /// Pods that room has been made for.
+    /// Pods with a nominated node.
     pub nominated: Nominated,
 }
 
@@ -78,7 +78,7 @@ impl Snapshot {
         self.at(*self.slots.get(name)?)
     }
 
-    /// The node that a pod hopes for, since room was made for it there.
+    /// The node that a pod is nominated for.
     #[must_use]
     pub fn hoped_for(&self, pod: &Pod) -> Option<&Host> {
         self.host(match self.nominated.node(&pod.uid) {
@@ -93,7 +93,7 @@ impl Snapshot {
         self.hosts.get(slot)?.as_ref()
     }
 
-    /// All nodes.
+    /// Iterates over all nodes, in slot order.
     pub fn hosts(&self) -> impl Iterator<Item = &Host> {
         self.hosts.iter().flatten()
     }
@@ -122,7 +122,7 @@ impl Snapshot {
         self.columns.get(label, self.hosts.len(), || self.hosts())
     }
 
-    /// A node is there, or is other than before.
+    /// Adds or updates a node.
     pub fn set_node(&mut self, node: Arc<Node>) {
         let Some(&slot) = self.slots.get(&node.name) else {
             return self.add_node(node);
@@ -160,7 +160,7 @@ impl Snapshot {
         }
     }
 
-    /// A node is gone. Its pods are not, until that is told.
+    /// Removes a node. Its pods stay until their own deletion is observed.
     pub fn remove_node(&mut self, name: &str) {
         let Some(slot) = self.slots.remove(name) else {
             return;
@@ -179,7 +179,7 @@ impl Snapshot {
         }
     }
 
-    /// A pod is on a node, or is other than before.
+    /// Adds or updates an assigned pod.
     pub fn set_pod(&mut self, pod: Arc<Pod>) {
         self.remove_pod(&pod.uid);
         self.storage.uses(&pod, true);
@@ -187,7 +187,7 @@ impl Snapshot {
         self.pods.insert(pod.uid.clone(), pod);
     }
 
-    /// A pod is on no node any more. This is how it was.
+    /// Removes an assigned pod and returns it.
     pub fn remove_pod(&mut self, uid: &str) -> Option<Arc<Pod>> {
         let pod = self.pods.remove(uid)?;
         self.storage.uses(&pod, false);

@@ -25,10 +25,10 @@ use crate::view::budget::Budget;
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{self, Labels};
 
-/// Pods that have ended take nothing.
+/// The field selector for pods that hold resources; terminated ones do not.
 const LIVING: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
-/// Follows all kinds in tasks of their own. Returns when all that is there has been told.
+/// Spawns an informer for each kind, and returns when all have synced.
 pub(crate) async fn follow(client: &Client, shared: &Arc<Shared>, tasks: &mut JoinSet<()>) {
     let mut following = Following {
         client,
@@ -52,7 +52,7 @@ struct Following<'a> {
 }
 
 impl Following<'_> {
-    /// Follows one kind: `read` takes from an object what is of interest, `apply` tells the state.
+    /// Spawns one informer: `read` projects an object, and `apply` updates the state.
     fn one<K, T>(
         &mut self,
         fields: &str,

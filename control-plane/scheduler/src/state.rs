@@ -23,44 +23,44 @@ use crate::snapshot::Snapshot;
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{Node, Pod};
 
-/// Something to be done.
+/// The API work that a scheduling cycle results in.
 #[derive(Debug)]
 pub enum Work {
-    /// A pod gets its node.
+    /// Bind the pod to its node.
     Bind(Arc<Pod>, Placement),
-    /// A pod gets none for now.
+    /// Report that the pod could not be scheduled.
     Tell(Arc<Pod>, Verdict),
 }
 
-/// What is to be said of a pod that gets no node, and done for it.
+/// What to report and do for a pod that could not be scheduled.
 #[derive(Debug, Default)]
 pub struct Verdict {
-    /// Whether something went wrong, rather than that no node will do.
+    /// Whether the cause is an error rather than that no node is feasible.
     pub is_failure: bool,
-    /// Why.
+    /// The message of the `PodScheduled` condition and the Event.
     pub message: String,
-    /// The node that it hopes for from now on, empty for none; nothing if that stays as it is.
+    /// The new `nominatedNodeName`, empty to clear it; `None` leaves it unchanged.
     pub nominated: Option<String>,
-    /// The pods that have to go for it.
+    /// The preemption to run for the pod.
     pub plan: Option<Plan>,
-    /// Less important pods that hope in vain for the same node.
+    /// Lower-priority pods whose nomination for the same node is cleared.
     pub losers: Vec<Arc<Pod>>,
 }
 
-/// See the module.
+/// The scheduler's cache, queue and in-flight bindings.
 #[derive(Debug)]
 pub struct State {
     profiles: Vec<Profile>,
-    /// The cluster.
+    /// The cache of nodes, assigned pods and related objects.
     pub world: Snapshot,
     queue: Queue,
     turn: Turn,
-    /// Pods that are on their way to their nodes.
+    /// Assumed pods whose binding is in flight.
     binding: HashMap<Arc<str>, Placement>,
 }
 
 impl State {
-    /// Knows nothing yet.
+    /// Creates a state with an empty cache and queue.
     #[must_use]
     pub fn new(profiles: Vec<Profile>, pauses: Pauses) -> Self {
         Self {
@@ -75,7 +75,7 @@ impl State {
         }
     }
 
-    /// Decides about the pod whose turn it is.
+    /// Runs a scheduling cycle for the next pod in the queue.
     pub fn step(&mut self, now: Instant) -> Option<Work> {
         loop {
             let pod = self.queue.take(now)?;
@@ -164,7 +164,7 @@ impl State {
         verdict
     }
 
-    /// Room has been made for a pod, or that has failed.
+    /// Records that a pod's preemption has finished or failed.
     pub fn made_room(&mut self, pod: &Pod, has_succeeded: bool, now: Instant) {
         self.queue.set_busy(&pod.uid, false, now);
         if !has_succeeded {
@@ -172,7 +172,7 @@ impl State {
         }
     }
 
-    /// A pod has not got to the node that was meant for it. Tells whether it still wants one.
+    /// Forgets an assumed pod whose binding failed. Returns whether the pod is still pending.
     pub fn not_bound(&mut self, pod: &Pod, now: Instant) -> bool {
         let Some(placement) = self.binding.remove(&pod.uid) else {
             return false;
@@ -186,7 +186,7 @@ impl State {
         waiting.is_some_and(|pod| !pod.family.is_leaving)
     }
 
-    /// The claims for which volumes are to be made, and for which nodes.
+    /// The PVCs to provision, each with its selected node.
     #[must_use]
     pub fn chosen(&self, bindings: &Bindings) -> Vec<(Arc<Claim>, String)> {
         let node = |claim: &Arc<Claim>| {
@@ -203,7 +203,7 @@ impl State {
             .collect()
     }
 
-    /// Whether all these claims have their volumes.
+    /// Whether all these PVCs are bound.
     #[must_use]
     pub fn are_bound(&self, bindings: &Bindings) -> bool {
         let found = bindings.found.iter().map(|(claim, _)| claim);
@@ -222,7 +222,7 @@ impl State {
         }
     }
 
-    /// A pod is there, or is other than before.
+    /// Handles an added or updated pod.
     pub fn set_pod(&mut self, pod: Arc<Pod>, now: Instant) {
         if pod.is_over {
             return self.remove_pod(&pod, now);
@@ -286,7 +286,7 @@ impl State {
         }
     }
 
-    /// A pod is gone, or has ended.
+    /// Handles a deleted or terminated pod.
     pub fn remove_pod(&mut self, pod: &Pod, now: Instant) {
         self.queue.remove(&pod.uid);
         let was_hoping = !self.world.nominated.node(&pod.uid).is_empty();
@@ -301,7 +301,7 @@ impl State {
         }
     }
 
-    /// A node is there, or is other than before.
+    /// Handles an added or updated node.
     pub fn set_node(&mut self, node: Arc<Node>, now: Instant) {
         let old = self.world.host(&node.name).map(|host| host.node.clone());
         self.world.set_node(node.clone());
@@ -313,20 +313,20 @@ impl State {
         }
     }
 
-    /// A node is gone.
+    /// Handles a deleted node.
     pub fn remove_node(&mut self, node: &Node, now: Instant) {
         self.world.remove_node(&node.name);
         self.tell(&News::NodeGone(node), now);
     }
 
-    /// A claim is there, or is other than before.
+    /// Handles an added or updated PVC.
     pub fn set_claim(&mut self, claim: Arc<Claim>, now: Instant) {
         let key = (claim.namespace.clone(), claim.name.clone());
         self.world.storage.claims.insert(key, claim.clone());
         self.tell(&News::Storage(Change::Claim(&claim)), now);
     }
 
-    /// A volume is there, or is other than before.
+    /// Handles an added or updated PV.
     pub fn set_volume(&mut self, volume: Arc<Volume>, now: Instant) {
         self.world
             .storage
@@ -335,7 +335,7 @@ impl State {
         self.tell(&News::Storage(Change::Volume), now);
     }
 
-    /// A class of volumes is there, or is other than before.
+    /// Handles an added or updated StorageClass.
     pub fn set_class(&mut self, class: Arc<Class>, now: Instant) {
         self.world.storage.classes.insert(class.name.clone(), class);
         self.tell(&News::Storage(Change::Class), now);
@@ -349,7 +349,7 @@ impl State {
     }
 }
 
-/// Whether one of those who have refused a pod may think otherwise after what has happened.
+/// Whether the queueing hint of any plugin that rejected the pod accepts the event.
 fn helps(
     profiles: &[Profile],
     world: &Snapshot,

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::sample::{Point, Sample};
 
-/// A container has run so long, in milliseconds, before its use since its start says something.
+/// A container's minimum age, in milliseconds, for its start to serve as the first point.
 const STARTED: i64 = 10_000;
-/// After so long its start says nothing of now any more.
+/// The age, in milliseconds, from which its start is too old for that.
 const START_LASTS: i64 = 60_000;
 
 /// The last point, and one before it.
@@ -23,16 +23,16 @@ pub(crate) struct Used {
     pub(crate) at: i64,
     /// Its length, in milliseconds.
     pub(crate) window: i64,
-    /// Processors, in billionths.
+    /// CPU usage, in nanocores.
     pub(crate) cpu: i64,
     /// Memory at the end, in bytes.
     pub(crate) memory: i64,
 }
 
-/// See the module.
+/// The last two points of every node and container.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Figures {
-    /// By name.
+    /// The points of nodes, by name.
     nodes: BTreeMap<String, Pair>,
     /// By namespace and name, then by the names of containers.
     pods: BTreeMap<(String, String), BTreeMap<String, Pair>>,

@@ -32,17 +32,17 @@ use figures::Figures;
 const GROUP: &str = "metrics.k8s.io";
 const VERSION: &str = "v1beta1";
 
-/// How long figures count as new: metrics-server asks kubelets as often.
+/// How long scraped metrics are reused; the scrape interval of metrics-server.
 const LASTS: Duration = Duration::from_secs(15);
-/// Figures that are older say nothing of now, not even as the beginning of a window.
+/// Older metrics are discarded, even as the start of a window.
 const LONGEST: Duration = Duration::from_secs(60);
-/// The window of the first figures after a while.
+/// The window of the first metrics after an idle period.
 const SHORT: Duration = Duration::from_secs(1);
 
-/// What is asked for.
+/// A get or list request for `NodeMetrics` or `PodMetrics`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Asked {
-    /// Pods; else nodes.
+    /// Whether pods are requested rather than nodes.
     pub is_pods: bool,
     /// The namespace of pods; empty for all.
     pub namespace: String,
@@ -54,7 +54,7 @@ pub struct Asked {
     pub fields: String,
 }
 
-/// See the module.
+/// The `metrics.k8s.io` server.
 pub struct Usage {
     client: Client,
     failures: reconcile::FailureLog,
@@ -70,11 +70,11 @@ impl fmt::Debug for Usage {
 #[derive(Debug, Default)]
 struct Known {
     figures: Arc<Figures>,
-    /// When kubelets were last asked.
+    /// When the kubelets were last scraped.
     at: Option<Instant>,
 }
 
-/// What discovery tells of the API, with metrics-server's priorities.
+/// The API's discovery information, with metrics-server's priorities.
 #[must_use]
 pub fn extension() -> Extension {
     let resource = |name: &str, kind: &str, is_namespaced: bool| {
@@ -96,7 +96,7 @@ pub fn extension() -> Extension {
 }
 
 impl Usage {
-    /// By a client that may read nodes and pods, and get `nodes/proxy`.
+    /// Creates the server with a client that may read nodes and pods, and get `nodes/proxy`.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self {
@@ -106,10 +106,12 @@ impl Usage {
         }
     }
 
-    /// The usage of a node or a pod, or a list: of those that the API server has and kubelets have figures of.
+    /// Returns the metrics of one node or pod, or a list of them: those that exist in the API server and have been
+    /// scraped.
     ///
     /// # Errors
-    /// There is no such object, nobody knows what it uses, or a selector is none.
+    ///
+    /// If the object does not exist or has no metrics, or a selector is invalid.
     pub async fn answer(&self, asked: &Asked) -> Result<Value, Status> {
         let found = call::get_metadata(&self.client, &path(asked)).await;
         let found = found.map_err(refused)?;
@@ -139,7 +141,7 @@ impl Usage {
         Ok(object)
     }
 
-    /// Figures of now; whoever asks first after a while waits for the end of a short window.
+    /// The current metrics. The first request after an idle period waits for a short window to pass.
     async fn figures(&self) -> Arc<Figures> {
         // Whoever comes meanwhile waits for the same figures.
         let mut known = self.known.lock().await;
@@ -162,7 +164,7 @@ impl Usage {
     }
 }
 
-/// Where the API server has what is asked for.
+/// The API path of the requested nodes or pods.
 fn path(asked: &Asked) -> String {
     let resource = match asked.is_pods {
         true => Resource::core("pods", "Pod", true),
@@ -180,7 +182,7 @@ fn path(asked: &Asked) -> String {
     )
 }
 
-/// The object is there, and no kubelet has figures of it.
+/// The NotFound status for an object that exists but has no metrics.
 fn unknown(asked: &Asked) -> Status {
     match asked.is_pods {
         true => {
@@ -191,7 +193,7 @@ fn unknown(asked: &Asked) -> Status {
     }
 }
 
-/// What the API server refuses is refused here in its words.
+/// Passes on an API server error with its code, reason and message.
 fn refused(error: reconcile::Error) -> Status {
     let reconcile::Error::Call(cause) = &error else {
         return Status::internal(error);

@@ -9,7 +9,7 @@ pub(crate) struct Point {
     pub(crate) at: i64,
     /// When it began, in milliseconds since 1970; 0 if that is not known.
     pub(crate) since: i64,
-    /// The processor time that it had used until then, in nanoseconds.
+    /// Cumulative CPU time, in nanoseconds.
     pub(crate) cpu: u64,
     /// The memory that it used then, in bytes.
     pub(crate) memory: u64,
@@ -18,12 +18,12 @@ pub(crate) struct Point {
 /// Containers by their pods (namespace and name) and their names.
 pub(crate) type Pods = BTreeMap<(String, String), BTreeMap<String, Point>>;
 
-/// What a kubelet told at once.
+/// The result of one scrape of a kubelet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sample {
     /// The node, if that is known.
     pub(crate) node: Option<Point>,
-    /// The containers.
+    /// The points of all containers, by pod.
     pub(crate) pods: Pods,
 }
 

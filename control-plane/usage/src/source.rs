@@ -12,12 +12,12 @@ use reconcile::{FailureLog, call};
 
 use crate::sample::{self, Sample};
 
-/// Kubelets that are asked at once.
+/// Maximum concurrent scrapes.
 const AT_ONCE: usize = 64;
-/// How long one may take: whoever asks waits for the slowest.
+/// The timeout of one scrape; the request waits for the slowest.
 const WITHIN: Duration = Duration::from_secs(3);
 
-/// What they tell, by the names of their nodes; those that do not answer are left out.
+/// Scrapes all kubelets and returns their samples by node name, omitting those that fail.
 pub(crate) async fn ask(client: &Client, failures: &FailureLog) -> Vec<(String, Sample)> {
     let nodes = Resource::core("nodes", "Node", false);
     let list = call::get_metadata(client, &nodes.collection("")).await;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::discovery::Resource;
 use crate::{Error, decode};
 
-/// How often a change is tried when others change the object as well; upstream's `DefaultRetry` has as many.
+/// Attempts of an update that keeps conflicting; as in client-go's `DefaultRetry`.
 const TRIES: usize = 5;
 /// Objects in one page of a list.
 const PAGE: u32 = 500;
@@ -57,14 +57,14 @@ impl Resource {
     }
 }
 
-/// How the dependents of a deleted object fare.
+/// The `propagationPolicy` of a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Propagation {
-    /// They are collected afterwards.
+    /// Dependents are garbage collected after the owner is deleted.
     Background,
-    /// They are collected first.
+    /// Dependents are deleted before the owner.
     Foreground,
-    /// They stay.
+    /// Dependents are kept.
     Orphan,
 }
 
@@ -78,7 +78,7 @@ impl Propagation {
     }
 }
 
-/// The options of a deletion, as the body that asks for it. An empty `resource_version` is no condition.
+/// Builds a `DeleteOptions` body with preconditions. An empty `resource_version` is not checked.
 #[must_use]
 pub fn delete_options(propagation: Propagation, uid: &str, resource_version: &str) -> Value {
     let mut options = json!({
@@ -98,11 +98,11 @@ pub fn delete_options(propagation: Propagation, uid: &str, resource_version: &st
     options
 }
 
-/// Reads an object or any document.
+/// Gets an object or any other JSON document.
 ///
 /// # Errors
 ///
-/// If the server refuses or cannot be reached.
+/// If the request fails.
 pub async fn get(client: &Client, path: &str) -> Result<Value, Error> {
     send(client, Method::GET, path, JSON, None).await
 }
@@ -194,8 +194,8 @@ pub async fn delete(client: &Client, path: &str, options: &Value) -> Result<Valu
     send(client, Method::DELETE, path, JSON, Some(options)).await
 }
 
-/// Changes an object by reading and replacing it, again where others were quicker. `change` tells whether
-/// there is anything to write, and its error ends the matter. `None` if the object is not there.
+/// Read-modify-write of an object, retried on conflict. `change` returns whether there is anything to write; its error
+/// aborts the edit. `None` if the object does not exist.
 ///
 /// # Errors
 ///

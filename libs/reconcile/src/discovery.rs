@@ -17,13 +17,13 @@ use crate::informer::{self, Change, Store};
 use crate::{Error, FailureLog, call};
 pub use catalog::{Catalog, Resource};
 
-/// When the documents are read again after a change of what they follow.
+/// The delays at which discovery is repeated after a CRD or an APIService changes.
 const FOLLOWS: [Duration; 3] = [
     Duration::from_millis(100),
     Duration::from_secs(1),
     Duration::from_secs(5),
 ];
-/// When they are read again if a part of them could not be read.
+/// The retry interval after a partial discovery failure.
 const RETRY: Duration = Duration::from_secs(30);
 
 /// Reads the documents. Groups that cannot be read are named in the catalog.

@@ -20,25 +20,25 @@ use crate::discovery::Resource;
 use crate::{Error, FailureLog};
 use record::{Decision, Observed};
 
-/// Who stands for election and how long terms are.
+/// A candidate's leader election configuration.
 #[derive(Clone, Debug)]
 pub struct Election {
     /// The namespace of the Lease, `kube-system` for upstream's components.
     pub namespace: String,
     /// The name of the Lease.
     pub name: String,
-    /// Who this is; different for each process.
+    /// The candidate's `holderIdentity`; unique for each process.
     pub identity: String,
     /// How long a Lease holds without being renewed: 15 s.
     pub lease_duration: Duration,
     /// How long renewals may fail before the leader gives up: 10 s.
     pub renew_deadline: Duration,
-    /// The pause between tries: 2 s. Candidates wait up to 1.2 times longer by chance.
+    /// The interval between attempts: 2 s. Candidates add a random jitter of up to 1.2 times that.
     pub retry_period: Duration,
 }
 
 impl Election {
-    /// With upstream's times.
+    /// Creates a configuration with the default durations of Kubernetes.
     #[must_use]
     pub fn new(
         namespace: impl Into<String>,
@@ -168,7 +168,7 @@ impl Election {
         }
     }
 
-    /// Lets the next one have the Lease at once.
+    /// Releases the Lease, so that another candidate can acquire it immediately.
     async fn release(&self, client: &Client) -> Result<(), Error> {
         let path = resource().object(&self.namespace, &self.name);
         call::edit(client, &path, |lease| {

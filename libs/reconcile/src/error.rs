@@ -2,32 +2,32 @@
 
 use std::error::Error as _;
 
-/// Why a step of a loop failed. All are tried again.
+/// Why a reconcile or a request failed. All variants are retried.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The server refused or could not be reached; an answer of the server is its own message.
+    /// The API server returned an error or was unreachable. An API error displays as the server's message.
     #[error("{}", text(.0))]
     Call(#[source] Box<kube::Error>),
-    /// No request can be made of a path or a body.
+    /// The request could not be built from its path or body.
     #[error("failed to build the request for {path}: {source}")]
     Request {
-        /// The path that was asked for.
+        /// The requested path.
         path: String,
-        /// What is wrong with it.
+        /// The error from building the request.
         source: http::Error,
     },
-    /// A kind that discovery does not know, as upstream says it.
+    /// Discovery has no REST mapping for the kind; the message is that of Kubernetes.
     #[error("unable to get REST mapping for {api_version}/{kind}.")]
     NoMapping {
         /// Group and version of the kind.
         api_version: String,
-        /// The kind.
+        /// The kind that has no mapping.
         kind: String,
     },
-    /// An object does not have the form that its kind has.
+    /// An object does not match the schema of its kind.
     #[error("{0}")]
     Malformed(String),
-    /// Several steps failed, each of which has been tried.
+    /// An aggregate of several failures.
     #[error("{0}")]
     Several(String),
 }
@@ -57,7 +57,7 @@ impl Error {
         error.is_some_and(|error| error.kind() == std::io::ErrorKind::TimedOut)
     }
 
-    /// The HTTP code of the server's answer, if there was one.
+    /// The HTTP status code of the response, if there was one.
     #[must_use]
     pub fn code(&self) -> Option<u16> {
         match self {
@@ -69,13 +69,13 @@ impl Error {
         }
     }
 
-    /// Whether the object or the resource is not there (404).
+    /// Whether the object or the resource does not exist (404).
     #[must_use]
     pub fn is_not_found(&self) -> bool {
         self.code() == Some(404)
     }
 
-    /// Whether somebody else has changed the object in between (409 with reason `Conflict`).
+    /// Whether an update conflicted with another write (409 with reason `Conflict`).
     #[must_use]
     pub fn is_conflict(&self) -> bool {
         self.code() == Some(409) && self.reason() == "Conflict"

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The pause after the first failure.
+/// The backoff after the first failure.
 pub const BASE: Duration = Duration::from_millis(5);
-/// The longest pause of most loops.
+/// The maximum backoff of most controllers.
 pub const LONGEST: Duration = Duration::from_secs(1000);
 
-/// The pauses of keys.
+/// A rate limiter with exponential backoff per key.
 #[derive(Debug)]
 pub struct Limiter<K> {
     base: Duration,
@@ -26,7 +26,7 @@ pub struct Limiter<K> {
 }
 
 impl<K: Eq + Hash> Limiter<K> {
-    /// Pauses from 5 ms up to `longest`; 100 retries at once, then 10 in a second.
+    /// Backs off from 5 ms up to `longest`; allows a burst of 100 retries, then 10 per second.
     #[must_use]
     pub fn new(longest: Duration, now: Instant) -> Self {
         Self {
@@ -42,7 +42,7 @@ impl<K: Eq + Hash> Limiter<K> {
         }
     }
 
-    /// Counts a failure of `key` and tells how long it waits.
+    /// Counts a failure of `key` and returns its backoff.
     pub fn failed(&mut self, key: K, now: Instant) -> Duration {
         let failures = self.failures.entry(key).or_insert(0);
         let factor = 1u32.checked_shl(*failures).unwrap_or(u32::MAX);
@@ -51,13 +51,13 @@ impl<K: Eq + Hash> Limiter<K> {
         pause.max(self.bucket.take(now))
     }
 
-    /// The key has succeeded: its next failure is its first.
+    /// Resets the backoff of a key after a success.
     pub fn forget(&mut self, key: &K) {
         self.failures.remove(key);
     }
 }
 
-/// Tokens that come back at a rate; whoever takes one that is not there yet waits for it.
+/// A token bucket; taking a token that is not available yet returns the time to wait for it.
 #[derive(Debug)]
 struct Bucket {
     rate: f64,

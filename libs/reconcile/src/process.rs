@@ -10,10 +10,10 @@ use kube::{Client, Config};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-/// Why a component does not run.
+/// The error that ends a component.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// Tells on stderr what happens; the more the higher `v` is.
+/// Initializes logging to stderr, at the level for the verbosity `v`.
 pub fn log(v: u8) {
     let level = match v {
         0 => tracing::Level::WARN,
@@ -29,12 +29,11 @@ pub fn log(v: u8) {
     let _ = subscriber.try_init();
 }
 
-/// A client by a kubeconfig; without one, by what the cluster gives to its pods. `server` goes before the
-/// address that is found there.
+/// Builds a client from a kubeconfig, or from the in-cluster configuration without one. `server` overrides the URL.
 ///
 /// # Errors
 ///
-/// If the file cannot be read, or does not say enough.
+/// If the configuration cannot be read or is incomplete.
 pub async fn client(kubeconfig: Option<&Path>, server: Option<&str>) -> Result<Client, Failure> {
     let mut config = match kubeconfig {
         Some(path) => {
@@ -49,7 +48,7 @@ pub async fn client(kubeconfig: Option<&Path>, server: Option<&str>) -> Result<C
     Ok(crate::client::connect(config)?)
 }
 
-/// Runs `work` until it ends. SIGTERM and SIGINT cancel what it is given, and it is waited for.
+/// Runs `work` to completion. SIGTERM and SIGINT cancel its token, and it is still awaited.
 pub fn run<F, Fut>(work: F) -> ExitCode
 where
     F: FnOnce(CancellationToken) -> Fut,

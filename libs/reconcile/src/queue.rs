@@ -21,18 +21,18 @@ use crate::limiter::{LONGEST, Limiter};
 /// Longer delays, which come from fields of objects, could overflow an `Instant`. The key is handled early instead.
 const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// What is to happen with a key after it has been worked on.
+/// What the queue does with a key after a reconcile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// It is as it should be; its failures are forgotten.
+    /// Success: resets the key's backoff.
     Done,
-    /// It failed; it comes again after its pause.
+    /// Failure: requeues the key with backoff.
     Retry,
-    /// It comes again after this time, which is no failure.
+    /// Requeues the key after this delay, without counting a failure.
     After(Duration),
 }
 
-/// The queue. Its size is bounded by the number of different keys.
+/// A work queue. Its size is bounded by the number of distinct keys.
 #[derive(Debug)]
 pub struct Queue<K> {
     state: Mutex<State<K>>,
@@ -59,7 +59,7 @@ impl<K: Clone + Eq + Hash> Default for Queue<K> {
 }
 
 impl<K: Clone + Eq + Hash> Queue<K> {
-    /// An empty queue whose failing keys wait at most `longest`.
+    /// Creates an empty queue with a maximum backoff of `longest`.
     #[must_use]
     pub fn new(longest: Duration) -> Self {
         Self {
@@ -76,13 +76,13 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         }
     }
 
-    /// Asks for work on a key.
+    /// Enqueues a key.
     pub fn add(&self, key: K) {
         self.state.lock().add(key);
         self.wake.notify_one();
     }
 
-    /// Asks for work on a key after a time; the earlier of two times counts.
+    /// Enqueues a key after a delay; of two pending delays, the earlier applies.
     pub fn add_after(&self, key: K, pause: Duration) {
         if pause.is_zero() {
             return self.add(key);
@@ -93,7 +93,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         self.wake.notify_one();
     }
 
-    /// Asks for work on a key after the pause of one more failure.
+    /// Counts a failure and enqueues the key after its backoff.
     pub fn add_limited(&self, key: K) {
         let now = Instant::now();
         {
@@ -104,7 +104,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         self.wake.notify_one();
     }
 
-    /// Takes the next key, which nobody else gets until [`Queue::done`]. Safe to cancel.
+    /// Takes the next key, which no other worker gets until [`Queue::done`]. Cancel safe.
     pub async fn take(&self) -> K {
         loop {
             let next = {
@@ -132,7 +132,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         }
     }
 
-    /// Gives a key back that was taken.
+    /// Marks a taken key as processed.
     pub fn done(&self, key: &K, next: Next) {
         {
             let mut state = self.state.lock();

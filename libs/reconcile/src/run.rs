@@ -14,29 +14,29 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Error;
 
-/// The pause before a loop that ended is started again the first time.
+/// The backoff before the first restart of a controller.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The longest such pause.
+/// The maximum backoff between restarts.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// Who ran for so long begins with the first pause again.
+/// A run of this length resets the backoff.
 const STEADY: Duration = Duration::from_secs(120);
 
-/// A control loop.
+/// A controller: a control loop that runs against the API server until it is stopped.
 #[async_trait]
 pub trait Loop: Send + Sync + 'static {
-    /// Its name in logs; upstream's where there is one.
+    /// The controller's name in logs; the same as in Kubernetes, if it exists there.
     fn name(&self) -> &'static str;
 
-    /// Works until `stop`.
+    /// Runs the controller until `stop` is cancelled.
     ///
     /// # Errors
     ///
-    /// If it cannot go on. [`supervise`] starts it again.
+    /// If it cannot continue. [`supervise`] then restarts it.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error>;
 }
 
-/// Runs loops until `stop`, each in a task of its own. One that ends early or panics is started again after a
-/// pause that grows from 1 s to 60 s. Returns when all have ended.
+/// Runs controllers until `stop`, each in its own task. One that exits early or panics is restarted with a backoff from
+/// 1 s to 60 s. Returns when all have stopped.
 pub async fn supervise(loops: Vec<Arc<dyn Loop>>, client: Client, stop: CancellationToken) {
     let mut tasks = tokio::task::JoinSet::new();
     for one in loops {

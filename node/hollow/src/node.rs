@@ -84,7 +84,7 @@ pub(crate) fn node(flags: &Flags, number: u32) -> Value {
     })
 }
 
-/// That a node is well.
+/// The conditions of a healthy node.
 pub(crate) fn conditions() -> Value {
     let now = now();
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
@@ -119,7 +119,7 @@ pub(crate) fn conditions() -> Value {
     ])
 }
 
-/// The lease by which a node tells that it lives; `owner` is the identity of the node.
+/// The node's heartbeat Lease; `owner` is the Node's UID.
 pub(crate) fn lease(name: &str, owner: &str) -> Value {
     json!({
         "apiVersion": "coordination.k8s.io/v1",
@@ -137,12 +137,12 @@ pub(crate) fn lease(name: &str, owner: &str) -> Value {
     })
 }
 
-/// The time as the API has it: seconds.
+/// The current time as a `metav1.Time`, in whole seconds.
 pub(crate) fn now() -> String {
     Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// The same with microseconds, as leases have it.
+/// The current time as a `metav1.MicroTime`, for Leases.
 pub(crate) fn micro_now() -> String {
     Timestamp::now()
         .strftime("%Y-%m-%dT%H:%M:%S%.6fZ")

@@ -16,32 +16,32 @@ const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 128, 0, 0);
 /// How many there are; then the first comes again.
 const ADDRESSES: u32 = 1 << 23;
 
-/// A pod of one of the nodes, and what is to be done.
+/// The action that a pod needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Due {
     /// Nothing: it runs, has ended, or is not on these nodes.
     Nothing,
-    /// It starts.
+    /// Report the pod as running.
     Start(Box<Start>),
-    /// It is to go.
+    /// Delete the terminating pod.
     End {
-        /// Its identity.
+        /// The pod's UID.
         uid: String,
     },
 }
 
-/// What is needed for telling that a pod runs.
+/// The data needed to report a pod as running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
     /// The number of its node.
     pub(crate) node: u32,
-    /// Its identity.
+    /// The pod's UID.
     uid: String,
-    /// Whether it has its node's address.
+    /// Whether the pod uses the host network.
     has_host_address: bool,
-    /// Names and images.
+    /// The names and images of its containers.
     containers: Vec<(String, String)>,
-    /// The same of those that have run before.
+    /// The names and images of its init containers.
     first: Vec<(String, String)>,
 }
 

@@ -9,17 +9,17 @@ use k8s_openapi::api::autoscaling::v2::{
     HPAScalingPolicy, HPAScalingRules, HorizontalPodAutoscalerBehavior,
 };
 
-/// How long the largest recommendation counts before a size shrinks.
+/// The default scale-down stabilization window, in seconds.
 const SHRINK_WINDOW: i32 = 300;
 
-/// What was recommended and done lately.
+/// An HPA's recent recommendations and scale events.
 #[derive(Clone, Debug, Default)]
 pub struct Past {
     recommended: Vec<(Timestamp, i32)>,
     changed: Vec<(Timestamp, i32)>,
 }
 
-/// A size, and what holds it where it is.
+/// The desired replica count, and the conditions that explain it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decision {
     /// The number of pods.
@@ -30,7 +30,7 @@ pub struct Decision {
     pub limited: (bool, &'static str, &'static str),
 }
 
-/// Rules without gaps.
+/// The scale-up or scale-down rules, with defaults filled in.
 fn rules(behavior: Option<&HorizontalPodAutoscalerBehavior>, grows: bool) -> HPAScalingRules {
     let given = behavior.and_then(|it| {
         if grows {
@@ -57,12 +57,12 @@ fn rules(behavior: Option<&HorizontalPodAutoscalerBehavior>, grows: bool) -> HPA
 }
 
 impl Past {
-    /// Notes that a size was changed.
+    /// Records a scale event.
     pub fn change(&mut self, by: i32, now: Timestamp) {
         self.changed.push((now, by));
     }
 
-    /// Decides on a size from what is recommended now and was lately.
+    /// Applies the stabilization window and the scaling policies to the current recommendation.
     pub fn decide(
         &mut self,
         behavior: Option<&HorizontalPodAutoscalerBehavior>,
@@ -156,7 +156,7 @@ impl Past {
         (wanted, (false, "DesiredWithinRange", message))
     }
 
-    /// How far rules allow a size to go now.
+    /// The furthest replica count that the scaling policies allow now.
     fn furthest(&self, rules: &HPAScalingRules, current: i32, grows: bool, now: Timestamp) -> i32 {
         let select = rules.select_policy.as_deref();
         if select == Some("Disabled") {

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::pods;
 
-/// How long after its start the processor time of a pod may be that of starting.
+/// The CPU initialization period: how long after its start a pod's CPU usage may be due to startup.
 const STARTING: SignedDuration = SignedDuration::from_mins(5);
 /// How long after its start a pod may become ready for the first time.
 const INITIAL: SignedDuration = SignedDuration::from_secs(30);
@@ -148,11 +148,11 @@ fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
     all.map(of).sum()
 }
 
-/// Finds the size at which each pod uses what it should.
+/// Computes the replica count at which each pod's usage meets the target.
 ///
 /// # Errors
 ///
-/// Why that is not known, in upstream's words.
+/// Why it cannot be computed, with the same message as Kubernetes.
 pub fn propose(
     pods: &[Arc<Pod>],
     usage: &BTreeMap<String, Usage>,

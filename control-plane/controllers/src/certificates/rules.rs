@@ -11,16 +11,16 @@ use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::prelude::FromDer;
 
-/// Signers that are ours.
+/// The signer name for kubelet serving certificates.
 pub const SERVING: &str = "kubernetes.io/kubelet-serving";
-/// For kubelets as clients.
+/// The signer name for kubelet client certificates.
 pub const KUBELET: &str = "kubernetes.io/kube-apiserver-client-kubelet";
-/// For everybody else as a client.
+/// The signer name for other API clients.
 pub const CLIENT: &str = "kubernetes.io/kube-apiserver-client";
-/// For whatever was before there were signers.
+/// The signer name of CSRs that predate signer names.
 pub const LEGACY: &str = "kubernetes.io/legacy-unknown";
 
-/// What is of interest in a request.
+/// The fields of a PKCS#10 request that signers check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
     /// Who it is for.
@@ -47,11 +47,11 @@ pub fn decode(pem: &[u8]) -> Result<Vec<u8>, String> {
 }
 
 impl Request {
-    /// Reads one in PEM, and checks that who asks has the key.
+    /// Parses a PEM request and verifies its signature.
     ///
     /// # Errors
     ///
-    /// If it is damaged.
+    /// If it is malformed or the signature is invalid.
     pub fn parse(pem: &[u8]) -> Result<Self, String> {
         let der = decode(pem)?;
         let (_, request) =
@@ -91,11 +91,11 @@ impl Request {
         Ok(found)
     }
 
-    /// Checks a request for one of our signers.
+    /// Validates the request for one of the built-in signers.
     ///
     /// # Errors
     ///
-    /// Why it is refused, in upstream's words.
+    /// Why it is rejected, with the same message as Kubernetes.
     pub fn check(&self, signer: &str, usages: &[String]) -> Result<(), String> {
         match signer {
             SERVING => self.check_node(usages, "server auth"),

@@ -23,21 +23,21 @@ use x509_parser::prelude::{FromDer, ParsedCriAttribute, X509Certificate};
 use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
 use yasna::{DERWriter, Tag};
 
-/// Certificates begin a little before they are made, so that clocks need not agree.
+/// How far `NotBefore` is backdated, to tolerate clock skew.
 const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 /// Those that are shorter than this are not shortened by that.
 const SHORT: SignedDuration = SignedDuration::from_hours(8);
 /// The shortest that can be asked for.
 const LEAST: SignedDuration = SignedDuration::from_mins(10);
 
-/// An authority, by its files: they are read for each certificate, so that they may change.
+/// A signing CA. Its files are read for each certificate, so that they can be rotated.
 #[derive(Clone, Debug)]
 pub struct Signer {
-    /// Its certificate, PEM.
+    /// The path of the CA certificate, in PEM.
     pub certificate: PathBuf,
-    /// Its key, PEM.
+    /// The path of the CA's private key, in PEM.
     pub key: PathBuf,
-    /// How long certificates last, at most.
+    /// The maximum lifetime of issued certificates.
     pub duration: Duration,
 }
 

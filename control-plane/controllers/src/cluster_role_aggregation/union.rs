@@ -13,11 +13,11 @@ use reconcile::call::array;
 /// What matters of a ClusterRole.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Role {
-    /// Its labels.
+    /// The labels that aggregation selectors match.
     pub labels: BTreeMap<String, String>,
-    /// Its `aggregationRule`.
+    /// The ClusterRole's `aggregationRule`, if any.
     pub aggregation: Option<Value>,
-    /// Its `rules`.
+    /// The ClusterRole's current `rules`.
     pub rules: Vec<Value>,
 }
 

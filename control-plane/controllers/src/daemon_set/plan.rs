@@ -16,12 +16,12 @@ use super::fit::{self, Fit};
 use crate::amount::{Round, amount};
 use crate::{history, pods};
 
-/// Pods that are to be made, by their nodes, and those that are to go.
+/// The pods that a reconcile creates and deletes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
-    /// The names of nodes.
+    /// The names of the nodes that need a pod.
     pub create: Vec<String>,
-    /// Pods that are there.
+    /// The pods to delete.
     pub delete: Vec<Arc<Pod>>,
 }
 
@@ -33,7 +33,7 @@ impl Plan {
     }
 }
 
-/// A set, the nodes and its pods on them.
+/// A DaemonSet with the nodes and its pods, as one reconcile sees them.
 #[derive(Debug)]
 pub struct Look<'a> {
     spec: &'a DaemonSetSpec,
@@ -133,7 +133,7 @@ impl<'a> Look<'a> {
         pods::is_available(pod, seconds, self.now)
     }
 
-    /// How many more pods there may be than nodes, and on how many nodes one may be missing.
+    /// `maxSurge` and `maxUnavailable`, as numbers.
     fn bounds(&self) -> (usize, usize) {
         let count = self
             .nodes

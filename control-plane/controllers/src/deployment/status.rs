@@ -180,7 +180,7 @@ fn due(condition: &DeploymentCondition, deadline: i32) -> Timestamp {
     )
 }
 
-/// When to look again whether the deployment has timed out.
+/// When to requeue for checking the progress deadline.
 pub(super) fn next_look(
     deployment: &Deployment,
     status: &DeploymentStatus,

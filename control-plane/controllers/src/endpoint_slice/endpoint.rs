@@ -28,7 +28,7 @@ pub(crate) fn selects(selector: &BTreeMap<String, String>, pod: &Pod) -> bool {
         .all(|(key, value)| labels.get(key) == Some(value))
 }
 
-/// All of a pod that services tell or choose by: nothing else wakes them.
+/// The pod fields that affect endpoints; changes to other fields trigger no reconcile.
 pub(crate) fn told(pod: &Pod) -> impl PartialEq + use<> {
     let spec = pod.spec.as_ref();
     let status = pod.status.as_ref();
@@ -44,7 +44,7 @@ pub(crate) fn told(pod: &Pod) -> impl PartialEq + use<> {
     )
 }
 
-/// Whether a service tells of a pod at all.
+/// Whether a pod is listed in endpoints at all.
 pub(crate) fn is_told(pod: &Pod, also_ending: bool) -> bool {
     let is_ending = pod.metadata.deletion_timestamp.is_some();
     !pods::is_finished(pod) && !addresses(pod).is_empty() && (also_ending || !is_ending)
@@ -170,7 +170,7 @@ pub(super) fn wanted(
     all
 }
 
-/// Whether pods are told as ready that are not.
+/// Whether the Service sets `publishNotReadyAddresses`.
 pub(crate) fn publishes_all(service: &Service) -> bool {
     let spec = service.spec.as_ref();
     spec.and_then(|spec| spec.publish_not_ready_addresses) == Some(true)

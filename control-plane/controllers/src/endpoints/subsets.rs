@@ -20,7 +20,7 @@ const MOST: usize = 1000;
 /// The subsets of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Subsets {
-    /// By their ports.
+    /// One subset for each set of ports.
     pub all: Vec<EndpointSubset>,
     /// Whether there are more addresses than an object has.
     pub is_cut: bool,

@@ -21,14 +21,14 @@ enum Examined {
     Undecidable,
 }
 
-/// The owners of an object by how they are.
+/// An object's owners, classified by a live read.
 #[derive(Debug, Default)]
 struct Owners {
-    /// They are there.
+    /// Owners that exist.
     solid: Vec<Uid>,
-    /// They are not.
+    /// Owners that do not exist.
     dangling: Vec<Uid>,
-    /// They wait for their dependents to be deleted.
+    /// Owners in foreground deletion, which wait for their dependents.
     waiting: Vec<Uid>,
 }
 

@@ -16,22 +16,22 @@ use std::collections::{BTreeSet, HashMap};
 use super::identity::{Identity, Owner, Seen, Uid};
 use partition::{alternate, partition};
 
-/// What is to be done.
+/// A work item that a graph update results in.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// Look whether the object is to be deleted.
+    /// Check whether the object should be deleted.
     Examine(Uid),
-    /// The same, after the pause of a failure.
+    /// As `Examine`, with backoff.
     ExamineLater(Uid),
     /// Take the references to the object out of its dependents.
     Orphan(Uid),
     /// Remember that this does not exist.
     Absent(Identity),
-    /// Tell that the dependent names an owner that is not in its namespace.
+    /// Report that the dependent references an owner in another namespace.
     Misplaced { dependent: Identity, owner: Owner },
 }
 
-/// A node.
+/// An object in the graph, with its owners and dependents.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) identity: Identity,
@@ -40,7 +40,7 @@ pub(crate) struct Node {
     pub(crate) deleting: bool,
     /// It waits for its dependents to be deleted.
     pub(crate) deletes_dependents: bool,
-    /// It has been named, not seen.
+    /// It has been referenced but not observed.
     pub(crate) is_virtual: bool,
     /// As last seen: it is being deleted with the finalizer of orphaning, or of foreground deletion.
     orphans: bool,
@@ -62,7 +62,7 @@ impl Node {
     }
 }
 
-/// The graph.
+/// The owner-dependent graph, by UID.
 #[derive(Debug, Default)]
 pub(crate) struct Graph {
     nodes: HashMap<Uid, Node>,

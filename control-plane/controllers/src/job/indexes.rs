@@ -25,7 +25,7 @@ impl Indexes {
         all
     }
 
-    /// Adds one.
+    /// Adds an index to the set.
     pub fn insert(&mut self, index: i32) {
         self.insert_range(index, index);
     }

@@ -26,7 +26,7 @@ use crate::pods;
 pub use actions::Actions;
 pub use verdict::Verdict;
 
-/// See the module.
+/// A Job and its pods, as one reconcile sees them.
 #[derive(Debug)]
 pub struct Look<'a> {
     job: &'a Job,

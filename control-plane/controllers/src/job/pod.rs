@@ -119,7 +119,7 @@ pub fn new(job: &Job, index: Option<i32>, before: Option<(i32, i32)>) -> Pod {
     pod
 }
 
-/// Has a container know its index.
+/// Adds the completion index variable to a container's environment.
 fn tell_index(container: &mut Container) {
     let variables = container.env.get_or_insert_default();
     if variables.iter().any(|variable| variable.name == VARIABLE) {

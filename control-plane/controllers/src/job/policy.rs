@@ -11,10 +11,10 @@ use kube::ResourceExt;
 
 use super::indexes::Indexes;
 
-/// What follows from the failure of a pod.
+/// The `podFailurePolicy` action for a failed pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// It counts.
+    /// The failure counts towards the backoff limit.
     Counts,
     /// It does not count.
     Ignored,

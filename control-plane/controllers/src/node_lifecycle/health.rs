@@ -14,10 +14,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 
 use crate::nodes;
 
-/// The conditions that a kubelet is to tell.
+/// The conditions that a kubelet reports.
 const TOLD: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-/// What was seen of a node.
+/// The last observed heartbeat of a node.
 #[derive(Clone, Debug)]
 pub struct Health {
     heard: Timestamp,
@@ -41,7 +41,7 @@ impl Health {
         }
     }
 
-    /// Looks at what there is of a node now.
+    /// Records the node's current status and Lease.
     pub fn see(&mut self, node: &Node, lease: Option<&Lease>, now: Timestamp) {
         let heartbeat = heartbeat(node);
         if heartbeat != self.heartbeat {
@@ -55,13 +55,13 @@ impl Health {
         }
     }
 
-    /// Whether a lease tells something that was not known.
+    /// Whether the Lease has a renewal that was not observed yet.
     #[must_use]
     pub fn is_news(&self, lease: &Lease) -> bool {
         renewed(Some(lease)) != self.renewed
     }
 
-    /// Whether the node has been silent for longer than it may.
+    /// Whether the grace period has passed without a heartbeat.
     #[must_use]
     pub fn is_lost(&self, grace: Duration, now: Timestamp) -> bool {
         let grace = SignedDuration::try_from(grace).unwrap_or(SignedDuration::MAX);
@@ -77,7 +77,7 @@ fn renewed(lease: Option<&Lease>) -> Option<MicroTime> {
     lease?.spec.as_ref()?.renew_time.clone()
 }
 
-/// The node with conditions that say that nothing is known; `None` if they do.
+/// The node with its conditions set to Unknown; `None` if they already are.
 #[must_use]
 pub fn unknown(node: &Node, now: Timestamp) -> Option<Node> {
     let mut changed = node.clone();

@@ -70,7 +70,7 @@ pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     (taints != known).then_some(taints)
 }
 
-/// The taints of a node that drive its pods away, for it is not ready or not heard; `None` if it has them.
+/// The node's taints with the `NoExecute` taint for not-ready or unreachable added; `None` if it has it.
 #[must_use]
 pub fn driving_away(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     let (key, other) = match nodes::ready(node)? {
@@ -87,7 +87,7 @@ pub fn driving_away(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     Some(taints)
 }
 
-/// The taints of a node without those that drive its pods away; `None` if it has none.
+/// The node's taints without those `NoExecute` taints; `None` if it has neither.
 #[must_use]
 pub fn letting_stay(node: &Node) -> Option<Vec<Taint>> {
     let known = nodes::taints(node);
@@ -96,7 +96,7 @@ pub fn letting_stay(node: &Node) -> Option<Vec<Taint>> {
     (taints.len() != known.len()).then_some(taints)
 }
 
-/// Whether pods are being driven away, for either reason.
+/// Whether the node has the not-ready or the unreachable `NoExecute` taint.
 #[must_use]
 pub fn is_driving_away(node: &Node) -> bool {
     let taints = nodes::taints(node);

@@ -10,16 +10,16 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use kube::ResourceExt;
 
-/// The numbers that users can set.
+/// The eviction rate settings.
 #[derive(Clone, Copy, Debug)]
 pub struct Rates {
     /// Nodes per second in a healthy zone.
     pub normal: f64,
-    /// Nodes per second in a large zone with many silent nodes.
+    /// Nodes per second in a large unhealthy zone.
     pub reduced: f64,
     /// A zone is large with more nodes than this.
     pub large: usize,
-    /// Which part of a zone may be silent before it counts as unhealthy.
+    /// The fraction of not-ready nodes at which a zone is unhealthy.
     pub threshold: f64,
 }
 
@@ -45,9 +45,9 @@ enum State {
 /// The nodes of a zone, by whether they are ready.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Count {
-    /// Those that are.
+    /// The number of ready nodes.
     pub ready: usize,
-    /// Those that are not.
+    /// The number of nodes that are not ready.
     pub not_ready: usize,
 }
 
@@ -81,7 +81,7 @@ pub fn of(node: &Node) -> String {
     format!("{region}/{zone}")
 }
 
-/// What each zone may still do.
+/// The eviction token bucket of each zone.
 #[derive(Debug, Default)]
 pub struct Zones {
     all: BTreeMap<String, Bucket>,
@@ -126,7 +126,7 @@ impl Zones {
         any_hope
     }
 
-    /// Takes the right to empty one node of a zone, if there is one.
+    /// Takes a token for evicting one node of a zone, if one is available.
     pub fn take(&mut self, zone: &str, now: Timestamp) -> bool {
         let Some(bucket) = self.all.get_mut(zone) else {
             return false;

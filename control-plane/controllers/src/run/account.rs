@@ -23,9 +23,9 @@ use serde_json::json;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// How long a token is asked for.
+/// The requested lifetime of a token.
 const LASTS: Duration = Duration::from_secs(3600);
-/// After this part of that time there is another one.
+/// The fraction of that lifetime after which the token is renewed.
 const RENEWED_AFTER: f64 = 0.8;
 const NAMESPACE: &str = "kube-system";
 

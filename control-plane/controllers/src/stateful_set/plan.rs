@@ -16,26 +16,26 @@ use super::pod;
 use crate::amount::{Round, amount};
 use crate::pods;
 
-/// One thing to do.
+/// One step of a StatefulSet reconcile.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// Create this pod and the claims that it has.
+    /// Create this pod and its PVCs.
     Create(Pod),
-    /// Delete it.
+    /// Delete this pod.
     Delete(Arc<Pod>),
-    /// Have it carry what belongs to its place.
+    /// Update the pod's identity labels and volumes.
     Correct(Pod),
-    /// Look after its claims.
+    /// Reconcile the pod's PVCs.
     Claims(Arc<Pod>),
 }
 
-/// A set, its pods, and the revisions that it comes from and goes to.
+/// A StatefulSet with its pods and its current and update revisions, as one reconcile sees them.
 #[derive(Debug)]
 pub struct Look<'a> {
     set: &'a StatefulSet,
     current: &'a ControllerRevision,
     update: &'a ControllerRevision,
-    /// By their numbers.
+    /// The pods with their ordinals, in order.
     pods: Vec<(i32, &'a Arc<Pod>)>,
     now: Timestamp,
 }

@@ -9,12 +9,12 @@ use crate::profile::Profile;
 use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 
-/// See the module. A copy can be told of changes to see what would be.
+/// The filters of all plugins, prepared for one pod. Preemption modifies a clone to simulate removing pods.
 pub(crate) struct Checks<'a> {
     pod: &'a Pod,
     world: &'a Snapshot,
     checks: Vec<(&'static str, Box<dyn Check<'a> + 'a>)>,
-    /// The only nodes that can do, and the plugins that say so.
+    /// The nodes that PreFilter restricted the pod to, and the plugins that did so.
     among: Option<(BTreeSet<&'a str>, BTreeSet<&'static str>)>,
 }
 
@@ -34,7 +34,7 @@ impl Clone for Checks<'_> {
 }
 
 impl<'a> Checks<'a> {
-    /// Asks the plugins what has to be checked.
+    /// Runs each plugin's PreFilter.
     pub(crate) fn prepare(
         profile: &'a Profile,
         pod: &'a Pod,
@@ -78,13 +78,13 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
-    /// The names of the only nodes that can do.
+    /// The names of the nodes that PreFilter restricted the pod to.
     pub(super) fn among(&self) -> Option<&BTreeSet<&'a str>> {
         self.among.as_ref().map(|(names, _)| names)
     }
 
-    /// Whether the pod can go to a node, even if those come that hope for it and are as important. Tells the
-    /// plugin that refuses and why.
+    /// Whether the pod fits on a node, also with the nominated pods of equal or higher priority on it. The error names
+    /// the rejecting plugin and its reason.
     pub(crate) fn fits(&self, host: &Host) -> Result<(), (&'static str, Refusal)> {
         let hoping = self.world.nominated.on(&host.node.name).iter();
         let before =
@@ -108,7 +108,7 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
-    /// Thinks of one more pod on a node.
+    /// Simulates adding a pod to a node.
     pub(crate) fn add(&mut self, pod: &Arc<Pod>, host: &mut Host) {
         host.add(pod.clone());
         for (_, check) in &mut self.checks {
@@ -116,7 +116,7 @@ impl<'a> Checks<'a> {
         }
     }
 
-    /// Thinks of one less.
+    /// Simulates removing a pod from a node.
     pub(crate) fn remove(&mut self, pod: &Pod, host: &mut Host) {
         host.remove(&pod.uid);
         for (_, check) in &mut self.checks {
@@ -124,7 +124,7 @@ impl<'a> Checks<'a> {
         }
     }
 
-    /// What is to be said after no node was found.
+    /// Builds the error for a cycle that found no feasible node.
     pub(super) fn unfit(&self, refused: Vec<Refused>) -> Unfit {
         let others = self.among.as_ref().map(|(_, plugins)| {
             let reason = format!("node(s) didn't satisfy plugin(s) {}", list(plugins));

@@ -6,31 +6,31 @@ use std::fmt;
 
 use crate::plugin::Refusal;
 
-/// A node that will not do.
+/// A node that a filter plugin rejected.
 #[derive(Clone, Debug)]
 pub struct Refused {
-    /// Its slot.
+    /// The node's slot in the snapshot.
     pub slot: usize,
-    /// Who says so.
+    /// The name of the rejecting plugin.
     pub plugin: &'static str,
-    /// Why.
+    /// The plugin's reasons.
     pub refusal: Refusal,
 }
 
-/// See the module. Its text is that of the pod's condition.
+/// Why no node is feasible for a pod. It displays as the message of the `PodScheduled` condition.
 #[derive(Clone, Debug, Default)]
 pub struct Unfit {
     /// How many nodes there are.
     nodes: usize,
-    /// What no node can change.
+    /// The PreFilter message that applies to all nodes.
     everywhere: String,
-    /// Nodes that were looked at.
+    /// The nodes that were evaluated and rejected.
     pub refused: Vec<Refused>,
-    /// Why the others were not.
+    /// The reason for the nodes that were not evaluated.
     unasked: Cow<'static, str>,
-    /// The plugins that have refused; something may help that these want to hear of.
+    /// The rejecting plugins; their queueing hints decide when the pod is retried.
     pub plugins: BTreeSet<&'static str>,
-    /// What came of making room.
+    /// The outcome of preemption (the PostFilter message).
     pub afterwards: String,
 }
 
@@ -40,7 +40,7 @@ impl Unfit {
         Self::default()
     }
 
-    /// A plugin says that no node will do.
+    /// A plugin's PreFilter rejected all nodes.
     pub(super) fn everywhere(nodes: usize, plugin: &'static str, refusal: &Refusal) -> Box<Self> {
         Box::new(Self {
             nodes,
@@ -50,7 +50,8 @@ impl Unfit {
         })
     }
 
-    /// Each node has been refused, or was not asked, by what these plugins said for this reason.
+    /// Each node was either rejected by a filter or, for the reason and by the plugins in `unasked`, excluded
+    /// beforehand.
     pub(super) fn after(
         nodes: usize,
         refused: Vec<Refused>,
@@ -70,7 +71,7 @@ impl Unfit {
         }
     }
 
-    /// Making room was thought of on these nodes and does not help there, nor anywhere else.
+    /// Preemption does not help on the nodes in `refused`, nor on any other.
     pub(crate) fn even_so(nodes: usize, refused: Vec<Refused>) -> Self {
         Self {
             nodes,

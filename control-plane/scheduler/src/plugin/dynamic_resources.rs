@@ -6,7 +6,7 @@ use crate::news::News;
 use crate::snapshot::Snapshot;
 use crate::view::Pod;
 
-/// See the module.
+/// Rejects pods that have ResourceClaims.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DynamicResources;
 

@@ -6,12 +6,12 @@ use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 
 const MIB: i64 = 1024 * 1024;
-/// Less is not worth a difference.
+/// Total image sizes below this all score 0.
 const LEAST: i64 = 23 * MIB;
-/// More makes none, for each image.
+/// The size, per image, at which the score is highest.
 const MOST: i64 = 1000 * MIB;
 
-/// See the module.
+/// Scores nodes by the size of the pod's images that they already have.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ImageLocality;
 

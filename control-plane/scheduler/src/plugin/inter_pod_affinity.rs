@@ -11,12 +11,12 @@ use crate::snapshot::{Host, Snapshot};
 use crate::view::affinity::{Family, Term};
 use crate::view::{Node, Pod};
 
-/// See the module.
+/// Filters and scores nodes by pod affinity and anti-affinity.
 #[derive(Clone, Debug)]
 pub struct InterPodAffinity {
-    /// How much a pod's need for others near it counts as their wish to be near it.
+    /// `hardPodAffinityWeight`: the score weight of existing pods' required affinity terms.
     pub hard_weight: i64,
-    /// Whether wishes of pods that have their nodes are left out, if the pod has none itself.
+    /// `ignorePreferredTermsOfExistingPods`: skips existing pods' preferred terms if the incoming pod has none.
     pub ignores_others: bool,
 }
 

@@ -5,13 +5,13 @@ use crate::news::News;
 use crate::snapshot::{Host, Snapshot};
 use crate::view::{Node, Pod, node_affinity};
 
-/// What is wanted for all pods of a profile, besides what they want themselves.
+/// `addedAffinity`: node affinity that applies to all pods of a profile, in addition to their own.
 pub(super) type AddedAffinity = node_affinity::NodeAffinity;
 
-/// See the module.
+/// Filters and scores nodes by `nodeSelector` and node affinity.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeAffinity {
-    /// For all pods.
+    /// The profile's `addedAffinity`.
     pub(super) added: AddedAffinity,
 }
 

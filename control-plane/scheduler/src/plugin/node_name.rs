@@ -5,7 +5,7 @@ use crate::news::News;
 use crate::snapshot::Snapshot;
 use crate::view::Pod;
 
-/// See the module.
+/// Restricts a pod to the node in its `spec.nodeName`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NodeName;
 

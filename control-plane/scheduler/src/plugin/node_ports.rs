@@ -6,7 +6,7 @@ use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 use crate::view::pod::Port;
 
-/// See the module.
+/// Rejects nodes with a conflicting host port.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NodePorts;
 

@@ -12,9 +12,9 @@ use crate::view::{Node, Pod, Resources};
 /// A resource by which nodes are ranked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ranked {
-    /// Its name.
+    /// The resource name, such as `cpu`.
     pub name: String,
-    /// How much it counts.
+    /// The resource's weight in the score.
     pub weight: i64,
 }
 
@@ -29,28 +29,28 @@ impl Ranked {
     }
 }
 
-/// Which nodes are better.
+/// The `scoringStrategy` of NodeResourcesFit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Strategy {
-    /// Emptier ones.
+    /// Prefers nodes with more free resources.
     #[default]
     LeastAllocated,
-    /// Fuller ones.
+    /// Prefers nodes with fewer free resources (bin packing).
     MostAllocated,
-    /// By a line through points: percentage used, and what that is worth (0 to [`BEST`]).
+    /// A piecewise linear function through points of utilization in percent and score (0 to [`BEST`]).
     RequestedToCapacityRatio(Vec<(i64, i64)>),
 }
 
-/// See the module.
+/// NodeResourcesFit: rejects nodes with insufficient resources, and scores the others by allocation.
 #[derive(Clone, Debug)]
 pub struct Fit {
-    /// Which nodes are better.
+    /// The scoring strategy.
     pub strategy: Strategy,
-    /// By which resources.
+    /// The resources that are scored, with their weights.
     pub ranked: Vec<Ranked>,
-    /// Resources with names of their own that are not looked at.
+    /// `ignoredResources`: extended resources that the filter skips.
     pub ignored: Vec<String>,
-    /// The same for all whose names begin so, up to the slash.
+    /// `ignoredResourceGroups`: name prefixes, up to the slash, of extended resources that the filter skips.
     pub ignored_groups: Vec<String>,
 }
 
@@ -253,7 +253,7 @@ pub(super) fn line(points: &[(i64, i64)], at: i64) -> i64 {
 struct Weighted {
     sum: i64,
     weights: i64,
-    /// The same without scores of nothing.
+    /// The sum of the weights of non-zero scores.
     weights_of_some: i64,
 }
 
@@ -280,7 +280,7 @@ impl Weighted {
 /// Ranks nodes by how evenly their resources are used, with the pod and compared to before.
 #[derive(Clone, Debug)]
 pub(super) struct Balanced {
-    /// Which resources.
+    /// The resources whose utilization is compared.
     pub(super) ranked: Vec<Ranked>,
 }
 

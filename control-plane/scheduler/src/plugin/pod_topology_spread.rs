@@ -20,12 +20,12 @@ use crate::view::{Labels, Node, Pod, selects};
 
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
-/// See the module.
+/// Filters and scores nodes by topology spread constraints.
 #[derive(Clone, Debug)]
 pub struct PodTopologySpread {
-    /// For pods without constraints of their own. Which pods are counted is found out for each.
+    /// The constraints for pods that have none. Their selector is derived for each pod.
     pub defaults: Vec<Constraint>,
-    /// Whether these are upstream's: then nodes count, too, that lack one of the labels.
+    /// Whether these are the system defaults, under which nodes that lack one of the topology labels count too.
     pub is_lenient: bool,
 }
 
@@ -99,7 +99,7 @@ impl Plugin for PodTopologySpread {
 }
 
 impl PodTopologySpread {
-    /// The conditions of a pod, or its wishes.
+    /// The pod's `DoNotSchedule` constraints if `hard`, else its `ScheduleAnyway` ones.
     fn rules<'a>(&'a self, pod: &'a Pod, world: &Snapshot, hard: bool) -> Vec<Rule<'a>> {
         let is_own = !pod.spread.is_empty();
         let constraints = if is_own { &pod.spread } else { &self.defaults };
@@ -131,7 +131,7 @@ impl PodTopologySpread {
 struct Rule<'a> {
     constraint: &'a Constraint,
     selector: Cow<'a, LabelSelector>,
-    /// Which node is in which part.
+    /// The topology domain of each node.
     column: Arc<Column>,
 }
 
@@ -163,7 +163,7 @@ impl Rule<'_> {
     }
 }
 
-/// Whether a node is in some part for each rule.
+/// Whether a node has the topology label of every constraint.
 fn is_in_all(rules: &[Rule<'_>], slot: usize) -> bool {
     rules.iter().all(|rule| rule.column.value(slot).is_some())
 }

@@ -21,16 +21,16 @@ use crate::view::{Node, Pod, selects};
 /// them last.
 const WORTH: [(i64, i64); 2] = [(0, BEST), (100, 0)];
 
-/// See the module.
+/// Filters and scores nodes by whether the pod's PVCs can be bound there.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VolumeBinding;
 
-/// What has to be done about volumes before a pod can go to its node.
+/// The volume bindings to make before a pod is bound to its node.
 #[derive(Clone, Debug, Default)]
 pub struct Bindings {
-    /// Claims that get volumes which are there.
+    /// PVCs matched with existing PVs.
     pub found: Vec<(Arc<Claim>, Arc<Volume>)>,
-    /// Claims for which volumes are to be made.
+    /// PVCs that need dynamic provisioning.
     pub made: Vec<Arc<Claim>>,
 }
 
@@ -46,7 +46,7 @@ impl Bindings {
 #[derive(Clone, Default)]
 struct Claims {
     bound: Vec<Arc<Claim>>,
-    /// Those that wait for the pod, the smallest first.
+    /// Unbound `WaitForFirstConsumer` PVCs, the smallest first.
     waiting: Vec<Arc<Claim>>,
 }
 

@@ -5,7 +5,7 @@ use crate::news::{News, Storage as Change};
 use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 
-/// See the module.
+/// Rejects nodes with a conflicting disk, and pods whose `ReadWriteOncePod` PVC is in use.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VolumeRestrictions;
 

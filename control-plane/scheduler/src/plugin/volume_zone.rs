@@ -22,7 +22,7 @@ const LABELS: [(&str, &str); 4] = [
     ),
 ];
 
-/// See the module.
+/// Rejects nodes outside the zone or region of the pod's PVs.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VolumeZone;
 

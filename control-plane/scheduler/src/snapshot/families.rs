@@ -10,16 +10,16 @@ use crate::view::affinity::Family;
 type Places = Vec<(usize, u32)>;
 type Counted = HashMap<Arc<Family>, Places>;
 
-/// See the module.
+/// Pod counts by family and node slot.
 #[derive(Debug, Default)]
 pub struct Families {
     by_namespace: HashMap<String, Counted>,
-    /// Those that want something of others, once more.
+    /// A second index of the families that have affinity or anti-affinity terms.
     wishing: Counted,
 }
 
 impl Families {
-    /// One more pod on a slot.
+    /// Counts one more pod of a family on a slot.
     pub(super) fn add(&mut self, family: &Arc<Family>, slot: usize) {
         if !self.by_namespace.contains_key(&family.namespace) {
             self.by_namespace
@@ -33,7 +33,7 @@ impl Families {
         }
     }
 
-    /// One less.
+    /// Counts one pod of a family less on a slot.
     pub(super) fn remove(&mut self, family: &Arc<Family>, slot: usize) {
         if let Some(counted) = self.by_namespace.get_mut(&family.namespace) {
             remove(counted, family, slot);
@@ -56,7 +56,7 @@ impl Families {
         self.by_namespace.get(namespace).into_iter().flat_map(each)
     }
 
-    /// Those that want something of others.
+    /// The families that have affinity or anti-affinity terms.
     pub fn wishing(&self) -> impl Iterator<Item = (&Family, &[(usize, u32)])> {
         each(&self.wishing)
     }

@@ -5,20 +5,21 @@ use std::sync::Arc;
 use crate::view::pod::Port;
 use crate::view::{Node, Pod, Resources};
 
-/// A node with what its pods take of it. A copy can be changed to see what would be.
+/// A node with its pods and their summed requests. Preemption modifies clones to simulate changes.
 #[derive(Clone, Debug)]
 pub struct Host {
-    /// Its place in the snapshot.
+    /// The node's slot in the snapshot.
     pub slot: usize,
-    /// The node itself.
+    /// The Node object's view.
     pub node: Arc<Node>,
-    /// Its pods.
+    /// The pods assigned to or assumed on the node.
     pub pods: Vec<Arc<Pod>>,
-    /// What they ask for.
+    /// The sum of their requests.
     pub requested: Resources,
-    /// Thousandths of a CPU and bytes of memory that they take, with usual amounts where they do not ask.
+    /// The sum of their requests in millicores and bytes of memory, with defaults for missing requests; used for
+    /// scoring.
     pub load: (i64, i64),
-    /// The ports that are taken.
+    /// The host ports in use.
     pub ports: Vec<Port>,
 }
 
@@ -36,7 +37,7 @@ impl Host {
         }
     }
 
-    /// One more pod.
+    /// Adds a pod to the node and its sums.
     pub fn add(&mut self, pod: Arc<Pod>) {
         let requests = &pod.requests;
         self.requested.add(&requests.total);
@@ -46,7 +47,7 @@ impl Host {
         self.pods.push(pod);
     }
 
-    /// One less.
+    /// Removes the pod with this UID from the node and its sums.
     pub fn remove(&mut self, uid: &str) {
         let Some(at) = self.pods.iter().position(|pod| *pod.uid == *uid) else {
             return;

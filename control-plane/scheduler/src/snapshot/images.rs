@@ -7,13 +7,13 @@ use crate::view::Node;
 /// An image, under one of its names.
 #[derive(Debug)]
 pub struct Image {
-    /// Its size in bytes, as the first node told it.
+    /// Its size in bytes, as the first node reported it.
     pub size: i64,
     /// The slots of the nodes that have it.
     pub slots: BTreeSet<usize>,
 }
 
-/// See the module.
+/// The images on all nodes, by name.
 #[derive(Debug, Default)]
 pub struct Images(HashMap<String, Image>);
 

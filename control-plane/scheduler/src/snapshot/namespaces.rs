@@ -6,17 +6,17 @@ use api::selector::LabelSelector;
 
 use crate::view::{Labels, selects};
 
-/// See the module.
+/// The labels of each namespace, by name.
 #[derive(Debug, Default)]
 pub struct Namespaces(HashMap<String, Labels>);
 
 impl Namespaces {
-    /// One is there, with these labels.
+    /// Adds or updates a namespace.
     pub fn set(&mut self, name: String, labels: Labels) {
         self.0.insert(name, labels);
     }
 
-    /// One is gone.
+    /// Removes a namespace's labels.
     pub fn remove(&mut self, name: &str) {
         self.0.remove(name);
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::view::Pod;
 
-/// See the module.
+/// The nominated pods, indexed by node and by UID.
 #[derive(Debug, Default)]
 pub struct Nominated {
     by_node: HashMap<String, Vec<Arc<Pod>>>,
@@ -13,7 +13,7 @@ pub struct Nominated {
 }
 
 impl Nominated {
-    /// A pod hopes for a node; for none if that is empty.
+    /// Nominates a pod for a node; an empty name clears the nomination.
     pub fn set(&mut self, pod: &Arc<Pod>, node: &str) {
         self.remove(&pod.uid);
         if !node.is_empty() {
@@ -25,7 +25,7 @@ impl Nominated {
         }
     }
 
-    /// A pod hopes no more.
+    /// Clears a pod's nomination.
     pub fn remove(&mut self, uid: &str) {
         let Some(node) = self.nodes.remove(uid) else {
             return;
@@ -38,13 +38,13 @@ impl Nominated {
         }
     }
 
-    /// The pods that hope for a node.
+    /// The pods nominated for a node.
     #[must_use]
     pub fn on(&self, node: &str) -> &[Arc<Pod>] {
         self.by_node.get(node).map_or(&[], Vec::as_slice)
     }
 
-    /// The node that a pod hopes for; empty for none.
+    /// The node that a pod is nominated for; empty for none.
     #[must_use]
     pub fn node(&self, uid: &str) -> &str {
         self.nodes.get(uid).map_or("", String::as_str)

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use crate::view::Pod;
 use crate::view::storage::{Claim, Class, Volume};
 
-/// Namespace and name.
+/// The namespace and name of a PVC.
 type Key = (String, String);
 
-/// See the module.
+/// The cached PVs, PVCs and StorageClasses, with assumed bindings.
 #[derive(Debug, Default)]
 pub struct Storage {
-    /// The claims.
+    /// The PVCs, by namespace and name.
     pub claims: HashMap<Key, Arc<Claim>>,
     /// The volumes, by name.
     pub volumes: BTreeMap<String, Arc<Volume>>,
@@ -20,14 +20,14 @@ pub struct Storage {
     pub classes: HashMap<String, Arc<Class>>,
     /// How many pods on nodes use a claim.
     used: HashMap<Key, u32>,
-    /// Volumes that have been given to claims, by name, with the claim's identity.
+    /// Assumed bindings: the PVC's UID, by PV name.
     given: HashMap<String, String>,
-    /// Nodes that have been chosen for claims, by the claim's identity.
+    /// Assumed selected nodes, by the PVC's UID.
     chosen: HashMap<String, String>,
 }
 
 impl Storage {
-    /// A claim.
+    /// Looks up a PVC.
     #[must_use]
     pub fn claim(&self, namespace: &str, name: &str) -> Option<&Arc<Claim>> {
         self.claims.get(&(namespace.to_owned(), name.to_owned()))
@@ -71,7 +71,7 @@ impl Storage {
             .or_else(|| self.chosen.get(&claim.uid).map(String::as_str))
     }
 
-    /// A volume is given to a claim, or is so no more.
+    /// Assumes a PV's binding to a PVC, or forgets it.
     pub fn give(&mut self, volume: &str, claim: Option<&Claim>) {
         match claim {
             Some(claim) => drop(self.given.insert(volume.to_owned(), claim.uid.clone())),
@@ -79,7 +79,7 @@ impl Storage {
         }
     }
 
-    /// A claim is wanted on a node, or is so no more.
+    /// Assumes a PVC's selected node, or forgets it.
     pub fn choose(&mut self, claim: &Claim, node: Option<&str>) {
         match node {
             Some(node) => drop(self.chosen.insert(claim.uid.clone(), node.to_owned())),

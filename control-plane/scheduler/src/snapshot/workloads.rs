@@ -12,13 +12,13 @@ use crate::view::{Pod, selects};
 pub struct Owner {
     /// `ReplicationController`, `ReplicaSet` or `StatefulSet`.
     pub kind: &'static str,
-    /// Its namespace.
+    /// The owner's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The owner's name.
     pub name: String,
 }
 
-/// See the module.
+/// The selectors of Services and of pod owners.
 #[derive(Debug, Default)]
 pub struct Workloads {
     /// By namespace and name; without those that select nothing.
@@ -53,7 +53,7 @@ impl Workloads {
         }
     }
 
-    /// Selects the pods that belong together with this one; everything if it stands alone.
+    /// The default spreading selector: the pods of the same Services and owner; everything if the pod has neither.
     #[must_use]
     pub fn kin(&self, pod: &Pod) -> LabelSelector {
         let family = &pod.family;

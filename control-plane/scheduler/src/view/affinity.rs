@@ -9,13 +9,13 @@ use k8s_openapi::api::core::v1::{Affinity, PodAffinityTerm};
 use super::{Labels, selector, selects, with_keys};
 use crate::snapshot::Namespaces;
 
-/// Selects pods, and says how near is near: on nodes with the same value of a label.
+/// A `PodAffinityTerm`: a pod selector and a topology key.
 #[derive(Clone, Debug)]
 pub struct Term {
     selector: LabelSelector,
     namespaces: BTreeSet<String>,
     namespace_selector: LabelSelector,
-    /// The key of that label.
+    /// The `topologyKey`: nodes with the same value of this label are one domain.
     pub topology: String,
 }
 
@@ -51,16 +51,16 @@ impl Term {
     }
 }
 
-/// All that a pod wants of others.
+/// A pod's affinity and anti-affinity terms.
 #[derive(Clone, Debug, Default)]
 pub struct Terms {
-    /// Pods that have to be near.
+    /// The required affinity terms.
     pub near: Vec<Term>,
-    /// Pods that must not be.
+    /// The required anti-affinity terms.
     pub apart: Vec<Term>,
-    /// Pods that should be near, by weight; with a negative one, should not.
+    /// The preferred terms with their weights, negative for anti-affinity.
     pub preferred: Vec<(Term, i64)>,
-    /// The same as written: equal texts are equal terms.
+    /// The terms as text, for cheap comparison: equal texts are equal terms.
     text: String,
 }
 
@@ -108,24 +108,23 @@ impl Terms {
         }
     }
 
-    /// Whether the pod wants nothing.
+    /// Whether the pod has no terms.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.near.is_empty() && self.apart.is_empty() && self.preferred.is_empty()
     }
 }
 
-/// Pods that are alike in all that rules about other pods can ask. Replicas are one family, and counted as
-/// one.
+/// The attributes of a pod that inter-pod plugins can match on. Replicas share one family, which is evaluated once.
 #[derive(Clone, Debug)]
 pub struct Family {
-    /// Their namespace.
+    /// The pods' namespace.
     pub namespace: String,
-    /// Their labels.
+    /// The pods' labels.
     pub labels: Labels,
     /// Whether they are being deleted.
     pub is_leaving: bool,
-    /// What they want of others.
+    /// The pods' affinity and anti-affinity terms.
     pub terms: Terms,
 }
 

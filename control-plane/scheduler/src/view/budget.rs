@@ -7,15 +7,15 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
 use super::{Pod, selector, selects};
 
-/// A budget.
+/// A PodDisruptionBudget.
 #[derive(Clone, Debug)]
 pub struct Budget {
     /// The namespace of it and its pods.
     pub namespace: String,
     selector: LabelSelector,
-    /// How many more pods may go now.
+    /// `status.disruptionsAllowed`.
     pub allowed: i64,
-    /// Pods that are counted as gone already.
+    /// The names in `status.disruptedPods`, which are already accounted for.
     gone: BTreeSet<String>,
 }
 

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{
 
 use super::{Labels, Node};
 
-/// All that has to be true of a node for one of several reasons to take it.
+/// A `NodeSelectorTerm`: requirements that must all hold.
 #[derive(Clone, Debug)]
 pub struct Term {
     labels: Vec<Requirement>,
@@ -98,7 +98,7 @@ fn requirement(written: &NodeSelectorRequirement) -> Option<Requirement> {
 pub struct Terms(Vec<Term>);
 
 impl Terms {
-    /// Reads them.
+    /// Parses the terms of a `NodeSelector`.
     #[must_use]
     pub fn read(selector: &NodeSelector) -> Self {
         Self(
@@ -117,14 +117,14 @@ impl Terms {
     }
 }
 
-/// What a pod wants of nodes.
+/// A pod's `nodeSelector` and node affinity.
 #[derive(Clone, Debug, Default)]
 pub struct NodeAffinity {
     /// Labels that the node has to have: `nodeSelector`.
     pub selector: Labels,
-    /// What else has to be true, if anything.
+    /// The required terms, if any.
     pub required: Option<Terms>,
-    /// What should be, by weight.
+    /// The preferred terms, with their weights.
     pub preferred: Vec<(Term, i64)>,
 }
 

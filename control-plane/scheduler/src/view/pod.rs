@@ -18,7 +18,7 @@ use super::volumes::{self, Claim, Disk};
 /// The name of the condition that tells whether a pod has a node.
 pub const SCHEDULED: &str = "PodScheduled";
 
-/// A port of a node that a pod takes.
+/// A host port that a pod uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Port {
     address: String,
@@ -37,12 +37,12 @@ impl Port {
     }
 }
 
-/// What the scheduler knows of a pod.
+/// The fields of a Pod that scheduling needs.
 #[derive(Clone, Debug)]
 pub struct Pod {
     /// Its name; the namespace is its family's.
     pub name: String,
-    /// Its identity.
+    /// `metadata.uid`.
     pub uid: Arc<str>,
     /// Its version, as events name it.
     pub resource_version: String,
@@ -52,43 +52,43 @@ pub struct Pod {
     pub family: Arc<Family>,
     /// Its node; empty if it has none yet.
     pub node: String,
-    /// The node that it hopes for; empty for none.
+    /// `status.nominatedNodeName`; empty for none.
     pub nominated: String,
-    /// Whether it has ended and takes nothing any more.
+    /// Whether the pod has terminated and holds no resources.
     pub is_over: bool,
-    /// Who looks for its node.
+    /// `spec.schedulerName`.
     pub scheduler: String,
-    /// Whose turn is first.
+    /// `spec.priority`.
     pub priority: i32,
-    /// Whether others may have to go for it.
+    /// Whether its `preemptionPolicy` allows preemption.
     pub preempts: bool,
-    /// Whether it is being deleted to make room for another.
+    /// Whether it is being deleted as a preemption victim.
     pub is_preempted: bool,
-    /// What it waits for before it wants a node.
+    /// The names of its scheduling gates.
     pub gates: Vec<String>,
     /// When it started to run.
     pub started: Option<Timestamp>,
     /// The condition [`SCHEDULED`].
     pub scheduled: Option<PodCondition>,
-    /// What it asks for.
+    /// Its resource requests.
     pub requests: Requests,
-    /// The node's ports that it takes.
+    /// Its host ports.
     pub ports: Vec<Port>,
-    /// The taints that it does not mind.
+    /// `spec.tolerations`.
     pub tolerations: Vec<Toleration>,
-    /// What it wants of nodes.
+    /// Its `nodeSelector` and node affinity.
     pub node_affinity: NodeAffinity,
-    /// How it wants to be spread with others.
+    /// Its topology spread constraints.
     pub spread: Vec<Constraint>,
     /// Its images, one for each use, with their tags.
     pub images: Vec<String>,
-    /// The claims it uses.
+    /// The PVCs it uses.
     pub claims: Vec<Claim>,
     /// The disks it names.
     pub disks: Vec<Disk>,
     /// Whether it wants devices by way of resource claims.
     pub wants_devices: bool,
-    /// Who made it.
+    /// The ownerReference of its controller.
     pub owner: Option<OwnerReference>,
 }
 
@@ -169,13 +169,13 @@ impl From<Written> for Pod {
 }
 
 impl Pod {
-    /// Its namespace.
+    /// The pod's namespace.
     #[must_use]
     pub fn namespace(&self) -> &str {
         &self.family.namespace
     }
 
-    /// The same pod on a node.
+    /// A copy of the pod, assigned to `node`.
     #[must_use]
     pub fn on(&self, node: &str) -> Self {
         Self {

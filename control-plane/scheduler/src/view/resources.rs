@@ -13,7 +13,7 @@ pub type Amounts = BTreeMap<String, Quantity>;
 pub struct Resources {
     /// Thousandths of a CPU.
     pub cpu: i64,
-    /// Bytes.
+    /// Bytes of memory.
     pub memory: i64,
     /// Bytes of ephemeral storage.
     pub storage: i64,
@@ -56,12 +56,12 @@ impl Resources {
         }
     }
 
-    /// Adds others.
+    /// Adds `more`, resource by resource.
     pub fn add(&mut self, more: &Self) {
         self.combine(more, i64::wrapping_add);
     }
 
-    /// Takes others away.
+    /// Subtracts `less`, resource by resource.
     pub fn take(&mut self, less: &Self) {
         self.combine(less, i64::wrapping_sub);
     }

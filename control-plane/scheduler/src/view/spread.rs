@@ -5,18 +5,18 @@ use k8s_openapi::api::core::v1::TopologySpreadConstraint;
 
 use super::{Labels, selector, with_keys};
 
-/// One rule of a pod.
+/// A topology spread constraint.
 #[derive(Clone, Debug)]
 pub struct Constraint {
-    /// By how many pods parts may differ.
+    /// `maxSkew`: by how many pods topology domains may differ.
     pub max_skew: i64,
-    /// The label whose values are the parts.
+    /// `topologyKey`: the node label whose values are the domains.
     pub topology: String,
-    /// Whether it is a condition, not just a wish.
+    /// Whether it is `DoNotSchedule` rather than `ScheduleAnyway`.
     pub is_hard: bool,
     /// Which pods are counted.
     pub selector: LabelSelector,
-    /// With fewer parts than these the emptiest counts as empty.
+    /// `minDomains`: with fewer domains, the global minimum counts as 0.
     pub min_domains: usize,
     /// Whether only nodes count that the pod's node affinity takes.
     pub honors_affinity: bool,

@@ -14,7 +14,7 @@ pub struct Claim {
 /// A disk that a pod names itself, and that cannot be used everywhere at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disk {
-    /// What it is.
+    /// The disk's type and ID.
     identity: String,
     /// Servers that know it; it is the same if they have one in common. Empty if there are none.
     servers: Vec<String>,

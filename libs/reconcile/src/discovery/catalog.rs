@@ -14,7 +14,7 @@ use super::string;
 pub struct Resource {
     /// Its group; empty for the core.
     pub group: String,
-    /// Its version.
+    /// The API version within the group, such as `v1`.
     pub version: String,
     /// Its name in paths, such as `pods`.
     pub plural: String,
@@ -22,7 +22,7 @@ pub struct Resource {
     pub kind: String,
     /// Whether its objects lie in namespaces.
     pub namespaced: bool,
-    /// What can be done with it.
+    /// The verbs it supports.
     pub verbs: BTreeSet<String>,
 }
 
@@ -40,7 +40,7 @@ impl Resource {
         }
     }
 
-    /// `v1` or `apps/v1`.
+    /// The `apiVersion` of its objects, such as `v1` or `apps/v1`.
     #[must_use]
     pub fn api_version(&self) -> String {
         if self.group.is_empty() {
@@ -62,7 +62,7 @@ impl Resource {
 pub struct Group {
     /// Its name; empty for the core.
     pub name: String,
-    /// Its versions.
+    /// The group's versions, the preferred one first.
     pub versions: Vec<String>,
 }
 

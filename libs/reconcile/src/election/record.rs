@@ -38,7 +38,7 @@ impl Observed {
     }
 }
 
-/// Who asks for which Lease.
+/// The candidate's identity and Lease parameters.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Terms<'a> {
     pub(super) name: &'a str,
@@ -47,14 +47,14 @@ pub(super) struct Terms<'a> {
     pub(super) lease_duration: Duration,
 }
 
-/// What is to be done to have the Lease.
+/// The request that acquires or renews the Lease, if any.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Decision {
-    /// Nothing: it is another's.
+    /// None: another candidate holds the Lease.
     Wait,
-    /// Create it.
+    /// Create this Lease object.
     Create(Value),
-    /// Replace it; the server refuses that if another was quicker.
+    /// Update the Lease to this; it conflicts if another candidate was first.
     Update(Value),
 }
 
@@ -100,7 +100,7 @@ pub(super) fn decide(
     Decision::Update(lease)
 }
 
-/// Makes a Lease nobody's, as upstream leaves it: it expires after a second.
+/// Clears the holder and sets the duration to one second, as client-go does on release.
 pub(super) fn give_up(lease: &mut Value, time: &str) {
     lease["spec"]["holderIdentity"] = "".into();
     lease["spec"]["leaseDurationSeconds"] = 1.into();

@@ -13,7 +13,7 @@ use crate::job::policy::{self, Failure};
 use crate::pods;
 use crate::replica_set::victims;
 
-/// How long new pods wait after the first failure, and at most.
+/// The initial and the maximum backoff for creating pods after failures.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 /// Pods that are made or deleted at the same time.
 const BURST: usize = 500;
@@ -27,7 +27,7 @@ pub struct Actions {
     pub delete: Vec<Arc<Pod>>,
     /// Whether deleted pods are to leave no trace in the numbers.
     pub is_uncounted: bool,
-    /// When to look again.
+    /// When to requeue the Job.
     pub next: Option<Duration>,
 }
 
@@ -145,7 +145,7 @@ impl Look<'_> {
         }
     }
 
-    /// How long new pods wait, by the failures since the last success.
+    /// The remaining backoff for new pods, from the failures since the last success.
     fn pause(&self) -> Option<Duration> {
         let ends = |phase: &str| {
             let ended = self.pods.iter().filter(move |it| pods::phase(it) == phase);
@@ -162,7 +162,7 @@ impl Look<'_> {
     }
 }
 
-/// How long to wait after so many failures; `None` if that time has passed.
+/// The remaining backoff after this many failures; `None` if it has passed.
 pub(super) fn pause(failures: i32, last: Timestamp, now: Timestamp) -> Option<Duration> {
     let times = u32::try_from(failures - 1).ok()?;
     let pause = BACKOFF

@@ -16,7 +16,7 @@ pub struct Verdict {
     pub is_success: bool,
     /// The reason, in one word.
     pub reason: String,
-    /// The same, for people.
+    /// The human-readable message of the condition.
     pub message: String,
 }
 

@@ -7,20 +7,20 @@ use crate::snapshot::{Column, Host, Snapshot};
 use crate::view::Pod;
 use crate::view::affinity::{Family, Term};
 
-/// See the module.
+/// The InterPodAffinity filter for one pod, with matching pods counted by topology domain.
 #[derive(Clone)]
 pub(super) struct Together<'a> {
     pod: &'a Pod,
     world: &'a Snapshot,
-    /// For each term, where pods are that all terms select.
+    /// For each affinity term, the pods that match all affinity terms.
     near: Vec<Tally>,
-    /// For each term, where pods are that it selects.
+    /// For each anti-affinity term, the pods that match it.
     apart: Vec<Tally>,
-    /// Where pods are that do not want this one near, by the label that says how near.
+    /// The existing pods whose anti-affinity matches this pod, by topology key.
     against: Vec<(String, Tally)>,
 }
 
-/// How many pods are in each part that a label tells apart.
+/// Pod counts by topology domain.
 #[derive(Clone)]
 struct Tally {
     column: Arc<Column>,
@@ -54,7 +54,7 @@ impl Tally {
 }
 
 impl<'a> Together<'a> {
-    /// Nothing if there is nothing to look at.
+    /// `None` if no term applies.
     pub(super) fn new(pod: &'a Pod, world: &'a Snapshot) -> Option<Self> {
         let terms = &pod.family.terms;
         let tallies = |terms: &[Term]| {
@@ -119,7 +119,7 @@ impl<'a> Together<'a> {
         &mut self.against[at].1
     }
 
-    /// Whether those are near that have to be. The first of pods that want to be together finds nobody.
+    /// Whether the required affinity is met. The first pod of a group with affinity to itself has no match yet.
     fn has_company(&self, host: &Host) -> bool {
         let is_placed = |tally: &Tally| tally.column.value(host.slot).is_some();
         if !self.near.iter().all(is_placed) {

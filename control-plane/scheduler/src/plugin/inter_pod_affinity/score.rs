@@ -8,10 +8,10 @@ use crate::plugin::BEST;
 use crate::snapshot::{Column, Host, Snapshot};
 use crate::view::Pod;
 
-/// What each part is worth that a label tells apart.
+/// The score of each topology domain, by topology key.
 type Worth = HashMap<String, (Arc<Column>, Vec<i64>)>;
 
-/// Scores nodes; nothing if nobody wishes anything.
+/// Scores nodes; `None` if no term applies.
 pub(super) fn score(
     of: &InterPodAffinity,
     pod: &Pod,

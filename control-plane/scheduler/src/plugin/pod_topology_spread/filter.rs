@@ -5,17 +5,17 @@ use crate::plugin::{Check, Refusal};
 use crate::snapshot::{Host, Snapshot};
 use crate::view::Pod;
 
-/// See the module.
+/// The PodTopologySpread filter for one pod.
 #[derive(Clone)]
 pub(super) struct Evenly<'a> {
     pod: &'a Pod,
     rules: Vec<(Rule<'a>, Parts)>,
 }
 
-/// The pods that count, by part.
+/// The numbers of matching pods, by topology domain.
 #[derive(Clone)]
 struct Parts {
-    /// Nothing for parts without a node that counts.
+    /// `None` for domains without an eligible node.
     counts: Vec<Option<i64>>,
     least: i64,
     /// 1 if the pod counts itself.
