@@ -22,7 +22,7 @@ const COMMON: &str = "io.k8s.api.core.v1.Pod";
 pub struct Words(HashMap<String, HashMap<String, String>>);
 
 impl Words {
-    /// Reads the table.
+    /// Decompresses and parses the embedded table.
     ///
     /// # Panics
     /// The table is not what the build script wrote.

@@ -28,9 +28,9 @@ pub struct Pings {
 /// A connection that is up, as far as is known.
 #[derive(Debug, Clone)]
 pub struct Connection {
-    /// For calls.
+    /// The gRPC channel for requests.
     pub channel: Channel,
-    /// Whose it is.
+    /// The endpoint that this connection goes to.
     pub target: Target,
     remote: String,
     local: String,

@@ -15,7 +15,7 @@ pub struct Pair {
     pub cert: PathBuf,
     /// The key's path.
     pub key: PathBuf,
-    /// The certificate.
+    /// The certificate, PEM-encoded.
     pub cert_pem: String,
     /// The key, PKCS #8.
     pub key_pem: String,
@@ -37,11 +37,11 @@ pub struct SigningKey {
 /// Everything that [`ensure`] sees to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pki {
-    /// The cluster's authority.
+    /// The cluster CA.
     pub ca: Pair,
     /// The authority of proxies that authenticate for the API server.
     pub front_proxy_ca: Pair,
-    /// The store's authority.
+    /// The etcd CA.
     pub store_ca: Pair,
     /// What the API server shows its clients.
     pub api_server: Pair,

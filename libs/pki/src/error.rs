@@ -9,26 +9,26 @@ pub enum PkiError {
     /// A file cannot be read.
     #[error("cannot read {}: {why}", .path.display())]
     Read {
-        /// Which.
+        /// The file that could not be read.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// A file or folder cannot be written.
     #[error("cannot write {}: {why}", .path.display())]
     Write {
-        /// Which.
+        /// The file that could not be written.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// A file of an authority does not hold what it should. It is never replaced: everything that
     /// it signed would be lost.
     #[error("{}: {why}", .path.display())]
     Malformed {
-        /// Which.
+        /// The malformed file.
         path: PathBuf,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
     /// Only one of an authority's certificate and key is there.
@@ -44,7 +44,7 @@ pub enum PkiError {
     Make {
         /// The name of the certificate or key.
         what: String,
-        /// Why.
+        /// The cause of the failure.
         why: String,
     },
 }

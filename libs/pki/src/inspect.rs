@@ -7,14 +7,14 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// A certificate's facts.
+/// The parsed fields of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CertificateInfo {
     pub(crate) common_name: String,
     pub(crate) organization: Option<String>,
-    /// Sorted.
+    /// DNS SANs, sorted.
     pub(crate) hosts: Vec<String>,
-    /// Sorted.
+    /// IP SANs, sorted.
     pub(crate) addresses: Vec<IpAddr>,
     pub(crate) is_authority: bool,
     from: SystemTime,

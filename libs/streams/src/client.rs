@@ -34,9 +34,9 @@ pub enum Error {
     /// The other side refuses.
     #[error("unable to upgrade connection: {text}")]
     Refused {
-        /// By this code.
+        /// The HTTP status of the response.
         code: StatusCode,
-        /// What it says.
+        /// The response body.
         text: String,
     },
 }
@@ -81,7 +81,7 @@ where
 pub struct Command {
     /// What it reads. Ended by `shutdown`, or by being dropped.
     pub stdin: Option<Writer>,
-    /// What it writes.
+    /// The command's standard output.
     pub stdout: Option<Reader>,
     /// What it complains about.
     pub stderr: Option<Reader>,
@@ -96,7 +96,7 @@ pub struct Command {
 pub struct Terminal(Writer);
 
 impl Terminal {
-    /// Tells its size.
+    /// Sends a new terminal size.
     ///
     /// # Errors
     /// The other side is gone.

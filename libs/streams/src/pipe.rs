@@ -112,7 +112,7 @@ impl std::fmt::Debug for Reader {
 }
 
 impl Reader {
-    /// Both ends.
+    /// Creates a reader and the inlet that feeds it.
     pub(crate) fn new() -> (Inlet, Self) {
         let (sender, pieces) = queue();
         let current = None;
@@ -148,9 +148,9 @@ impl AsyncRead for Reader {
 pub(crate) enum Item {
     /// Bytes of a stream.
     Data {
-        /// Whose.
+        /// The stream ID.
         stream: u32,
-        /// What.
+        /// The payload.
         bytes: Bytes,
         /// Given back once they are sent.
         _room: OwnedSemaphorePermit,
@@ -159,9 +159,9 @@ pub(crate) enum Item {
     End(u32),
     /// A whole frame, for connections that have others than the above.
     Frame {
-        /// It.
+        /// The bytes to send.
         bytes: Bytes,
-        /// As above.
+        /// The share of the byte budget, released on drop.
         _room: Option<OwnedSemaphorePermit>,
     },
     /// Nothing more comes at all.
@@ -261,9 +261,9 @@ impl Drop for Writer {
 /// Both directions of a stream.
 #[derive(Debug)]
 pub struct Duplex {
-    /// What comes.
+    /// The inbound half.
     pub reader: Reader,
-    /// What goes.
+    /// The outbound half.
     pub writer: Writer,
 }
 

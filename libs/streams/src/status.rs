@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// How a command has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
-    /// With this code.
+    /// The command exited with this code.
     Exited(i32),
     /// It could not be run, or nobody knows how it ended.
     Failed(String),

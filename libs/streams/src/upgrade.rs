@@ -26,7 +26,7 @@ pub(crate) const SPDY: &str = "SPDY/3.1";
 pub struct Refused {
     /// The code of the answer.
     pub code: StatusCode,
-    /// What it says.
+    /// The response body.
     pub text: String,
     /// Headers that it has, besides that for its type.
     headers: Vec<(HeaderName, String)>,
@@ -44,7 +44,7 @@ impl Refused {
         }
     }
 
-    /// The answer.
+    /// The HTTP response that rejects the upgrade.
     #[must_use]
     pub fn response(self) -> Response<Full<Bytes>> {
         let text = match self.text.as_str() {

@@ -37,14 +37,14 @@ const LINGER: Duration = Duration::from_secs(600);
 /// "Nothing more comes by the channel that follows."
 const CLOSE: u8 = 255;
 
-/// How messages look.
+/// The encoding of WebSocket messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Coding {
-    /// Bytes.
+    /// Binary messages.
     Plain,
     /// Bytes, and channels can be ended.
     PlainWithEnds,
-    /// Text.
+    /// Text messages in base64.
     Base64,
 }
 
@@ -233,7 +233,7 @@ pub struct Tunnel<T> {
 }
 
 impl<T> Tunnel<T> {
-    /// Through a WebSocket.
+    /// Wraps a WebSocket as a byte stream.
     pub(crate) fn new(socket: WebSocketStream<T>) -> Self {
         Self {
             socket,

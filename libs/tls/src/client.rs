@@ -25,11 +25,11 @@ pub enum Trust<'a> {
     Checked,
     /// Those whom these authorities vouch for (PEM), whatever the settings name.
     Those(&'a [u8]),
-    /// All.
+    /// Any server certificate, without verification.
     Anybody,
 }
 
-/// Makes connections.
+/// A TLS connector.
 #[derive(Clone)]
 pub struct Client {
     connector: TlsConnector,

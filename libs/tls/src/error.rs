@@ -9,17 +9,17 @@ pub enum Error {
     /// A file cannot be read.
     #[error("open {}: {}", .path.display(), words(.why))]
     Read {
-        /// Which.
+        /// The file that could not be read.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// A file cannot be written.
     #[error("open {}: {}", .path.display(), words(.why))]
     Write {
-        /// Which.
+        /// The file that could not be written.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// One of certificate and key is missing.
@@ -56,12 +56,12 @@ pub enum Error {
     /// A file does not hold what it should.
     #[error("{}: {why}", .path.display())]
     Malformed {
-        /// Which.
+        /// The malformed file.
         path: PathBuf,
-        /// Why.
+        /// A description of the problem.
         why: String,
     },
-    /// No such suite.
+    /// The cipher suite name is unknown.
     #[error("unexpected TLS cipher suite \"{0}\"")]
     Suite(String),
     /// A certificate made here would never be valid.

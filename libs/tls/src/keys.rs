@@ -14,7 +14,7 @@ use rustls::sign::CertifiedKey;
 use crate::files::{self, Stamp};
 use crate::{Error, signature};
 
-/// See the module.
+/// A certificate and its private key, reloaded when their files change.
 #[derive(Debug)]
 pub(crate) struct Keys {
     cert: PathBuf,
@@ -24,7 +24,7 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    /// Reads both files.
+    /// Loads the certificate and key files.
     pub(crate) fn open(
         cert: &Path,
         key: &Path,

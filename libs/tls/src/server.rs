@@ -27,7 +27,7 @@ const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 /// A connection to a client.
 pub type ServerStream<S> = tokio_rustls::server::TlsStream<S>;
 
-/// Takes connections.
+/// A TLS acceptor.
 #[derive(Clone)]
 pub struct Server {
     acceptor: TlsAcceptor,
@@ -41,7 +41,7 @@ impl std::fmt::Debug for Server {
 }
 
 impl Server {
-    /// Reads all files.
+    /// Creates the acceptor, loading the files that `settings` names.
     ///
     /// # Errors
     /// A file cannot be read or does not hold what it should, or rustls refuses the settings.

@@ -7,16 +7,16 @@ use crate::Suite;
 /// A version of TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Version {
-    /// 1.2.
+    /// TLS 1.2.
     Tls12,
-    /// 1.3.
+    /// TLS 1.3.
     Tls13,
 }
 
 /// Whose certificates pass, beyond being signed by the authority.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Allowed {
-    /// Everybody's.
+    /// Any name is allowed.
     #[default]
     All,
     /// Those of one of these common names.
@@ -25,16 +25,16 @@ pub enum Allowed {
     Hosts(Vec<String>),
 }
 
-/// See the module. Paths are empty where there is no such file.
+/// TLS settings for client or peer connections. Paths are empty where there is no such file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Settings {
     /// The certificate, shown as a server; as a client too, unless there is another for that.
     pub cert: PathBuf,
-    /// Its key.
+    /// The private key file of the certificate.
     pub key: PathBuf,
     /// The certificate shown as a client.
     pub client_cert: PathBuf,
-    /// Its key.
+    /// The private key file of the client certificate.
     pub client_key: PathBuf,
     /// The authorities that sign the certificates of others.
     pub trusted_ca: PathBuf,
@@ -42,7 +42,7 @@ pub struct Settings {
     pub client_cert_auth: bool,
     /// Certificates that do not count any more.
     pub crl: PathBuf,
-    /// Whose certificates pass.
+    /// The names that the remote side's certificate may have.
     pub allowed: Allowed,
     /// Whether a client's certificate need not name the address that it calls from.
     pub skip_client_san: bool,
@@ -52,7 +52,7 @@ pub struct Settings {
     pub suites: Vec<Suite>,
     /// The oldest version; 1.2 where none is asked for.
     pub min: Option<Version>,
-    /// The newest version.
+    /// The maximum TLS version.
     pub max: Option<Version>,
 }
 

@@ -136,7 +136,7 @@ impl Servers {
         }))
     }
 
-    /// Trusts everybody.
+    /// A verifier that accepts any server certificate.
     pub(crate) fn any(settings: &Settings, provider: &Arc<CryptoProvider>) -> Arc<Self> {
         Arc::new(Self {
             chains: Chains::Unchecked,

@@ -44,7 +44,7 @@ pub(crate) struct Reply {
 }
 
 impl Reply {
-    /// A mere code.
+    /// A reply with a response code and no records.
     pub(crate) fn of(code: ResponseCode) -> Self {
         Self {
             code,
@@ -58,7 +58,7 @@ impl Reply {
 /// A question, and whether signatures are wanted with the answer.
 type Question = (Query, bool);
 
-/// See the module.
+/// The caching forwarder for names outside the cluster domain.
 pub(crate) struct Forwarder {
     servers: Servers,
     /// The server that answered last is asked first.

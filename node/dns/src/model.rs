@@ -34,7 +34,7 @@ pub(crate) struct Slice {
 }
 
 impl Service {
-    /// Takes what counts.
+    /// Extracts the relevant fields of a Service.
     pub(crate) fn of(object: core::Service) -> Self {
         let spec = object.spec.unwrap_or_default();
         if spec.type_.as_deref() == Some("ExternalName") {
@@ -63,7 +63,7 @@ impl Service {
 }
 
 impl Slice {
-    /// Takes what counts.
+    /// Extracts the relevant fields of an EndpointSlice.
     pub(crate) fn of(object: discovery::EndpointSlice) -> Self {
         let label = object
             .metadata

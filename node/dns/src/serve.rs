@@ -33,7 +33,7 @@ pub(crate) struct Ports {
     pub(crate) tcp: u16,
 }
 
-/// Listens and answers.
+/// Binds the sockets and starts serving queries.
 pub(crate) async fn start(
     listen: SocketAddr,
     source: Arc<Source>,
@@ -51,7 +51,7 @@ pub(crate) async fn start(
     Ok((server, ports))
 }
 
-/// What answers.
+/// Resolves queries from the zone or through the forwarder.
 pub(crate) struct Handler {
     source: Arc<Source>,
     forwarder: Arc<Forwarder>,

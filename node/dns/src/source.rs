@@ -15,7 +15,7 @@ use crate::model::{Service, Slice};
 use crate::publish;
 use crate::zone::Zone;
 
-/// See the module.
+/// The zone, and the informer state that it is built from.
 pub(crate) struct Source {
     pub(crate) zone: RwLock<Zone>,
     /// What this server has published was changed.
@@ -26,7 +26,7 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// An empty one.
+    /// Creates a source with an empty zone.
     pub(crate) fn new(zone: &str, server: IpAddr) -> Result<Self, ProtoError> {
         Ok(Self {
             zone: RwLock::new(Zone::new(zone, server)?),

@@ -41,7 +41,7 @@ pub(crate) struct Zone {
     namespaces: BTreeSet<String>,
     /// Whose address it is.
     reverse: BTreeMap<IpAddr, BTreeSet<Key>>,
-    /// Counts changes.
+    /// The SOA serial, incremented on changes.
     serial: u32,
 }
 
@@ -328,7 +328,7 @@ impl Zone {
     }
 }
 
-/// Changes.
+/// Zone updates.
 impl Zone {
     /// A Service is there, is other than before, or is gone.
     pub(crate) fn set_service(&mut self, key: &Key, service: Option<Arc<Service>>) {

@@ -22,12 +22,12 @@ pub use http::get as http;
 pub struct Outcome {
     /// Whether it went well.
     pub good: bool,
-    /// What was said.
+    /// The handler's output or error message.
     pub text: String,
 }
 
 impl Outcome {
-    /// It went well.
+    /// A successful outcome.
     #[must_use]
     pub fn good(text: impl Into<String>) -> Self {
         Self {
@@ -36,7 +36,7 @@ impl Outcome {
         }
     }
 
-    /// It did not.
+    /// A failed outcome.
     #[must_use]
     pub fn bad(text: impl Into<String>) -> Self {
         Self {
@@ -70,7 +70,7 @@ pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, limit: Duration) -> 
     }
 }
 
-/// Whether somebody listens.
+/// The TCP socket probe: succeeds if the connection is accepted.
 pub async fn tcp(host: &str, port: u16, limit: Duration) -> Outcome {
     match tokio::time::timeout(limit, TcpStream::connect((host, port))).await {
         Ok(Ok(_)) => Outcome::good(""),

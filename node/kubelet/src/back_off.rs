@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-/// The first pause.
+/// The initial backoff.
 pub const FIRST: Duration = Duration::from_secs(10);
 
 /// The pauses of what fails, by any key.
@@ -67,7 +67,7 @@ impl BackOffs {
             .insert(key.to_owned(), Entry { pause, since: now });
     }
 
-    /// Forgets `key`.
+    /// Resets the backoff of `key`.
     pub fn forget(&mut self, key: &str) {
         self.entries.remove(key);
     }

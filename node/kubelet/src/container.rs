@@ -32,9 +32,9 @@ pub struct Parts<'a> {
     pub image: String,
     /// Whom the image runs as.
     pub user: &'a ImageUser,
-    /// Its variables.
+    /// The resolved environment variables.
     pub variables: &'a Variables,
-    /// What is mounted.
+    /// The container's mounts.
     pub mounts: Vec<cri::Mount>,
     /// The id of the container whose processes it sees.
     pub target: Option<&'a str>,
@@ -44,7 +44,7 @@ pub struct Parts<'a> {
     pub filtered: bool,
 }
 
-/// The container.
+/// Builds the CRI config of a container.
 #[must_use]
 pub fn config(pod: &Pod, member: &Member<'_>, parts: Parts<'_>) -> cri::ContainerConfig {
     let container = &member.container;

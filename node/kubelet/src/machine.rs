@@ -19,18 +19,18 @@ const SPARED_MEMORY: i64 = 100 << 20;
 /// The part of the disk that they do not get, as a divisor.
 const SPARED_DISK: i64 = 10;
 
-/// See the module.
+/// The node's resources and system info.
 #[derive(Clone, Debug)]
 pub struct Machine {
-    /// All there is.
+    /// The node's total resources.
     pub capacity: List,
-    /// What pods get.
+    /// The resources available to pods.
     pub allocatable: List,
     /// Memory in bytes.
     pub memory: i64,
     /// Its addresses, the preferred one first.
     pub ips: Vec<String>,
-    /// What it is.
+    /// The Node's `status.nodeInfo`.
     pub info: NodeSystemInfo,
 }
 

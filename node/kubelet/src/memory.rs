@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::back_off::BackOffs;
 
-/// See the module.
+/// The state that a pod worker keeps between syncs.
 #[derive(Clone, Debug)]
 pub struct Memory {
     /// The pauses of containers.
@@ -43,12 +43,12 @@ impl Memory {
 pub struct Failure {
     /// A word, as in `ErrImagePull`.
     pub reason: String,
-    /// The story.
+    /// The human-readable details.
     pub message: String,
 }
 
 impl Failure {
-    /// Both as one.
+    /// Creates a failure from a reason and a message.
     #[must_use]
     pub fn new(reason: &str, message: impl Into<String>) -> Self {
         Self {

@@ -24,7 +24,7 @@ pub(crate) use lease::renew;
 
 /// Images that the status names; upstream has as many.
 const IMAGES: usize = 50;
-/// Names of each.
+/// The maximum number of names reported per image.
 const NAMES: usize = 5;
 /// The pause before a node that is not ready is looked at again.
 const SOON: Duration = Duration::from_millis(500);

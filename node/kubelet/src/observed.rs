@@ -5,16 +5,16 @@ use proto::cri::{
     ContainerState, ContainerStatus, NamespaceMode, PodSandboxState, PodSandboxStatus,
 };
 
-/// See the module.
+/// A pod's sandboxes and containers, as reported by the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Observed {
     /// The pod as the runtime has it; more than one after the first has died.
     pub sandboxes: Vec<PodSandboxStatus>,
-    /// Its containers.
+    /// The pod's containers, including exited instances.
     pub containers: Vec<Found>,
 }
 
-/// A container.
+/// One container instance in the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Found {
     /// The id of the sandbox that it is in.
@@ -62,7 +62,7 @@ impl Observed {
         }
     }
 
-    /// Whether anything runs.
+    /// Whether a sandbox is ready or a container is running.
     #[must_use]
     pub fn is_alive(&self) -> bool {
         self.sandboxes.iter().any(is_ready) || self.containers.iter().any(Found::is_running)
@@ -84,7 +84,7 @@ impl Found {
         metadata.map_or(0, |metadata| metadata.attempt)
     }
 
-    /// Whether it runs.
+    /// Whether the container is running.
     #[must_use]
     pub fn is_running(&self) -> bool {
         self.status.state() == ContainerState::ContainerRunning
@@ -102,7 +102,7 @@ impl Found {
         self.has_exited() && self.status.exit_code == 0
     }
 
-    /// When it ended.
+    /// The container's exit time.
     #[must_use]
     pub fn finished_at(&self) -> Timestamp {
         time(self.status.finished_at).unwrap_or(Timestamp::UNIX_EPOCH)

@@ -26,7 +26,7 @@ use crate::{resources, restart};
 /// What is to be done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// In this order.
+    /// The actions to execute, in order.
     pub steps: Vec<Step>,
     /// When to look again though nothing has happened.
     pub wake: Option<Timestamp>,
@@ -42,11 +42,11 @@ pub enum Step {
         /// How many there were before.
         attempt: u32,
     },
-    /// Ends a container.
+    /// Stops a container.
     Kill {
-        /// Its id.
+        /// The container ID.
         id: String,
-        /// Its name.
+        /// The container name.
         name: String,
         /// Why, as events say it.
         message: String,
@@ -55,7 +55,7 @@ pub enum Step {
     },
     /// Makes a container and starts it.
     Start {
-        /// Its name.
+        /// The container name.
         name: String,
         /// How many there were before.
         attempt: u32,
@@ -64,16 +64,16 @@ pub enum Step {
     },
     /// Gives a running container other resources.
     Resize {
-        /// Its id.
+        /// The container ID.
         id: String,
-        /// Its name.
+        /// The container name.
         name: String,
     },
     /// Tells that a container waits before it starts again.
     Wait {
-        /// Its name.
+        /// The container name.
         name: String,
-        /// The whole pause.
+        /// The full backoff duration.
         pause: Duration,
     },
 }
@@ -85,7 +85,7 @@ pub enum Cause {
     Startup,
     /// Its liveness probe has failed.
     Liveness,
-    /// Anything else.
+    /// Any other cause.
     Other,
 }
 

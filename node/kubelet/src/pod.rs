@@ -20,7 +20,7 @@ pub enum Kind {
 /// A container of a pod.
 #[derive(Clone, Debug)]
 pub struct Member<'a> {
-    /// Its part.
+    /// The container's role in the pod.
     pub kind: Kind,
     /// As the pod has it.
     pub container: Cow<'a, Container>,
@@ -43,15 +43,15 @@ impl Member<'_> {
 
 /// What is asked of pods again and again.
 pub trait PodExt {
-    /// Its unique id.
+    /// The pod's UID.
     fn uid(&self) -> &str;
-    /// Its namespace.
+    /// The pod's namespace.
     fn namespace(&self) -> &str;
-    /// Its name.
+    /// The pod's name.
     fn name(&self) -> &str;
     /// Its specification; every pod that the server gives has one.
     fn spec(&self) -> &PodSpec;
-    /// Its status.
+    /// The pod's status.
     fn status(&self) -> &PodStatus;
     /// `name_namespace(uid)`, as upstream's texts name pods.
     fn full_name(&self) -> String;
@@ -69,11 +69,11 @@ pub trait PodExt {
     fn regulars(&self) -> impl DoubleEndedIterator<Item = Member<'_>>;
     /// Containers to look into it.
     fn ephemerals(&self) -> impl DoubleEndedIterator<Item = Member<'_>>;
-    /// All of them.
+    /// All init, regular and ephemeral containers.
     fn members(&self) -> impl Iterator<Item = Member<'_>> {
         self.inits().chain(self.regulars()).chain(self.ephemerals())
     }
-    /// One of them.
+    /// The container with this name.
     fn member(&self, name: &str) -> Option<Member<'_>> {
         self.members().find(|member| member.container.name == name)
     }

@@ -7,9 +7,9 @@ use k8s_openapi::api::core::v1::Pod;
 /// The pods that this node runs, with the status that the kubelet knows, which is at least as new as what
 /// the API server has. Containers are found by the ids in it.
 pub trait Pods: Send + Sync + 'static {
-    /// All of them.
+    /// Returns all pods of this node.
     fn all(&self) -> Vec<Arc<Pod>>;
 
-    /// One of them.
+    /// Returns the pod with this namespace and name.
     fn get(&self, namespace: &str, name: &str) -> Option<Arc<Pod>>;
 }

@@ -14,9 +14,9 @@ use crate::{cgroup, dns, hosts, security};
 
 /// The labels by which pods are found at the runtime.
 pub const NAME: &str = "io.kubernetes.pod.name";
-/// See [`NAME`].
+/// The CRI label that holds the pod's namespace.
 pub const NAMESPACE: &str = "io.kubernetes.pod.namespace";
-/// See [`NAME`].
+/// The CRI label that holds the pod's UID.
 pub const UID: &str = "io.kubernetes.pod.uid";
 
 /// The labels that say which pod something belongs to.

@@ -67,7 +67,7 @@ pub struct Settings {
     pub config: serde_json::Value,
 }
 
-/// What answers need.
+/// The state shared by request handlers.
 struct Server {
     node: String,
     pods: Arc<dyn Pods>,

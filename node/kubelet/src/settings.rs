@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Taint;
 
 use crate::thresholds::Thresholds;
 
-/// See the module. [`Settings::new`] gives upstream's defaults.
+/// The kubelet's configuration. [`Settings::new`] returns the Kubernetes defaults.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The name of the node's object.

@@ -18,7 +18,7 @@ use crate::pressure::Pressures;
 use crate::settings::Settings;
 use crate::table::Table;
 
-/// See the module.
+/// The clients, caches and settings shared by all pod workers.
 pub(crate) struct Shared {
     /// What the kubelet was told.
     pub(crate) settings: Settings,
@@ -34,7 +34,7 @@ pub(crate) struct Shared {
     pub(crate) pressures: Pressures,
     /// The node's own resolver.
     pub(crate) resolver: DnsConfig,
-    /// Takes events.
+    /// The event recorder.
     pub(crate) events: Recorder,
     /// Finds and pulls images.
     pub(crate) images: Images,
@@ -42,7 +42,7 @@ pub(crate) struct Shared {
     pub(crate) config_maps: Objects<ConfigMap>,
     /// Secrets that pods name.
     pub(crate) secrets: Objects<Secret>,
-    /// All services.
+    /// The informer cache of all Services.
     pub(crate) services: Store<Service>,
     /// The pods of this node.
     pub(crate) table: Arc<Table>,

@@ -27,7 +27,7 @@ pub struct Facts<'a> {
     pub previous: &'a PodStatus,
     /// What the runtime says.
     pub observed: &'a Observed,
-    /// What is remembered.
+    /// The pod worker's state.
     pub memory: &'a Memory,
     /// The name of the runtime, which stands before ids.
     pub runtime: &'a str,
@@ -37,11 +37,11 @@ pub struct Facts<'a> {
     pub ended: Option<&'a Failure>,
     /// Nothing of it will start again.
     pub is_over: bool,
-    /// The time.
+    /// The current time.
     pub now: Timestamp,
 }
 
-/// The status.
+/// Computes the pod's status.
 #[must_use]
 pub fn status(facts: &Facts<'_>) -> PodStatus {
     let (pod, previous) = (facts.pod, facts.previous);

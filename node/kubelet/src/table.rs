@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use crate::pod::PodExt;
 use crate::pods::Pods;
 
-/// See the module. Pods are found by their ids.
+/// This node's pods and their latest statuses, by UID.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     entries: RwLock<BTreeMap<String, Entry>>,
@@ -21,7 +21,7 @@ struct Entry {
     pod: Arc<Pod>,
     /// The status that the server had.
     server: Option<PodStatus>,
-    /// Counts the statuses.
+    /// Incremented with each new status.
     version: u64,
     /// The last version that the server has.
     written: watch::Sender<u64>,

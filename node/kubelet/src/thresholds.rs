@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-/// How much of one thing.
+/// An eviction threshold: the minimum amount of a resource that must stay available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Least {
-    /// So much.
+    /// An absolute quantity.
     Amount(i64),
-    /// So many hundredths of all there is.
+    /// A percentage of capacity.
     Percent(i64),
 }
 
 impl Least {
-    /// How much that is.
+    /// The threshold as a quantity, for a capacity of `all`.
     #[must_use]
     pub fn of(self, all: i64) -> i64 {
         match self {
@@ -36,7 +36,7 @@ impl Least {
     }
 }
 
-/// See the module. Below these, nothing new is taken in, and pods are evicted.
+/// The hard eviction thresholds. Below them, new pods are rejected and running ones evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Thresholds {
     /// `memory.available`, in bytes.

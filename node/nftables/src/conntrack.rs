@@ -21,16 +21,16 @@ const ORIGINAL: u16 = 1;
 /// `CTA_TUPLE_REPLY`
 const REPLY: u16 = 2;
 
-/// A connection.
+/// A conntrack entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flow {
     /// The number of its protocol.
     pub protocol: u8,
-    /// Who began it.
+    /// The source of the original direction.
     pub client: SocketAddr,
     /// Where the client sends to.
     pub destination: SocketAddr,
-    /// Who answers.
+    /// The source of the reply direction.
     pub server: SocketAddr,
     /// By what the kernel knows it.
     original: Vec<u8>,

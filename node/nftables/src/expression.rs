@@ -32,7 +32,7 @@ impl Register {
 pub enum Verdict {
     /// It goes on; chains of later priorities still see it.
     Accept,
-    /// It is gone.
+    /// Drops the packet.
     Drop,
     /// Back to the rule behind the jump; at the end of a base chain its policy.
     Return,
@@ -45,7 +45,7 @@ pub enum Verdict {
 /// A set of the table, or one of the rule's own that lives and dies with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetUse {
-    /// By its name.
+    /// A named set.
     Named(String),
     /// With its elements. Its name does not matter.
     Inline(Box<Set>, Vec<Element>),
@@ -66,9 +66,9 @@ impl From<String> for SetUse {
 /// A header of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Header {
-    /// IP.
+    /// The network (IP) header.
     Network = 1,
-    /// TCP, UDP, SCTP.
+    /// The transport header: TCP, UDP or SCTP.
     Transport = 2,
 }
 
@@ -81,7 +81,7 @@ pub enum MetaKey {
     InputInterface = 6,
     /// The name of the interface it leaves by.
     OutputInterface = 7,
-    /// The family.
+    /// The packet's protocol family.
     Family = 15,
     /// The protocol above IP.
     Protocol = 16,
@@ -90,11 +90,11 @@ pub enum MetaKey {
 /// Keys of `ct` (`enum nft_ct_keys`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CtKey {
-    /// Its state.
+    /// `ct state`
     State = 0,
-    /// Its status.
+    /// `ct status`
     Status = 2,
-    /// Its mark.
+    /// `ct mark`
     Mark = 3,
     /// The port it goes to.
     DestinationPort = 12,
@@ -107,9 +107,9 @@ pub enum CtKey {
 /// Which address the routing tables are asked about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FibKey {
-    /// The source.
+    /// The source address.
     Source = 1,
-    /// The destination.
+    /// The destination address.
     Destination = 2,
 }
 
@@ -150,11 +150,11 @@ pub enum Change {
     Add = 0,
     /// Adds one, or begins its time anew.
     Update = 1,
-    /// Removes it.
+    /// Removes the element.
     Delete = 2,
 }
 
-/// One step.
+/// One expression of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(
     missing_docs,

@@ -14,7 +14,7 @@ const DUMP: u16 = 0x300;
 pub struct FilterChain {
     /// The table that contains it.
     pub table: Table,
-    /// Its name.
+    /// The chain's name.
     pub name: String,
     /// The hook it is attached to.
     pub hook: Hook,

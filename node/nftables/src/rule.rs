@@ -16,7 +16,7 @@ pub struct Rule {
     pub(crate) comment: String,
 }
 
-/// What is asked.
+/// Matches.
 impl Rule {
     /// A rule that holds for each packet.
     #[must_use]
@@ -105,7 +105,7 @@ impl Rule {
         self.within(destination(network.is_ipv6()), network, Comparison::Equal)
     }
 
-    /// It goes elsewhere.
+    /// Matches packets whose destination is outside `network`.
     #[must_use]
     pub fn not_to(self, network: &Prefix) -> Self {
         self.within(
@@ -149,7 +149,7 @@ impl Rule {
         self.lookup(fields, set.into(), Found::Required)
     }
 
-    /// They are not.
+    /// Matches packets whose `fields` are not in `set`.
     #[must_use]
     pub fn is_not_in(self, fields: &[Field], set: impl Into<SetUse>) -> Self {
         self.lookup(fields, set.into(), Found::Forbidden)
@@ -180,7 +180,7 @@ impl Rule {
     }
 }
 
-/// What happens.
+/// Actions.
 impl Rule {
     /// The map of verdicts decides; packets that are not in it go on.
     #[must_use]
@@ -188,7 +188,7 @@ impl Rule {
         self.lookup(fields, map.into(), Found::Verdict)
     }
 
-    /// Counts.
+    /// Adds a packet and byte counter.
     #[must_use]
     pub fn count(self) -> Self {
         self.step(Expression::Counter)
@@ -234,13 +234,13 @@ impl Rule {
         self.step(Expression::Verdict(verdict))
     }
 
-    /// It goes on.
+    /// Accepts the packet.
     #[must_use]
     pub fn accept(self) -> Self {
         self.then(Verdict::Accept)
     }
 
-    /// It is dropped.
+    /// Drops the packet.
     #[must_use]
     pub fn drop(self) -> Self {
         self.then(Verdict::Drop)

@@ -31,7 +31,7 @@ pub enum Error {
     Refused {
         /// What the change is about, by kind, name and table.
         object: String,
-        /// Why.
+        /// The kernel's error code.
         source: Errno,
     },
     /// The kernel told neither success nor failure.

@@ -10,9 +10,9 @@ use crate::{Data, Type, Value};
 pub enum Family {
     /// Of both versions of IP.
     Inet = 1,
-    /// Of IPv4.
+    /// The `ip` (IPv4) family.
     Ip = 2,
-    /// Of IPv6.
+    /// The `ip6` (IPv6) family.
     Ip6 = 10,
 }
 
@@ -21,7 +21,7 @@ pub enum Family {
 pub struct Table {
     /// What packets it sees.
     pub family: Family,
-    /// Its name.
+    /// The table's name.
     pub name: String,
 }
 
@@ -47,7 +47,7 @@ pub enum Hook {
     Forward = 2,
     /// Those of this host's programs.
     Output = 3,
-    /// All that leave.
+    /// All outgoing packets, after routing.
     Postrouting = 4,
 }
 

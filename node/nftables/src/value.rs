@@ -34,7 +34,7 @@ impl Value {
         Self(bytes)
     }
 
-    /// The bytes.
+    /// The value's raw bytes.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.0

@@ -37,7 +37,7 @@ pub(crate) struct Endpoint {
 }
 
 impl Slice {
-    /// Takes what counts.
+    /// Extracts the relevant fields of an EndpointSlice.
     pub(crate) fn of(object: discovery::EndpointSlice) -> Self {
         let label = object
             .metadata

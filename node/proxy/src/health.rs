@@ -24,7 +24,7 @@ use crate::source::ServiceInputs;
 
 const WEIGHT: HeaderName = HeaderName::from_static("x-load-balancing-endpoint-weight");
 
-/// See the module.
+/// The health check servers, one per `healthCheckNodePort`.
 pub(crate) struct Health {
     ports: watch::Sender<BTreeMap<u16, Arc<Answer>>>,
     written: Arc<AtomicBool>,

@@ -28,7 +28,7 @@ pub(crate) struct Settings {
     pub(crate) place: NodeTopology,
     /// Where pods have their addresses. Who comes from elsewhere is masqueraded.
     pub(crate) pods: Vec<Prefix>,
-    /// Masquerade also pods.
+    /// Masquerade traffic from pods as well.
     pub(crate) masquerade_all: bool,
     /// The addresses of this node that have node ports; all but the loopback if empty.
     pub(crate) node_ports_at: Vec<Prefix>,

@@ -6,7 +6,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1 as core;
 use nftables::Prefix;
 
-/// See the module. Services without addresses of their own have no ports here: nothing is to be done for them.
+/// The relevant fields of a Service. Services without addresses of their own have no ports here: nothing is to be done
+/// for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Service {
     pub(crate) ports: Vec<Port>,

@@ -18,14 +18,14 @@ use crate::service::Service;
 const OURS: &str = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless";
 const ZONE: &str = "topology.kubernetes.io/zone";
 
-/// See the module.
+/// The informers' state, and the Services that changed since the last sync.
 #[derive(Default)]
 pub(crate) struct Source {
     services: Store<Service>,
     slices: Store<Slice>,
     nodes: Store<Option<String>>,
     known: Mutex<SourceState>,
-    /// Something has changed.
+    /// Notified on every change.
     pub(crate) changed: Notify,
 }
 

@@ -26,7 +26,7 @@ pub(crate) enum Tree {
 }
 
 impl Tree {
-    /// Of this machine.
+    /// Detects this host's cgroup hierarchies.
     pub(crate) fn find() -> io::Result<Self> {
         Self::read(sys::mount::table()?)
             .ok_or_else(|| io::Error::other("no cgroup file system is mounted"))

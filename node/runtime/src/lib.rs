@@ -93,7 +93,7 @@ pub enum Error {
     /// The socket cannot be listened on.
     #[error("failed to listen on {path}: {source}")]
     Listen {
-        /// The socket.
+        /// The socket's path.
         path: PathBuf,
         /// What came of it.
         source: io::Error,

@@ -89,7 +89,7 @@ pub struct Pod {
 /// A port of the host that leads to one of a pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Port {
-    /// What it speaks.
+    /// The port's transport protocol.
     pub protocol: Protocol,
     /// The port in the pod.
     pub container_port: u16,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// A container.
+/// The fully resolved spec of a container.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Spec {
     /// Directories of control groups to join, one for each hierarchy.
@@ -48,7 +48,7 @@ pub(crate) struct Mount {
     pub(crate) read_only: bool,
 }
 
-/// What is mounted.
+/// The source of a mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Source {
     /// A file or directory of the host, with all that is mounted below.
@@ -57,7 +57,7 @@ pub(crate) enum Source {
         propagation: Propagation,
         /// Everything below becomes read-only too.
         recursive_read_only: bool,
-        /// Device files work.
+        /// Whether device nodes are usable (no `nodev`).
         devices: bool,
     },
     /// The files of an image, which nobody can change.
@@ -72,7 +72,7 @@ pub(crate) enum Source {
         options: String,
         /// Programs can be run from it.
         exec: bool,
-        /// Device files work.
+        /// Whether device nodes are usable (no `nodev`).
         devices: bool,
     },
     /// The control groups of the container.

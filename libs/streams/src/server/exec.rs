@@ -19,7 +19,7 @@ use crate::websocket::{self, Channels, Coding};
 /// How long a client may take to open its streams.
 const STREAM_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Within SPDY.
+/// Protocol versions supported over SPDY.
 const PROTOCOLS: [&str; 5] = [
     "v5.channel.k8s.io",
     "v4.channel.k8s.io",
@@ -28,7 +28,7 @@ const PROTOCOLS: [&str; 5] = [
     "channel.k8s.io",
 ];
 
-/// Within WebSockets.
+/// Subprotocols supported over WebSocket.
 const SUBPROTOCOLS: [&str; 6] = [
     "",
     "channel.k8s.io",
@@ -43,7 +43,7 @@ const SUBPROTOCOLS: [&str; 6] = [
 pub struct Wanted {
     /// What the command reads.
     pub stdin: bool,
-    /// What it writes.
+    /// Whether stdout is streamed.
     pub stdout: bool,
     /// What it complains about; never with a terminal.
     pub stderr: bool,

@@ -13,7 +13,7 @@ use crate::spdy::{Connection, Role, Stream};
 use crate::upgrade::{self, Taken};
 use crate::websocket::{self, Channels, Coding};
 
-/// Within SPDY.
+/// The protocol name over SPDY.
 const PROTOCOL: &str = "portforward.k8s.io";
 /// Within WebSockets: the old way, where the ports are known before.
 const SUBPROTOCOLS: [&str; 3] = ["", "v4.channel.k8s.io", "v4.base64.channel.k8s.io"];
@@ -21,7 +21,7 @@ const SUBPROTOCOLS: [&str; 3] = ["", "v4.channel.k8s.io", "v4.base64.channel.k8s
 /// A connection to a port.
 #[derive(Debug)]
 pub struct Forward {
-    /// Which port.
+    /// The target port in the pod.
     pub port: u16,
     /// What comes and goes.
     pub data: Duplex,

@@ -42,15 +42,15 @@ pub(crate) enum Role {
 /// A stream that the other side has opened.
 #[derive(Debug)]
 pub(crate) struct Stream {
-    /// Its number.
+    /// The stream ID.
     pub(crate) id: u32,
     /// What it is for.
     pub(crate) headers: Headers,
-    /// Its bytes.
+    /// The stream's data, in both directions.
     pub(crate) io: Duplex,
 }
 
-/// See the module. Dropping it ends the connection once what was written is sent.
+/// A multiplexed SPDY connection. Dropping it ends the connection once what was written is sent.
 pub(crate) struct Connection {
     shared: Arc<Shared>,
     opened: mpsc::Receiver<Stream>,

@@ -35,11 +35,11 @@ const WINDOW_UPDATE: u16 = 9;
 pub(super) enum Status {
     /// Its number is wrong.
     Protocol = 1,
-    /// Nobody wants it.
+    /// `REFUSED_STREAM`: the receiver does not accept the stream.
     Refused = 3,
 }
 
-/// What comes.
+/// A decoded incoming frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
     /// A new stream.
@@ -171,7 +171,7 @@ fn control(kind: u16, flags: u8, length: usize, into: &mut BytesMut) {
     into.put_uint(length as u64, 3);
 }
 
-/// A new stream.
+/// Encodes a `SYN_STREAM` frame, which opens a stream.
 pub(super) fn open(stream: u32, headers: &[(&str, &str)], deflater: &mut Deflater) -> Bytes {
     let mut block = BytesMut::new();
     deflater.write(headers, &mut block);

@@ -14,13 +14,13 @@ const CAPACITY: NonZeroUsize = NonZeroUsize::new(9984).expect("it is not zero");
 /// How long at most, in seconds, as kubeadm configures CoreDNS.
 const MAX_TTL: u32 = 30;
 
-/// See the module.
+/// An LRU cache of upstream responses, which expire by TTL.
 pub(super) struct Cache(LruCache<Question, Entry>);
 
 struct Entry {
     reply: Reply,
     since: Instant,
-    /// In seconds.
+    /// The TTL, in seconds.
     time: u32,
 }
 

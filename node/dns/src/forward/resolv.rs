@@ -12,7 +12,7 @@ const MAX_SERVERS: usize = 3;
 /// How often the file is looked at.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
-/// See the module.
+/// The upstream name servers listed in a `resolv.conf` file.
 pub(crate) struct Servers {
     file: PathBuf,
     own: Vec<IpAddr>,

@@ -14,7 +14,7 @@ use super::ignored;
 use crate::settings::Settings;
 use crate::thresholds::Thresholds;
 
-/// See the module.
+/// The implemented fields of a `KubeletConfiguration`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct File {
@@ -80,7 +80,7 @@ struct X509 {
 }
 
 impl File {
-    /// Reads one.
+    /// Reads and parses a config file.
     ///
     /// # Errors
     ///

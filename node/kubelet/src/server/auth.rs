@@ -32,7 +32,7 @@ const ALLOWED: Duration = Duration::from_secs(300);
 /// How long a refusal holds.
 const REFUSED: Duration = Duration::from_secs(30);
 
-/// Who asks.
+/// An authenticated user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct User {
     name: String,
@@ -49,7 +49,7 @@ struct Wish {
     subresource: &'static str,
 }
 
-/// See the module.
+/// The delegating authenticator and authorizer, with their caches.
 pub(super) struct Auth {
     client: Client,
     node: String,

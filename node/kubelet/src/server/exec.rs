@@ -50,7 +50,7 @@ pub(super) fn first(query: &str, name: &str) -> Option<String> {
     found.map(|(_, value)| value.into_owned())
 }
 
-/// Runs a command.
+/// Handles `/exec`: runs a command in a container.
 pub(super) async fn exec(
     server: &Server,
     target: &Target,

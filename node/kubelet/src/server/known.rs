@@ -57,7 +57,7 @@ pub(super) async fn running(server: &Server) -> Result<Response, Reply> {
     Ok(list(&pods.into_values().collect::<Vec<Pod>>()))
 }
 
-/// The settings.
+/// Handles `/configz`: returns the kubelet's settings.
 pub(super) fn config(server: &Server) -> Response {
     answer(&json!({"kubeletconfig": server.config}))
 }

@@ -31,7 +31,7 @@ use options::Options;
 /// Pieces of a log that wait for a client.
 const WAITING: usize = 4;
 
-/// Shows a log.
+/// Handles `/containerLogs`: streams a container's log.
 pub(super) async fn answer(
     server: &Server,
     target: &Target,

@@ -11,7 +11,7 @@ use http_body::Frame;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 
-/// What answers hold.
+/// The response body type.
 pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
 pub(super) type Response = http::Response<Body>;
 
@@ -100,12 +100,12 @@ fn plain(text: String) -> Response {
     response
 }
 
-/// A text.
+/// A plain text response.
 pub(super) fn text(text: impl Into<String>) -> Response {
     plain(text.into())
 }
 
-/// A document.
+/// A JSON response.
 pub(super) fn json(value: &impl serde::Serialize) -> Response {
     let bytes = serde_json::to_vec(value).expect("map keys are strings");
     typed("application/json", full(bytes))

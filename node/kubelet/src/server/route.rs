@@ -14,7 +14,7 @@ pub(super) struct Target {
     pub(super) container: String,
 }
 
-/// See the module.
+/// An endpoint of the kubelet API, with its path parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Route<'a> {
     Healthz,

@@ -107,7 +107,7 @@ pub(super) fn own(server: &Server) -> Response {
     metrics(own::write(&server.node, &pods, server.figures.started))
 }
 
-/// Metrics of probes.
+/// Handles `/metrics/probes`.
 pub(super) fn probes(server: &Server) -> Response {
     metrics(own::started(server.figures.started))
 }

@@ -6,7 +6,7 @@ use super::{Facts, has_started, is_once};
 use crate::pod::{Kind, PodExt};
 use crate::restart;
 
-/// How containers are.
+/// The number of containers in each state.
 #[derive(Default)]
 struct Count {
     waiting: usize,

@@ -28,7 +28,7 @@ const PRIVATE: u32 = 0o600;
 pub struct File {
     /// What is in it.
     pub data: Vec<u8>,
-    /// Its permissions.
+    /// The file's permission bits.
     pub mode: u32,
     /// Its owner, if not root.
     pub user: Option<u32>,

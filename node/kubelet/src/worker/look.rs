@@ -20,7 +20,7 @@ use crate::sandbox::UID;
 const MESSAGE: u64 = 4096;
 /// The most that is taken of a log for want of one, in bytes and lines.
 const LOG: u64 = 2048;
-/// See [`LOG`].
+/// The maximum number of log lines in a termination message; see [`LOG`].
 const LINES: usize = 80;
 
 impl Worker {

@@ -10,12 +10,12 @@ use super::digest::Digest;
 /// Why an image is not there.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The disk failed.
+    /// A file operation failed.
     #[error("failed to {what} {path}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
-        /// With which file.
+        /// The file's path.
         path: PathBuf,
         /// What came of it.
         source: io::Error,
@@ -36,7 +36,7 @@ pub enum Error {
     Archive {
         /// Where it was read.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         why: String,
     },
     /// What describes an image cannot be used.
@@ -47,7 +47,7 @@ pub enum Error {
     Pull {
         /// The complete reference.
         reference: String,
-        /// Why not.
+        /// The cause of the failure.
         source: Box<Error>,
     },
     /// No registry knows a reference.
@@ -55,7 +55,7 @@ pub enum Error {
     Resolve {
         /// The complete reference.
         reference: String,
-        /// Why not.
+        /// The cause of the failure.
         source: Box<Error>,
     },
     /// A registry does not have it.
@@ -75,7 +75,7 @@ pub enum Error {
     /// Content is not what its digest says.
     #[error("unexpected commit digest {actual}, expected {expected}: failed precondition")]
     Digest {
-        /// What it is.
+        /// The digest of the received content.
         actual: String,
         /// What it should be.
         expected: String,
@@ -85,7 +85,7 @@ pub enum Error {
     Layer {
         /// Its digest when unpacked.
         digest: String,
-        /// Why not.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }

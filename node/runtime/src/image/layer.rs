@@ -58,7 +58,7 @@ impl Layer {
         fit::fits(&implied, below)
     }
 
-    /// What overlayfs gets.
+    /// The directory to use as an overlayfs lower directory.
     pub(crate) fn path(&self) -> PathBuf {
         self.directory.join("fs")
     }

@@ -24,7 +24,7 @@ pub struct Service {
 }
 
 impl Service {
-    /// Serves these.
+    /// Creates the service on top of an image store.
     #[must_use]
     pub fn new(images: Images) -> Self {
         Self { images }

@@ -27,7 +27,7 @@ use super::{Error, Image};
 /// The least size of the reserve, which is otherwise twice the size of the table.
 const RESERVE_MIN: u64 = 64 << 10;
 
-/// See the [module](self).
+/// The on-disk image store, with a cached copy of its table.
 #[derive(Debug)]
 pub(crate) struct Store {
     root: PathBuf,

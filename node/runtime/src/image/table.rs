@@ -17,7 +17,7 @@ use super::reference::{Reference, Version};
 /// shorter ones.
 const SHORTEST: usize = 12;
 
-/// See the [module](self).
+/// The contents of `images.json`: all images and layers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Table {
     /// By the digest of the archive that they were unpacked from.

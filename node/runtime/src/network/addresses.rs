@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::range::next;
 use super::{Error, Port};
 
-/// See the [module](self).
+/// The pod IP allocator and its state file.
 #[derive(Debug)]
 pub(crate) struct Addresses {
     path: PathBuf,

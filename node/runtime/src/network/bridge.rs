@@ -29,7 +29,7 @@ const BRIDGE_RULES: [&str; 2] = [
     "/proc/sys/net/bridge/bridge-nf-call-ip6tables",
 ];
 
-/// See the [module](self).
+/// The built-in bridge network.
 #[derive(Debug)]
 pub(super) struct Bridge {
     name: String,

@@ -26,7 +26,7 @@ const STATUS_SINCE: &str = "1.1.0";
 /// How old an answer to `STATUS` may be before plugins are asked again.
 const STATUS_TTL: Duration = Duration::from_secs(5);
 
-/// See the [module](self).
+/// The CNI network: runs plugins and records pod attachments.
 #[derive(Debug)]
 pub(super) struct Cni {
     configuration: PathBuf,

@@ -37,12 +37,12 @@ pub enum Error {
     /// An interface vanished while it was set up.
     #[error("interface {0} no longer exists")]
     Gone(String),
-    /// The kernel refuses.
+    /// An operation on a network interface failed.
     #[error("failed to {what} {name}: {source}")]
     Interface {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
-        /// With what.
+        /// The object of the operation, such as an interface.
         name: String,
         /// What came of it.
         source: io::Error,
@@ -50,9 +50,9 @@ pub enum Error {
     /// The disk or a setting of the kernel failed.
     #[error("failed to {what} {path}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
-        /// With which file.
+        /// The file's path.
         path: PathBuf,
         /// What came of it.
         source: io::Error,

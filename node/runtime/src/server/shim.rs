@@ -25,7 +25,7 @@ pub(crate) enum Error {
     /// It is gone, or never was.
     #[error("pod's shim is not responding: {0}")]
     Gone(#[from] io::Error),
-    /// It could not.
+    /// The shim reported a failure.
     #[error("{0}")]
     Refused(String),
 }

@@ -25,7 +25,7 @@ pub(super) struct Listener {
 /// Words, each with the name of their stream.
 type Chunks = Vec<(&'static str, Vec<u8>)>;
 
-/// See the module.
+/// The clients attached to a container, and the output buffered for the first one.
 #[derive(Debug)]
 pub(super) struct AttachedClients {
     /// Nothing once the program has ended.
@@ -35,7 +35,7 @@ pub(super) struct AttachedClients {
 }
 
 impl Listener {
-    /// Whether it listens.
+    /// Writes output to this client; returns whether it is still reading.
     async fn deliver(&self, bytes: &[u8], name: &str) -> bool {
         let stream = match name {
             "stdout" => &self.output,

@@ -36,7 +36,7 @@ pub(super) struct RunningContainer {
     pub(super) input: RefCell<Option<Rc<Stream>>>,
     pub(super) stdin_once: bool,
     log: RefCell<Option<Log>>,
-    /// Who is attached.
+    /// The clients attached to its streams.
     pub(super) attached: AttachedClients,
 }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 
 const SIZE: NonZeroUsize = NonZeroUsize::new(4096).expect("the size is not zero");
 
-/// See the module.
+/// An LRU cache whose entries expire.
 pub(super) struct Cache<K: Eq + Hash, V>(Mutex<LruCache<K, (Instant, V)>>);
 
 impl<K: Eq + Hash, V> Default for Cache<K, V> {

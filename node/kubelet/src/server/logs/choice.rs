@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use super::line::Line;
 use super::options::Options;
 
-/// See the module.
+/// Filters and formats log lines according to the request's options.
 pub(super) struct Choice {
     since: Timestamp,
     stream: Option<&'static str>,

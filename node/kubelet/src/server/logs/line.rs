@@ -6,7 +6,7 @@
 
 use jiff::Timestamp;
 
-/// See the module.
+/// A parsed CRI log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Line<'a> {
     pub(super) time: Timestamp,

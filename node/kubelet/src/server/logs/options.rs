@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use super::super::exec::first;
 use super::super::reply::Reply;
 
-/// See the module.
+/// The `PodLogOptions` of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Options {
     pub(super) follow: bool,
@@ -14,14 +14,14 @@ pub(super) struct Options {
     pub(super) timestamps: bool,
     /// So many lines, from the end.
     pub(super) tail: Option<u64>,
-    /// So many bytes.
+    /// `limitBytes`: the maximum size of the response.
     pub(super) limit: Option<u64>,
     pub(super) since: Since,
     /// `stdout` or `stderr`; both if nothing.
     pub(super) stream: Option<&'static str>,
 }
 
-/// From when on.
+/// The start time: `sinceSeconds` or `sinceTime`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Since {
     #[default]
@@ -46,7 +46,7 @@ impl Since {
 }
 
 impl Options {
-    /// Reads them.
+    /// Parses and validates the options in a query string.
     pub(super) fn read(query: &str) -> Result<Self, Reply> {
         let undecodable = || Reply::bad(r#"{"message": "Unable to decode query."}"#);
         let invalid = || {

@@ -20,7 +20,7 @@ pub(super) struct Events {
     pub(super) is_closed: bool,
 }
 
-/// See the module.
+/// An inotify watch on one log file.
 pub(super) struct Watch {
     queue: AsyncFd<OwnedFd>,
     name: Vec<u8>,

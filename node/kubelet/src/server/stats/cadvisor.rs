@@ -96,7 +96,7 @@ const NETWORKS: [Traffic; 4] = [
     ),
 ];
 
-/// Writes them.
+/// Renders the metrics in the Prometheus text format.
 pub(super) fn write(node: &Node, pods: &[Pod]) -> String {
     let mut text = Text::default();
     for (name, kind, help, value) in CONTAINERS {

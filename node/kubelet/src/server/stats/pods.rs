@@ -15,7 +15,7 @@ use super::super::container::{bare, statuses};
 use super::super::reply::told;
 use super::node::Disk;
 
-/// A pod's figures.
+/// The stats of a pod.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pod {
     pub(super) namespace: String,
@@ -30,7 +30,7 @@ pub(super) struct Pod {
     pub(super) containers: Vec<Container>,
 }
 
-/// A container's.
+/// The stats of a container.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Container {
     pub(super) id: String,

@@ -14,7 +14,7 @@ pub(super) enum Kind {
 pub(super) struct Text(String);
 
 impl Text {
-    /// Begins a family.
+    /// Starts a metric family.
     pub(super) fn family(&mut self, name: &str, kind: Kind, help: &str) -> Family<'_> {
         let kind = match kind {
             Kind::Counter => "counter",
@@ -27,7 +27,7 @@ impl Text {
         }
     }
 
-    /// All of it.
+    /// Returns the rendered text.
     pub(super) fn finish(self) -> String {
         self.0
     }

@@ -20,7 +20,7 @@ use super::below::{LowerLayers, copy};
 const LINKS: usize = 40;
 const HANDLE: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
-/// See the [module](self).
+/// A layer's directory, with path resolution that cannot escape it.
 pub(super) struct Tree {
     root: Rc<OwnedFd>,
     /// The last directory that something was put into, as most of what follows goes there as well.

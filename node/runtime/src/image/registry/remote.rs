@@ -33,7 +33,7 @@ const MANIFESTS: &str = "application/vnd.docker.distribution.manifest.v2+json, \
     application/vnd.docker.distribution.manifest.list.v2+json, \
     application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, */*";
 
-/// See the [module](self).
+/// A client for one repository at one registry endpoint.
 pub(super) struct Remote {
     client: Client,
     /// `https://host/v2/repository`
