@@ -18,7 +18,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-pub(super) use self::atom::Place;
+pub(super) use self::atom::SchemaNode;
 pub(super) use self::compare::Comparison;
 pub(super) use self::errors::Errors;
 pub(super) use self::validate::Duplicates;
@@ -42,12 +42,17 @@ impl<'a> Typed<'a> {
         duplicates: Duplicates,
     ) -> Result<Self, Errors> {
         let mut errors = Errors::default();
-        validate::validate(Place::root(schema, id), &value, duplicates, &mut errors);
+        validate::validate(
+            SchemaNode::root(schema, id),
+            &value,
+            duplicates,
+            &mut errors,
+        );
         errors.or(Self { schema, id, value })
     }
 
-    fn place(&self) -> Place<'a> {
-        Place::root(self.schema, self.id)
+    fn node(&self) -> SchemaNode<'a> {
+        SchemaNode::root(self.schema, self.id)
     }
 
     /// The same type with another tree.
@@ -61,48 +66,35 @@ impl<'a> Typed<'a> {
     /// The fields that the tree sets: scalars, items of lists, lists and objects that are taken as a whole.
     pub(super) fn to_set(&self) -> Result<FieldSet, Errors> {
         let mut errors = Errors::default();
-        let node = to_set::to_set(self.place(), &self.value, &mut errors);
-        errors.or(node.set)
+        let subtree = to_set::to_set(self.node(), &self.value, &mut errors);
+        errors.or(subtree.set)
     }
 
     /// What the other tree adds, changes and takes away.
     pub(super) fn compare(&self, other: &Self) -> Result<Comparison, Errors> {
         let mut errors = Errors::default();
-        let made = compare::compare(
-            self.place(),
-            Some(&self.value),
-            Some(&other.value),
-            &mut errors,
-        );
-        errors.or(made.into())
+        let comparison = compare::compare(self.node(), &self.value, &other.value, &mut errors);
+        errors.or(comparison)
     }
 
-    /// This tree with all that the other one sets.
-    pub(super) fn merge(&self, other: &Self) -> Result<Self, Errors> {
-        let mut errors = Errors::default();
-        let merged = merge::merge(
-            self.place(),
-            Some(&self.value),
-            Some(&other.value),
-            &mut errors,
-        );
-        errors.or(self.with(merged.unwrap_or_default()))
+    /// Returns this object with everything that `applied` sets.
+    pub(super) fn merge(&self, applied: &Self) -> Self {
+        self.with(merge::merge(self.node(), &self.value, &applied.value))
     }
 
     /// The tree without these fields.
     pub(super) fn remove(&self, fields: &FieldSet) -> Self {
-        self.with(remove::remove(self.place(), &self.value, fields))
+        self.with(remove::remove(self.node(), &self.value, fields))
     }
 
     /// The set with all fields of objects that have others of the set below them.
     pub(super) fn with_named_fields(&self, set: &FieldSet) -> FieldSet {
-        to_set::with_named_fields(self.place(), set)
+        to_set::with_named_fields(self.node(), set)
     }
 
-    /// The set as it is by this schema, if lists or objects were not taken as a whole when it was made; none if it
-    /// is the same.
-    pub(super) fn reconcile(&self, set: &FieldSet) -> Result<Option<FieldSet>, Errors> {
-        reconcile::reconcile(self.place(), set)
+    /// Adapts a stored field set to this schema, in which maps or lists may have become atomic.
+    pub(super) fn reconcile(&self, set: &FieldSet) -> FieldSet {
+        reconcile::reconcile(self.node(), set)
     }
 }
 

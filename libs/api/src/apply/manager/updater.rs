@@ -95,10 +95,7 @@ impl<'a> Updater<'a> {
             version: version(),
         };
         let mut owners = self.reconcile(&live, &managed.owners)?;
-        let merged = live
-            .typed
-            .merge(applied)
-            .map_err(|errors| format!("failed to merge config: {errors}"))?;
+        let merged = live.typed.merge(applied);
         let set = applied
             .to_set()
             .map_err(|errors| format!("failed to get field set: {errors}"))?
@@ -310,11 +307,7 @@ impl<'a> Updater<'a> {
             let Some(live) = self.convert(live, &old.version)? else {
                 continue;
             };
-            let set = live
-                .typed
-                .reconcile(&old.set)
-                .map_err(|errors| format!("errors reconciling field set with schema: {errors}"))?;
-            let set = set.unwrap_or_else(|| old.set.clone());
+            let set = live.typed.reconcile(&old.set);
             reconciled.insert(id.clone(), Owned { set, ..old.clone() });
         }
         Ok(reconciled)

@@ -6,7 +6,7 @@ use crate::schema::{Field, ListKind, Schema, Shape, Type, TypeId};
 
 /// A place in the schema.
 #[derive(Clone, Copy)]
-pub(in crate::apply) struct Place<'a> {
+pub(in crate::apply) struct SchemaNode<'a> {
     schema: &'a Schema,
     of: Of<'a>,
     /// Unknown fields stay, by a word of an object around this place.
@@ -48,7 +48,7 @@ pub(super) enum Scalar {
 #[derive(Clone, Copy)]
 pub(super) struct ListAtom<'a> {
     pub(super) kind: &'a ListKind,
-    pub(super) item: Place<'a>,
+    pub(super) item: SchemaNode<'a>,
 }
 
 #[derive(Clone, Copy)]
@@ -56,8 +56,8 @@ pub(super) struct MapAtom<'a> {
     /// The type of an object with named fields.
     of: Option<&'a Type>,
     /// The place of values whose names are not those of fields.
-    pub(super) others: Place<'a>,
-    place: Place<'a>,
+    pub(super) others: SchemaNode<'a>,
+    node: SchemaNode<'a>,
     /// Taken as a whole.
     pub(super) atomic: bool,
 }
@@ -69,7 +69,7 @@ const GRANULAR: [(&str, &str); 1] = [("io.k8s.api.core.v1.PersistentVolumeSpec",
 /// Key fields that can be absent and are empty then.
 const EMPTY: [(&str, &str); 1] = [("io.k8s.api.core.v1.LocalObjectReference", "name")];
 
-impl<'a> Place<'a> {
+impl<'a> SchemaNode<'a> {
     /// A whole object.
     pub(in crate::apply) fn root(schema: &'a Schema, id: TypeId) -> Self {
         Self {
@@ -137,7 +137,7 @@ impl<'a> Place<'a> {
         MapAtom {
             of,
             others,
-            place: self,
+            node: self,
             atomic,
         }
     }
@@ -157,15 +157,34 @@ impl<'a> Place<'a> {
         let of = self.schema.get(id);
         // A type that is referred to by name does not know what is around it.
         let open = of.preserve || (self.open && !of.name.starts_with("io.k8s."));
-        let place = Self { open, ..self };
+        let node = Self { open, ..self };
         let others = if open || of.fields.is_empty() {
             Of::Deduced
         } else {
             Of::Nothing
         };
         Atom {
-            map: Some(place.map(Some(of), place.at(others), atomic)),
+            map: Some(node.map(Some(of), node.at(others), atomic)),
             ..Atom::default()
+        }
+    }
+
+    /// The map at this node, unless it is atomic.
+    pub(super) fn granular_map(self) -> Option<MapAtom<'a>> {
+        self.atom().map.filter(|map| !map.atomic)
+    }
+
+    /// The list at this node, unless it is atomic.
+    pub(super) fn associative_list(self) -> Option<ListAtom<'a>> {
+        self.atom().list.filter(|list| !list.atomic())
+    }
+
+    /// Whether a value at this node has fields or items that are owned separately.
+    pub(super) fn has_children(self, value: &Value) -> bool {
+        match value {
+            Value::Object(fields) => !fields.is_empty() && self.granular_map().is_some(),
+            Value::Array(items) => !items.is_empty() && self.associative_list().is_some(),
+            _ => false,
         }
     }
 
@@ -211,13 +230,6 @@ impl<'a> Atom<'a> {
             Some(_) => self,
         }
     }
-
-    /// Whether two atoms made from one are the same choice.
-    pub(super) fn is(self, other: Self) -> bool {
-        self.scalar.is_some() == other.scalar.is_some()
-            && self.list.is_some() == other.list.is_some()
-            && self.map.is_some() == other.map.is_some()
-    }
 }
 
 impl<'a> MapAtom<'a> {
@@ -246,15 +258,15 @@ impl<'a> MapAtom<'a> {
     }
 
     /// The place of the value of a name: that of a field or that of all others.
-    pub(super) fn value(self, name: &str) -> Place<'a> {
+    pub(super) fn value(self, name: &str) -> SchemaNode<'a> {
         let (Some(of), Some(field)) = (self.of, self.field(name)) else {
             return self.others;
         };
         match field.slot.shape {
             Shape::Object(id) if GRANULAR.contains(&(&*of.name, name)) => {
-                self.place.at(Of::Granular(id))
+                self.node.at(Of::Granular(id))
             }
-            ref shape => self.place.at(Of::Shape(shape)),
+            ref shape => self.node.at(Of::Shape(shape)),
         }
     }
 

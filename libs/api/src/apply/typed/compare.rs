@@ -1,18 +1,26 @@
-//! How two trees differ.
+//! The difference between two versions of an object, as sets of added, modified and removed fields.
+//!
+//! The *children* of a value are the fields of a granular map, or the items of an associative list by key. Any other
+//! value has none. Items that share a key count as one child without children of its own.
+//!
+//! - A child that only one version has is added or removed, together with everything below it. So is a key that is
+//!   unique in one version and repeated in the other: it is both removed and added.
+//! - A child that both versions have is compared by its own children. It is itself modified only if the values differ
+//!   and neither has children, or if it changes between two JSON types other than `null`.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use super::atom::{Atom, ListAtom, MapAtom, Place};
+use super::atom::SchemaNode;
 use super::errors::Errors;
 use super::item;
-use super::validate::{invalid, scalar};
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 use crate::apply::value::equal;
 
-/// What the second of two trees does to the first. No field is in two of the sets.
+/// The fields that the new version of an object adds, modifies and removes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::apply) struct Comparison {
     pub(in crate::apply) added: FieldSet,
@@ -21,7 +29,7 @@ pub(in crate::apply) struct Comparison {
 }
 
 impl Comparison {
-    /// The same without these fields and all below them.
+    /// Returns the comparison without these fields and everything below them.
     pub(in crate::apply) fn without(&self, fields: &FieldSet) -> Self {
         Self {
             added: self.added.recursive_difference(fields),
@@ -31,245 +39,109 @@ impl Comparison {
     }
 }
 
-/// What was done to a place.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Change {
-    Added,
-    Modified,
-    Removed,
+enum Child<'a> {
+    Unique(SchemaNode<'a>, &'a Value),
+    /// The items of a list that share a key.
+    Repeated(Vec<&'a Value>),
 }
 
-/// How two trees differ at a place and below.
-#[derive(Default)]
-pub(super) struct Difference {
-    /// The place itself; with choices it may be two things.
-    here: Vec<Change>,
-    below: Comparison,
-}
-
-impl From<Difference> for Comparison {
-    fn from(difference: Difference) -> Self {
-        difference.below
-    }
-}
-
-impl Difference {
-    fn mark(&mut self, element: &PathElement, change: Change) {
-        let set = match change {
-            Change::Added => &mut self.below.added,
-            Change::Modified => &mut self.below.modified,
-            Change::Removed => &mut self.below.removed,
-        };
-        set.add(element.clone());
-    }
-
-    /// Adds how a step from here differs.
-    fn absorb(&mut self, element: &PathElement, other: Self) {
-        for change in other.here {
-            self.mark(element, change);
-        }
-        let Comparison {
-            added,
-            modified,
-            removed,
-        } = other.below;
-        let sets = [
-            (&mut self.below.added, added),
-            (&mut self.below.modified, modified),
-            (&mut self.below.removed, removed),
-        ];
-        for (set, other) in sets {
-            if !other.is_empty() {
-                set.add_below(element.clone(), other);
+/// Compares the children of two values.
+///
+/// Pruning can remove the key of a list item, so an item without a key is reported in `errors`.
+pub(super) fn compare(
+    node: SchemaNode<'_>,
+    old: &Value,
+    new: &Value,
+    errors: &mut Errors,
+) -> Comparison {
+    let mut result = Comparison::default();
+    let before = children(node, old, errors);
+    let mut after = children(node, new, errors);
+    for (element, old) in before {
+        match (old, after.remove(&element)) {
+            (Child::Unique(node, old), Some(Child::Unique(_, new))) => {
+                if equal(old, new) {
+                    continue;
+                }
+                if is_replaced(node, old, new) {
+                    result.modified.add(element.clone());
+                }
+                let below = errors.within(&element, |errors| compare(node, old, new, errors));
+                result.added.put_below(element.clone(), below.added);
+                result.modified.put_below(element.clone(), below.modified);
+                result.removed.put_below(element, below.removed);
+            }
+            (Child::Repeated(old), Some(Child::Repeated(new))) => {
+                if old.len() != new.len() || old.iter().zip(new).any(|(old, new)| !equal(old, new))
+                {
+                    result.modified.add(element);
+                }
+            }
+            (old, new) => {
+                if let Some(new) = new {
+                    add_subtree(&mut result.added, element.clone(), &new, errors);
+                }
+                add_subtree(&mut result.removed, element, &old, errors);
             }
         }
     }
+    for (element, new) in after {
+        add_subtree(&mut result.added, element, &new, errors);
+    }
+    result
 }
 
-/// How two trees differ, at least one of which is there.
-pub(super) fn compare(
-    place: Place<'_>,
-    left: Option<&Value>,
-    right: Option<&Value>,
+/// Whether two different values differ as a whole, and not only in their children.
+fn is_replaced(node: SchemaNode<'_>, old: &Value, new: &Value) -> bool {
+    let changes_type = !old.is_null() && !new.is_null() && discriminant(old) != discriminant(new);
+    changes_type || !(node.has_children(old) || node.has_children(new))
+}
+
+/// Adds a child and everything below it to `set`.
+fn add_subtree(set: &mut FieldSet, element: PathElement, child: &Child<'_>, errors: &mut Errors) {
+    if let Child::Unique(node, value) = *child
+        && node.has_children(value)
+    {
+        let mut below = FieldSet::new();
+        errors.within(&element, |errors| {
+            for (element, child) in children(node, value, errors) {
+                add_subtree(&mut below, element, &child, errors);
+            }
+        });
+        set.put_below(element.clone(), below);
+    }
+    set.add(element);
+}
+
+fn children<'a>(
+    node: SchemaNode<'a>,
+    value: &'a Value,
     errors: &mut Errors,
-) -> Difference {
-    let atom = place.atom();
-    let of_left = atom.deduce(left);
-    let of_right = atom.deduce(right);
-    let mut made = Difference::default();
-    let leaf = if right.is_none() {
-        walk(of_left, left, right, &mut made, errors)
-    } else {
-        if left.is_some() && !of_left.is(of_right) {
-            walk(of_left, left, right, &mut made, errors);
+) -> BTreeMap<PathElement, Child<'a>> {
+    let mut found = BTreeMap::new();
+    if let Value::Object(fields) = value
+        && let Some(map) = node.granular_map()
+    {
+        for (name, value) in fields {
+            let child = Child::Unique(map.value(name), value);
+            found.insert(PathElement::field(name), child);
         }
-        walk(of_right, left, right, &mut made, errors)
-    };
-    if !leaf {
-        match (left, right) {
-            (None, _) => made.here.push(Change::Added),
-            (_, None) => made.here.push(Change::Removed),
-            _ => {}
-        }
-    }
-    made
-}
-
-/// Compares by one choice of the place; whether it was taken as a whole.
-fn walk(
-    atom: Atom<'_>,
-    left: Option<&Value>,
-    right: Option<&Value>,
-    made: &mut Difference,
-    errors: &mut Errors,
-) -> bool {
-    if let Some(map) = atom.map {
-        let (l, r) = (
-            left.and_then(Value::as_object),
-            right.and_then(Value::as_object),
-        );
-        if map.atomic || (is_empty(l.map(Map::len)) && is_empty(r.map(Map::len))) {
-            whole(left, right, made);
-            return true;
-        }
-        walk_map(map, l, r, made, errors);
-        return false;
-    }
-    if let Some(kind) = atom.scalar {
-        let from = errors.len();
-        let l = scalar(kind, left, "lhs: ", errors);
-        let r = scalar(kind, right, "rhs: ", errors);
-        if !l && !r {
-            return false;
-        }
-        errors.forget(from);
-        whole(left, right, made);
-        return true;
-    }
-    let Some(list) = atom.list else {
-        invalid(errors);
-        return false;
-    };
-    let (l, r) = (
-        left.and_then(Value::as_array),
-        right.and_then(Value::as_array),
-    );
-    if list.atomic() || (is_empty(l.map(Vec::len)) && is_empty(r.map(Vec::len))) {
-        whole(left, right, made);
-        return true;
-    }
-    walk_list(list, l, r, made, errors);
-    false
-}
-
-fn is_empty(len: Option<usize>) -> bool {
-    len.is_none_or(|len| len == 0)
-}
-
-fn whole(left: Option<&Value>, right: Option<&Value>, made: &mut Difference) {
-    match (left, right) {
-        (None, _) => made.here.push(Change::Added),
-        (_, None) => made.here.push(Change::Removed),
-        (Some(left), Some(right)) if !equal(left, right) => made.here.push(Change::Modified),
-        _ => {}
-    }
-}
-
-fn walk_map(
-    map: MapAtom<'_>,
-    left: Option<&Map<String, Value>>,
-    right: Option<&Map<String, Value>>,
-    made: &mut Difference,
-    errors: &mut Errors,
-) {
-    let mut visit = |name: &str, left: Option<&Value>, right: Option<&Value>| {
-        let element = PathElement::field(name);
-        let from = errors.len();
-        let difference = compare(map.value(name), left, right, errors);
-        errors.prefix(from, &element);
-        made.absorb(&element, difference);
-    };
-    for (name, value) in left.into_iter().flatten() {
-        visit(name, Some(value), right.and_then(|right| right.get(name)));
-    }
-    for (name, value) in right.into_iter().flatten() {
-        if left.is_none_or(|left| !left.contains_key(name)) {
-            visit(name, None, Some(value));
-        }
-    }
-}
-
-/// The items of two lists that are known by the same.
-#[derive(Default)]
-struct Items<'v> {
-    left: Vec<&'v Value>,
-    right: Vec<&'v Value>,
-}
-
-fn walk_list(
-    list: ListAtom<'_>,
-    left: Option<&Vec<Value>>,
-    right: Option<&Vec<Value>>,
-    made: &mut Difference,
-    errors: &mut Errors,
-) {
-    let mut items: BTreeMap<PathElement, Items<'_>> = BTreeMap::new();
-    let index = |values: Option<&Vec<Value>>, errors: &mut Errors| {
-        let mut indexed = Vec::new();
-        for (at, value) in values.into_iter().flatten().enumerate() {
+    } else if let Value::Array(items) = value
+        && let Some(list) = node.associative_list()
+    {
+        for (at, value) in items.iter().enumerate() {
             match item::element(list, value) {
-                Ok(element) => indexed.push((element, at)),
+                Ok(key) => {
+                    let repeat = |child: &mut Child<'a>| match child {
+                        Child::Unique(_, first) => *child = Child::Repeated(vec![first, value]),
+                        Child::Repeated(values) => values.push(value),
+                    };
+                    let first = Child::Unique(list.item, value);
+                    found.entry(key).and_modify(repeat).or_insert(first);
+                }
                 Err(error) => errors.push(format!("element {at}: {error}")),
             }
         }
-        indexed
-    };
-    for (element, at) in index(left, errors) {
-        items
-            .entry(element)
-            .or_default()
-            .left
-            .extend(left.map(|values| &values[at]));
     }
-    for (element, at) in index(right, errors) {
-        items
-            .entry(element)
-            .or_default()
-            .right
-            .extend(right.map(|values| &values[at]));
-    }
-    for (element, Items { left, right }) in items {
-        let mut visit = |made: &mut Difference, left: Option<&Value>, right: Option<&Value>| {
-            let from = errors.len();
-            let difference = compare(list.item, left, right, errors);
-            errors.prefix(from, &element);
-            made.absorb(&element, difference);
-        };
-        match (left.as_slice(), right.as_slice()) {
-            ([] | [_], [] | [_]) => visit(made, left.first().copied(), right.first().copied()),
-            // Items that are there several times are taken as one value.
-            ([_, _, ..], [_, _, ..]) => {
-                let same = left.len() == right.len()
-                    && left
-                        .iter()
-                        .zip(&right)
-                        .all(|(left, right)| equal(left, right));
-                if !same {
-                    made.mark(&element, Change::Modified);
-                }
-            }
-            ([_, _, ..], rest) => {
-                if let [one] = rest {
-                    visit(made, None, Some(one));
-                }
-                made.mark(&element, Change::Removed);
-            }
-            (rest, _) => {
-                if let [one] = rest {
-                    visit(made, Some(one), None);
-                }
-                made.mark(&element, Change::Added);
-            }
-        }
-    }
+    found
 }

@@ -19,21 +19,18 @@ impl Errors {
         self.0.push((element.to_string(), text.into()));
     }
 
-    /// How many there are.
-    pub(super) fn len(&self) -> usize {
-        self.0.len()
-    }
-
-    /// Says that those from the given one on are behind this step.
-    pub(super) fn prefix(&mut self, from: usize, element: &PathElement) {
+    /// Runs `check` on a child, and prepends `element` to the paths of the errors that it adds.
+    pub(super) fn within<T>(
+        &mut self,
+        element: &PathElement,
+        check: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let from = self.0.len();
+        let result = check(self);
         for (path, _) in &mut self.0[from..] {
             path.insert_str(0, &element.to_string());
         }
-    }
-
-    /// Forgets those from the given one on.
-    pub(super) fn forget(&mut self, from: usize) {
-        self.0.truncate(from);
+        result
     }
 
     /// The result, if there are no errors.

@@ -1,85 +1,42 @@
-//! Sets of fields that were made when a list or an object was not yet taken as a whole.
+//! Adapts stored managed fields to a schema in which a map or list has become atomic.
+//!
+//! A manager that owned anything inside such a container now owns the container. In the other direction nothing
+//! changes: a manager that owned an atomic container keeps that one entry when it becomes granular.
 
-use super::atom::Place;
-use super::errors::Errors;
-use super::validate::invalid;
-use crate::apply::element::{Path, PathElement};
+use super::atom::SchemaNode;
+use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
-/// The set in which those own a list or an object as a whole who owned parts of it; none if nothing is to be
-/// changed. Who owned the whole of what is now in parts keeps just that.
-pub(super) fn reconcile(place: Place<'_>, set: &FieldSet) -> Result<Option<FieldSet>, Errors> {
-    let mut walker = Walker {
-        path: Path::new(),
-        whole: FieldSet::new(),
-        errors: Errors::default(),
-    };
-    walker.walk(place, Some(set), false);
-    let Walker { whole, errors, .. } = walker;
-    errors.or(())?;
-    Ok((!whole.is_empty()).then(|| set.recursive_difference(&whole).union(&whole)))
-}
-
-struct Walker {
-    path: Path,
-    /// The places that have become one value.
-    whole: FieldSet,
-    errors: Errors,
-}
-
-impl Walker {
-    /// Goes through the part of the set at a place; `owned` says that it is owned as one.
-    fn walk(&mut self, place: Place<'_>, set: Option<&FieldSet>, owned: bool) {
-        let atom = place.atom();
-        if let Some(map) = atom.map {
-            if map.is_deduced() {
-                return;
-            }
-            if !owned && map.atomic {
-                if set.is_some() {
-                    self.whole.insert(self.path.clone());
-                }
-                return;
-            }
-            self.below(set, |element| {
-                let below = match element {
-                    PathElement::Field(name) => map.value(name),
-                    _ => map.others,
-                };
-                (!below.is_nothing()).then_some(below)
-            });
-        } else if let (None, Some(list)) = (atom.scalar, atom.list) {
-            if !owned && list.atomic() {
-                self.whole.insert(self.path.clone());
-                return;
-            }
-            self.below(set, |_| Some(list.item));
-        } else if atom.scalar.is_none() {
-            invalid(&mut self.errors);
+/// Returns `set` with every path cut off at the first atomic container on it.
+pub(super) fn reconcile(node: SchemaNode<'_>, set: &FieldSet) -> FieldSet {
+    let mut result = FieldSet::new();
+    for member in set.members() {
+        result.add(member.clone());
+    }
+    for (element, below) in set.children() {
+        match child(node, element) {
+            Some(child) if is_atomic(child) => result.add(element.clone()),
+            Some(child) => result.put_below(element.clone(), reconcile(child, below)),
+            None => result.put_below(element.clone(), below.clone()),
         }
     }
+    result
+}
 
-    fn below<'a>(
-        &mut self,
-        set: Option<&FieldSet>,
-        place: impl Fn(&PathElement) -> Option<Place<'a>>,
-    ) {
-        let Some(set) = set else {
-            return;
-        };
-        let children = set
-            .children()
-            .filter(|(element, _)| !set.has_member(element));
-        let parts = children.map(|(element, below)| (element, Some(below), false));
-        let members = set
-            .members()
-            .map(|element| (element, set.below(element), set.below(element).is_none()));
-        for (element, below, owned) in parts.chain(members) {
-            if let Some(place) = place(element) {
-                self.path.push(element.clone());
-                self.walk(place, below, owned);
-                self.path.pop();
-            }
-        }
+/// The schema of a child of `node`, if the schema describes its children.
+fn child<'a>(node: SchemaNode<'a>, element: &PathElement) -> Option<SchemaNode<'a>> {
+    match (node.granular_map(), element) {
+        (Some(map), _) if map.is_deduced() => None,
+        (Some(map), PathElement::Field(name)) => Some(map.value(name)),
+        (Some(map), _) => Some(map.others),
+        (None, _) => node.associative_list().map(|list| list.item),
+    }
+}
+
+fn is_atomic(node: SchemaNode<'_>) -> bool {
+    let atom = node.atom();
+    match atom.map {
+        Some(map) => map.atomic && !map.is_deduced(),
+        None => atom.list.is_some_and(|list| list.atomic()),
     }
 }

@@ -2,14 +2,14 @@
 
 use serde_json::{Map, Value};
 
-use super::atom::Place;
+use super::atom::SchemaNode;
 use super::item;
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
 /// The tree without these fields; `null` if nothing is left of it.
-pub(super) fn remove(place: Place<'_>, value: &Value, fields: &FieldSet) -> Value {
-    let atom = place.atom().deduce(Some(value));
+pub(super) fn remove(node: SchemaNode<'_>, value: &Value, fields: &FieldSet) -> Value {
+    let atom = node.atom().deduce(Some(value));
     if let Some(map) = atom.map {
         let Value::Object(old) = value else {
             return Value::Null;

@@ -70,11 +70,17 @@ fn merged_lists_are_in_order() {
         ("abcd", "dxb", "acdxb"),
         ("ab", "xy", "abxy"),
         ("", "ba", "ba"),
+        ("abc", "xb", "axbc"),
+        ("aab", "axy", "axby"),
+        ("aba", "ba", "ba"),
+        ("aab", "x", "aabx"),
     ];
     for (old, new, merged) in cases {
-        let old = pod(json!({"containers": names(old)})).unwrap();
+        // Only the live object may repeat a key.
+        let live = json!({"spec": {"containers": names(old)}});
+        let old = pod(json!({})).unwrap().with(live);
         let new = pod(json!({"containers": names(new)})).unwrap();
-        let made = old.merge(&new).unwrap();
+        let made = old.merge(&new);
         assert_eq!(
             spec(&made)["containers"],
             Value::from(names(merged)),
@@ -141,6 +147,6 @@ fn parts_of_what_has_become_whole_are_owned_as_one() {
     let set = |value: Value| FieldSet::from_value(&json!({ "f:spec": value })).unwrap();
     let parts = set(json!({"f:nodeSelector": {".": {}, "f:a": {}}, "f:hostname": {}}));
     let whole = set(json!({"f:nodeSelector": {}, "f:hostname": {}}));
-    assert_eq!(pod.reconcile(&parts).unwrap(), Some(whole.clone()));
-    assert_eq!(pod.reconcile(&whole).unwrap(), None);
+    assert_eq!(pod.reconcile(&parts), whole);
+    assert_eq!(pod.reconcile(&whole), whole);
 }

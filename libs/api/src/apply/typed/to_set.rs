@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::atom::{ListAtom, MapAtom, Place};
+use super::atom::{ListAtom, MapAtom, SchemaNode};
 use super::errors::Errors;
 use super::item;
 use super::validate::invalid;
@@ -13,13 +13,13 @@ use crate::apply::fields::FieldSet;
 
 /// What is set at a place and below.
 #[derive(Default)]
-pub(super) struct Node {
+pub(super) struct Subtree {
     /// The place itself.
     member: bool,
     pub(super) set: FieldSet,
 }
 
-impl Node {
+impl Subtree {
     fn leaf() -> Self {
         Self {
             member: true,
@@ -39,31 +39,31 @@ impl Node {
 }
 
 /// The fields that a tree sets.
-pub(super) fn to_set(place: Place<'_>, value: &Value, errors: &mut Errors) -> Node {
-    let atom = place.atom().deduce(Some(value));
+pub(super) fn to_set(node: SchemaNode<'_>, value: &Value, errors: &mut Errors) -> Subtree {
+    let atom = node.atom().deduce(Some(value));
     if let Some(map) = atom.map {
         return match value {
-            _ if map.atomic => Node::leaf(),
+            _ if map.atomic => Subtree::leaf(),
             Value::Object(fields) => of_map(map, fields, errors),
-            _ => Node::default(),
+            _ => Subtree::default(),
         };
     }
     if atom.scalar.is_some() {
-        return Node::leaf();
+        return Subtree::leaf();
     }
     let Some(list) = atom.list else {
         invalid(errors);
-        return Node::default();
+        return Subtree::default();
     };
     match value {
-        _ if list.atomic() => Node::leaf(),
+        _ if list.atomic() => Subtree::leaf(),
         Value::Array(items) => of_list(list, items, errors),
-        _ => Node::default(),
+        _ => Subtree::default(),
     }
 }
 
-fn of_map(map: MapAtom<'_>, fields: &Map<String, Value>, errors: &mut Errors) -> Node {
-    let mut node = Node::default();
+fn of_map(map: MapAtom<'_>, fields: &Map<String, Value>, errors: &mut Errors) -> Subtree {
+    let mut subtree = Subtree::default();
     for (name, value) in fields {
         let mut below = to_set(map.value(name), value, errors);
         let empty = match value {
@@ -73,12 +73,12 @@ fn of_map(map: MapAtom<'_>, fields: &Map<String, Value>, errors: &mut Errors) ->
         };
         // What is no field of the type stands for itself.
         below.member |= empty || map.field(name).is_none();
-        below.add_to(&mut node.set, &PathElement::field(name));
+        below.add_to(&mut subtree.set, &PathElement::field(name));
     }
-    node
+    subtree
 }
 
-fn of_list(list: ListAtom<'_>, items: &[Value], errors: &mut Errors) -> Node {
+fn of_list(list: ListAtom<'_>, items: &[Value], errors: &mut Errors) -> Subtree {
     let mut elements = Vec::with_capacity(items.len());
     let mut times: BTreeMap<PathElement, usize> = BTreeMap::new();
     for value in items {
@@ -89,32 +89,32 @@ fn of_list(list: ListAtom<'_>, items: &[Value], errors: &mut Errors) -> Node {
         }
         elements.push(element);
     }
-    let mut node = Node::default();
+    let mut subtree = Subtree::default();
     for (element, value) in elements.into_iter().zip(items) {
         let Some(element) = element else {
             continue;
         };
         if times.get(&element).is_some_and(|times| *times > 1) {
             // Items that are there twice are owned as one.
-            node.set.add(element);
+            subtree.set.add(element);
             continue;
         }
         let mut below = to_set(list.item, value, errors);
         below.member = true;
-        below.add_to(&mut node.set, &element);
+        below.add_to(&mut subtree.set, &element);
     }
-    node
+    subtree
 }
 
 /// The set with all fields of objects that have others of the set below them.
-pub(super) fn with_named_fields(place: Place<'_>, set: &FieldSet) -> FieldSet {
-    let atom = place.atom();
+pub(super) fn with_named_fields(node: SchemaNode<'_>, set: &FieldSet) -> FieldSet {
+    let atom = node.atom();
     let mut made = FieldSet::new();
     for member in set.members() {
         made.add(member.clone());
     }
     for (element, below) in set.children() {
-        let place = match (element, atom.map, atom.list) {
+        let node = match (element, atom.map, atom.list) {
             (PathElement::Field(name), Some(map), _) => {
                 if map.field(name).is_some() {
                     made.add(element.clone());
@@ -122,9 +122,9 @@ pub(super) fn with_named_fields(place: Place<'_>, set: &FieldSet) -> FieldSet {
                 map.value(name)
             }
             (PathElement::Key(_), _, Some(list)) => list.item,
-            _ => place.nothing(),
+            _ => node.nothing(),
         };
-        made.put_below(element.clone(), with_named_fields(place, below));
+        made.put_below(element.clone(), with_named_fields(node, below));
     }
     made
 }

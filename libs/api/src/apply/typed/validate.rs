@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::atom::{ListAtom, MapAtom, Place, Scalar};
+use super::atom::{ListAtom, MapAtom, Scalar, SchemaNode};
 use super::errors::Errors;
 use super::item;
 use crate::apply::element::PathElement;
@@ -19,12 +19,12 @@ pub(in crate::apply) enum Duplicates {
 
 /// Gathers what does not follow the schema.
 pub(super) fn validate(
-    place: Place<'_>,
+    node: SchemaNode<'_>,
     value: &Value,
     duplicates: Duplicates,
     errors: &mut Errors,
 ) {
-    let atom = place.atom().deduce(Some(value));
+    let atom = node.atom().deduce(Some(value));
     if let Some(map) = atom.map {
         match value {
             Value::Object(fields) => validate_map(map, fields, duplicates, errors),
@@ -32,7 +32,7 @@ pub(super) fn validate(
             other => errors.push(format!("expected map, got &{{{}}}", go::plain(other))),
         }
     } else if let Some(kind) = atom.scalar {
-        scalar(kind, Some(value), "", errors);
+        scalar(kind, value, errors);
     } else if let Some(list) = atom.list {
         match value {
             Value::Array(items) => validate_list(list, items, duplicates, errors),
@@ -49,21 +49,14 @@ pub(super) fn invalid(errors: &mut Errors) {
     errors.push("schema error: invalid atom: inlined");
 }
 
-/// Whether a scalar is of its kind; `prefix` goes before the words. Absence and `null` are of any kind.
-pub(super) fn scalar(
-    kind: Scalar,
-    value: Option<&Value>,
-    prefix: &str,
-    errors: &mut Errors,
-) -> bool {
-    let Some(value) = value.filter(|value| !value.is_null()) else {
-        return true;
-    };
+/// Checks the type of a scalar. `null` is valid for every type.
+fn scalar(kind: Scalar, value: &Value, errors: &mut Errors) {
     let text = match (kind, value) {
-        (Scalar::Number, Value::Number(_))
+        (_, Value::Null)
+        | (Scalar::Number, Value::Number(_))
         | (Scalar::Text, Value::String(_))
         | (Scalar::Boolean, Value::Bool(_))
-        | (Scalar::Any, Value::Number(_) | Value::String(_) | Value::Bool(_)) => return true,
+        | (Scalar::Any, Value::Number(_) | Value::String(_) | Value::Bool(_)) => return,
         (Scalar::Number, _) => {
             format!(
                 "expected numeric (int or float), got {}",
@@ -79,8 +72,7 @@ pub(super) fn scalar(
         (Scalar::Boolean, _) => format!("expected boolean, got &{{{}}}", go::plain(value)),
         (Scalar::Any, _) => format!("expected any scalar, got &{{{}}}", go::plain(value)),
     };
-    errors.push(format!("{prefix}{text}"));
-    false
+    errors.push(text);
 }
 
 fn validate_map(
@@ -91,15 +83,13 @@ fn validate_map(
 ) {
     for (name, value) in fields {
         let element = PathElement::field(name);
-        let place = map.value(name);
-        if place.is_nothing() {
+        let node = map.value(name);
+        if node.is_nothing() {
             // Upstream stops at the first one, whichever that is.
             errors.push_at(&element, "field not declared in schema");
             return;
         }
-        let from = errors.len();
-        validate(place, value, duplicates, errors);
-        errors.prefix(from, &element);
+        errors.within(&element, |errors| validate(node, value, duplicates, errors));
     }
 }
 
@@ -120,8 +110,8 @@ fn validate_list(list: ListAtom<'_>, items: &[Value], duplicates: Duplicates, er
         if duplicates == Duplicates::Refused && !list.atomic() && !seen.insert(element.clone()) {
             errors.push(format!("duplicate entries for key {element}"));
         }
-        let from = errors.len();
-        validate(list.item, value, duplicates, errors);
-        errors.prefix(from, &element);
+        errors.within(&element, |errors| {
+            validate(list.item, value, duplicates, errors)
+        });
     }
 }
