@@ -2,7 +2,6 @@
 
 mod fields;
 mod labels;
-mod lexer;
 mod parser;
 mod selectable;
 mod syntax;

@@ -1,172 +1,165 @@
-//! Reads label selectors as queries write them.
+//! Parser for label selectors in query syntax (`labelSelector`, `kubectl -l`).
+//!
+//! ```text
+//! selector    = [ requirement { "," requirement } ]
+//! requirement = [ "!" ] KEY
+//!             | KEY ( "=" | "==" | "!=" | ">" | "<" ) [ VALUE ]
+//!             | KEY ( "in" | "notin" ) "(" [ VALUE ] { "," [ VALUE ] } ")"
+//! ```
+//!
+//! An omitted value is the empty string, and `in` and `notin` are also valid keys and values. The language is
+//! regular, so the parser is a finite automaton that consumes one token per step. The error for an unexpected token
+//! depends only on the state, and is the one that Kubernetes returns.
 
 use std::collections::BTreeSet;
 
 use super::labels::{Operator, Requirement, key_error};
-use super::lexer::{Token, scan};
 use crate::status::field::Path;
 
-/// As errors tell them.
-const BINARY: &str = "in, notin, =, ==, !=, gt, lt";
+/// The tokens that need no whitespace around them. A symbol precedes its own prefixes.
+const SYMBOLS: [&str; 9] = ["!=", "==", "!", "=", "<", ">", "(", ")", ","];
+const WHITESPACE: [char; 4] = [' ', '\t', '\r', '\n'];
+/// The token after the last one.
+const END: &str = "";
 
-/// The requirements of a query; else what is wrong with it.
+/// What has been read so far.
+#[derive(Clone, Copy)]
+enum State {
+    Nothing,
+    /// The comma between two requirements.
+    Separator,
+    /// `!`
+    Negation,
+    /// `key`
+    Key,
+    /// `key =`
+    Comparison,
+    /// `key in`
+    SetOperator,
+    /// `key in (`
+    SetOpen,
+    /// `key in (a`
+    SetValue,
+    /// `key in (a,`
+    SetComma,
+    /// A whole requirement.
+    Requirement,
+}
+
+impl State {
+    /// The error for a token that has no transition from this state.
+    fn unexpected(self, token: &str) -> String {
+        let found = |expected: &str| format!("found '{token}', expected: {expected}");
+        in_requirement(match self {
+            Self::Nothing => return found("!, identifier, or 'end of string'"),
+            Self::Separator => return found("identifier after ','"),
+            Self::Requirement => return found("',' or 'end of string'"),
+            Self::Negation | Self::Comparison => found("identifier"),
+            Self::Key => found("in, notin, =, ==, !=, gt, lt"),
+            Self::SetOperator => format!("found '{token}' expected: '('"),
+            Self::SetOpen => found("',', ')' or identifier"),
+            Self::SetValue => found("',' or ')'"),
+            Self::SetComma => found("',', or identifier"),
+        })
+    }
+}
+
+/// Parses a selector into its requirements, in the order written.
 pub(super) fn parse(text: &str) -> Result<Vec<Requirement>, String> {
-    let mut parser = Parser {
-        words: scan(text),
-        at: 0,
-    };
-    parser.all()
+    let mut requirements = Vec::new();
+    let (mut key, mut operator, mut values) = ("", Operator::Exists, BTreeSet::new());
+    let mut state = State::Nothing;
+    for token in tokens(text) {
+        let is_word = token != END && !SYMBOLS.contains(&token);
+        let (next, is_complete) = match (state, token) {
+            (State::Nothing, END) => break,
+            (State::Nothing | State::Separator, "!") => (State::Negation, false),
+            (State::Nothing | State::Separator, _) if is_word => {
+                (key, operator) = (valid_key(token)?, Operator::Exists);
+                (State::Key, false)
+            }
+            (State::Negation, _) if is_word => {
+                (key, operator) = (valid_key(token)?, Operator::DoesNotExist);
+                (State::Requirement, true)
+            }
+            (State::Key, "," | END) => (State::Separator, true),
+            (State::Key, _) => {
+                let next;
+                (operator, next) = operator_of(token).ok_or_else(|| state.unexpected(token))?;
+                (next, false)
+            }
+            (State::Comparison, "," | END) => {
+                values.insert("");
+                (State::Separator, true)
+            }
+            (State::Comparison, _) if is_word => {
+                values.insert(token);
+                (State::Requirement, true)
+            }
+            (State::SetOperator, "(") => (State::SetOpen, false),
+            (State::SetOpen | State::SetComma, _) if is_word => {
+                values.insert(token);
+                (State::SetValue, false)
+            }
+            (State::SetOpen | State::SetComma, ",") => {
+                values.insert("");
+                (State::SetComma, false)
+            }
+            (State::SetOpen | State::SetComma, ")") => {
+                values.insert("");
+                (State::Requirement, true)
+            }
+            (State::SetValue, ",") => (State::SetComma, false),
+            (State::SetValue, ")") => (State::Requirement, true),
+            (State::Requirement, "," | END) => (State::Separator, false),
+            _ => return Err(state.unexpected(token)),
+        };
+        if is_complete {
+            let values = std::mem::take(&mut values).into_iter().map(Box::from);
+            let requirement = Requirement::new(key, operator, values.collect(), false);
+            requirements.push(requirement.map_err(in_requirement)?);
+        }
+        state = next;
+    }
+    Ok(requirements)
 }
 
-struct Parser {
-    words: Vec<(Token, String)>,
-    at: usize,
+/// The operator that a token stands for, and the state that reads its values.
+fn operator_of(token: &str) -> Option<(Operator, State)> {
+    Some(match token {
+        "=" => (Operator::Equals, State::Comparison),
+        "==" => (Operator::DoubleEquals, State::Comparison),
+        "!=" => (Operator::NotEquals, State::Comparison),
+        ">" => (Operator::GreaterThan, State::Comparison),
+        "<" => (Operator::LessThan, State::Comparison),
+        "in" => (Operator::In, State::SetOperator),
+        "notin" => (Operator::NotIn, State::SetOperator),
+        _ => return None,
+    })
 }
 
-impl Parser {
-    /// The next word where a value may stand: there `in` and `notin` are plain words.
-    fn peek(&self) -> (Token, &str) {
-        match self.words.get(self.at) {
-            Some((Token::In | Token::NotIn, word)) => (Token::Identifier, word),
-            Some((token, word)) => (*token, word),
-            None => (Token::End, ""),
-        }
-    }
+fn valid_key(key: &str) -> Result<&str, String> {
+    key_error(key, &Path::EMPTY).map_or(Ok(key), |error| Err(in_requirement(error)))
+}
 
-    fn next(&mut self) -> (Token, String) {
-        let (token, word) = self.peek();
-        let word = word.to_owned();
-        self.at += 1;
-        (token, word)
-    }
+fn in_requirement(error: impl std::fmt::Display) -> String {
+    format!("unable to parse requirement: {error}")
+}
 
-    fn all(&mut self) -> Result<Vec<Requirement>, String> {
-        let mut requirements = Vec::new();
-        loop {
-            match self.peek() {
-                (Token::Identifier | Token::Not, _) => {}
-                (Token::End, _) => return Ok(requirements),
-                (_, word) => {
-                    return Err(format!(
-                        "found '{word}', expected: !, identifier, or 'end of string'"
-                    ));
-                }
-            }
-            let one = self.requirement();
-            requirements.push(one.map_err(|told| format!("unable to parse requirement: {told}"))?);
-            match self.next() {
-                (Token::End, _) => return Ok(requirements),
-                (Token::Comma, _) => {
-                    let (token, word) = self.peek();
-                    if !matches!(token, Token::Identifier | Token::Not) {
-                        return Err(format!("found '{word}', expected: identifier after ','"));
-                    }
-                }
-                (_, word) => {
-                    return Err(format!("found '{word}', expected: ',' or 'end of string'"));
-                }
-            }
+/// Splits a selector into symbols and words, followed by [`END`].
+///
+/// As in Kubernetes, a NUL directly after a word is a separator, and any other NUL ends the selector.
+fn tokens(text: &str) -> impl Iterator<Item = &str> {
+    let mut remaining = Some(text);
+    std::iter::from_fn(move || {
+        let text = remaining?.trim_start_matches(WHITESPACE);
+        if let Some(symbol) = SYMBOLS.into_iter().find(|symbol| text.starts_with(symbol)) {
+            remaining = Some(&text[symbol.len()..]);
+            return Some(symbol);
         }
-    }
-
-    fn requirement(&mut self) -> Result<Requirement, String> {
-        let mut absent = false;
-        let (mut token, mut key) = self.next();
-        if token == Token::Not {
-            absent = true;
-            (token, key) = self.next();
-        }
-        if token != Token::Identifier {
-            return Err(format!("found '{key}', expected: identifier"));
-        }
-        if let Some(error) = key_error(&key, &Path::EMPTY) {
-            return Err(error.to_string());
-        }
-        let ends = matches!(self.peek().0, Token::End | Token::Comma);
-        let (operator, values) = match (absent, ends) {
-            (true, _) => (Operator::DoesNotExist, BTreeSet::new()),
-            (false, true) => (Operator::Exists, BTreeSet::new()),
-            (false, false) => {
-                let operator = self.operator()?;
-                let values = match operator {
-                    Operator::In | Operator::NotIn => self.values()?,
-                    _ => self.value()?,
-                };
-                (operator, values)
-            }
-        };
-        let values = values.into_iter().map(Into::into).collect();
-        Requirement::new(&key, operator, values, false).map_err(|error| error.to_string())
-    }
-
-    fn operator(&mut self) -> Result<Operator, String> {
-        let (token, word) = match self.words.get(self.at) {
-            Some((token, word)) => (*token, word.as_str()),
-            None => (Token::End, ""),
-        };
-        let operator = match token {
-            Token::In => Operator::In,
-            Token::Equals => Operator::Equals,
-            Token::DoubleEquals => Operator::DoubleEquals,
-            Token::Greater => Operator::GreaterThan,
-            Token::Less => Operator::LessThan,
-            Token::NotIn => Operator::NotIn,
-            Token::NotEquals => Operator::NotEquals,
-            _ => return Err(format!("found '{word}', expected: {BINARY}")),
-        };
-        self.at += 1;
-        Ok(operator)
-    }
-
-    fn value(&mut self) -> Result<BTreeSet<String>, String> {
-        if matches!(self.peek().0, Token::End | Token::Comma) {
-            return Ok(BTreeSet::from([String::new()]));
-        }
-        match self.next() {
-            (Token::Identifier, word) => Ok(BTreeSet::from([word])),
-            (_, word) => Err(format!("found '{word}', expected: identifier")),
-        }
-    }
-
-    fn values(&mut self) -> Result<BTreeSet<String>, String> {
-        let (token, word) = self.next();
-        if token != Token::Open {
-            return Err(format!("found '{word}' expected: '('"));
-        }
-        match self.peek() {
-            (Token::Identifier | Token::Comma, _) => {}
-            (Token::Close, _) => {
-                self.at += 1;
-                return Ok(BTreeSet::from([String::new()]));
-            }
-            (_, word) => {
-                return Err(format!("found '{word}', expected: ',', ')' or identifier"));
-            }
-        }
-        let mut values = BTreeSet::new();
-        loop {
-            match self.next() {
-                (Token::Identifier, word) => {
-                    values.insert(word);
-                    match self.peek() {
-                        (Token::Comma, _) => {}
-                        (Token::Close, _) => break,
-                        (_, word) => return Err(format!("found '{word}', expected: ',' or ')'")),
-                    }
-                }
-                (Token::Comma, _) => {
-                    // Nothing before, between or behind commas is the empty value.
-                    if values.is_empty() || matches!(self.peek().0, Token::Close | Token::Comma) {
-                        values.insert(String::new());
-                    }
-                    if self.peek().0 == Token::Close {
-                        break;
-                    }
-                }
-                (_, word) => return Err(format!("found '{word}', expected: ',', or identifier")),
-            }
-        }
-        self.at += 1;
-        Ok(values)
-    }
+        let is_delimiter = |c| WHITESPACE.contains(&c) || "!=<>(),\0".contains(c);
+        let (word, rest) = text.split_at(text.find(is_delimiter).unwrap_or(text.len()));
+        remaining = (word != END).then(|| rest.strip_prefix('\0').unwrap_or(rest));
+        Some(word)
+    })
 }
