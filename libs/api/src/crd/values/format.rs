@@ -91,11 +91,7 @@ pub(super) fn holds(format: &str, value: &str) -> bool {
         "k8sshortname" => value.len() <= 63 && label(value),
         "mac" => mac(value),
         "rgbcolor" => rgb(value),
-        "ssn" => {
-            static SSN: LazyLock<Regex> =
-                LazyLock::new(|| regex("^[0-9]{3}[- ][0-9]{2}[- ][0-9]{4}$"));
-            SSN.is_match(value)
-        }
+        "ssn" => fits(&value.replace(' ', "-"), "999-99-9999"),
         "uri" => uri(value),
         "uuid" => uuid(value, None),
         "uuid3" => uuid(value, Some('3')),
@@ -105,8 +101,12 @@ pub(super) fn holds(format: &str, value: &str) -> bool {
     }
 }
 
-fn regex(pattern: &str) -> Regex {
-    Regex::new(pattern).expect("it is well formed")
+/// Whether `value` equals `template`, in which `9` stands for any digit.
+fn fits(value: &str, template: &str) -> bool {
+    let shape = value
+        .bytes()
+        .map(|byte| if byte.is_ascii_digit() { b'9' } else { byte });
+    shape.eq(template.bytes())
 }
 
 fn hex(value: &str, lengths: &[usize]) -> bool {
@@ -152,50 +152,71 @@ fn mac(value: &str) -> bool {
     matches!(bytes, 6 | 8 | 20) && parts.iter().all(|part| hex(part, &[size]))
 }
 
+/// The five groups of RFC 9562; each hyphen is optional. The variant is checked only for versions 4 and 5.
 fn uuid(value: &str, version: Option<char>) -> bool {
-    static UUID: LazyLock<Regex> = LazyLock::new(|| {
-        regex(
-            "(?i)^[0-9a-f]{8}-?[0-9a-f]{4}-?([0-9a-f])[0-9a-f]{3}-?([0-9a-f])[0-9a-f]{3}-?[0-9a-f]{12}$",
-        )
-    });
-    let Some(parts) = UUID.captures(value) else {
-        return false;
-    };
-    let variant = matches!(&parts[2], "8" | "9" | "a" | "b" | "A" | "B");
-    match version {
-        None => true,
-        Some('3') => &parts[1] == "3",
-        Some(version) => parts[1].starts_with(version) && variant,
+    let mut rest = value;
+    let mut groups = [""; 5];
+    for (at, length) in [8, 4, 4, 4, 12].into_iter().enumerate() {
+        if at > 0 {
+            rest = rest.strip_prefix('-').unwrap_or(rest);
+        }
+        match rest.split_at_checked(length) {
+            Some((group, tail)) if hex(group, &[length]) => (groups[at], rest) = (group, tail),
+            _ => return false,
+        }
     }
+    let has_variant = groups[3].starts_with(['8', '9', 'a', 'b', 'A', 'B']);
+    let has_version = |version| groups[2].starts_with(version) && (version == '3' || has_variant);
+    rest.is_empty() && version.is_none_or(has_version)
 }
 
 fn date(value: &str) -> bool {
     value.len() == 10 && value.parse::<jiff::civil::Date>().is_ok()
 }
 
+/// RFC 3339 without leap seconds. Kubernetes is laxer in three ways: any character may stand for the decimal point,
+/// the offset has no range, and everything from a second `T` on is ignored.
 fn date_time(value: &str) -> bool {
-    static TIME: LazyLock<Regex> = LazyLock::new(|| {
-        regex("^([0-9]{2}):([0-9]{2}):([0-9]{2})(.[0-9]+)?(z|([+-][0-9]{2}:[0-9]{2}))$")
-    });
     let lower = value.to_lowercase();
     let mut parts = lower.split('t');
     let (Some(day), Some(time)) = (parts.next(), parts.next()) else {
         return false;
     };
-    let Some(time) = TIME.captures(time) else {
+    let without_offset = || {
+        let (time, offset) = time.rsplit_once(['+', '-'])?;
+        fits(offset, "99:99").then_some(time)
+    };
+    let local = time.strip_suffix('z').or_else(without_offset);
+    let Some((clock, fraction)) = local.and_then(|time| time.split_at_checked(8)) else {
         return false;
     };
-    date(day) && &time[1] <= "23" && &time[2] <= "59" && &time[3] <= "59"
+    let is_fraction = fraction.strip_prefix(|c| c != '\n').is_some_and(is_digits);
+    let in_range = |(part, max)| part <= max;
+    date(day)
+        && fits(clock, "99:99:99")
+        && clock.split(':').zip(["23", "59", "59"]).all(in_range)
+        && (fraction.is_empty() || is_fraction)
 }
 
-/// Go's durations, and a number with a unit in words: `22 ns`, `3 days`.
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The syntax of Go's `time.ParseDuration`, whatever the magnitude: `0`, or decimal numbers that each have a unit.
+fn go_duration(value: &str) -> bool {
+    let value = value.strip_prefix(['-', '+']).unwrap_or(value);
+    let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
+    let mut numbers = value.split(|c| !is_numeric(c)).filter(|it| !it.is_empty());
+    let mut units = value.split(is_numeric).filter(|it| !it.is_empty());
+    value == "0"
+        || (value.starts_with(is_numeric)
+            && !value.ends_with(is_numeric)
+            && numbers.all(|number| is_digits(&number.replacen('.', "", 1)))
+            && units.all(|unit| matches!(unit, "ns" | "us" | "µs" | "μs" | "ms" | "s" | "m" | "h")))
+}
+
+/// A Go duration, or a text in which every word that follows a number is a unit: `22 ns`, `3 days`.
 fn duration(value: &str) -> bool {
-    static GO: LazyLock<Regex> = LazyLock::new(|| {
-        regex(
-            "^[-+]?(0|([0-9]+\\.?[0-9]*|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))(([0-9]+\\.?[0-9]*|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))*$",
-        )
-    });
-    static PARTS: LazyLock<Regex> = LazyLock::new(|| regex(r"(-?[0-9]+)\s*([A-Za-zµ]+)"));
     const UNITS: [&str; 24] = [
         "ns",
         "nano",
@@ -226,8 +247,13 @@ fn duration(value: &str) -> bool {
         let one = unit.strip_suffix('s').filter(|it| it.len() > 1);
         UNITS.contains(&unit) || one.is_some_and(|it| UNITS.contains(&it))
     };
-    let mut parts = PARTS.captures_iter(value).peekable();
-    GO.is_match(value) || (parts.peek().is_some() && parts.all(|it| known(&it[2])))
+    let is_letter = |c: char| c.is_ascii_alphabetic() || c == 'µ';
+    let after_digits = value.split(|c: char| c.is_ascii_digit()).skip(1);
+    let mut words = after_digits
+        .filter_map(|text| text.trim_start().split(|c| !is_letter(c)).next())
+        .filter(|word| !word.is_empty())
+        .peekable();
+    go_duration(value) || (words.peek().is_some() && words.all(known))
 }
 
 /// An address as in mails, with or without a name before it.
@@ -252,13 +278,26 @@ fn email(value: &str) -> bool {
     (quoted || atoms(local)) && (literal || atoms(domain))
 }
 
+/// A host name as in RFC 1034, with Unicode letters and symbols allowed besides digits.
+///
+/// As in Kubernetes, the last of several labels must be two or more letters, and a name of one label may have a hyphen
+/// only as its second character.
 fn hostname(value: &str) -> bool {
-    static HOSTNAME: LazyLock<Regex> = LazyLock::new(|| {
-        regex(
-            r"^([a-zA-Z0-9\p{S}\p{L}]((-?[a-zA-Z0-9\p{S}\p{L}]{0,62})?)|([a-zA-Z0-9\p{S}\p{L}](([a-zA-Z0-9-\p{S}\p{L}]{0,61}[a-zA-Z0-9\p{S}\p{L}])?)(\.)){1,}([a-zA-Z\p{L}]){2,63})$",
-        )
+    // The standard library does not expose Unicode's general categories.
+    static CLASSES: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+        [r"^[-0-9\pL\pS]+$", r"^\pL{2,}$"].map(|it| Regex::new(it).expect("the pattern is valid"))
     });
-    HOSTNAME.is_match(value) && value.len() <= 255 && value.split('.').all(|it| it.len() <= 63)
+    let [label, top_level] = &*CLASSES;
+    let is_label = |it: &str| it.len() <= 63 && !it.starts_with('-') && label.is_match(it);
+    if value.len() > 255 || !value.split('.').all(is_label) {
+        return false;
+    }
+    match value.rsplit_once('.') {
+        Some((labels, last)) => {
+            top_level.is_match(last) && !labels.split('.').any(|it| it.ends_with('-'))
+        }
+        None => !value.chars().skip(2).any(|c| c == '-'),
+    }
 }
 
 /// A part of a name: letters, digits and dashes within.
@@ -333,15 +372,26 @@ fn isbn13(value: &str) -> bool {
     all.len() == 13 && sum.is_multiple_of(10)
 }
 
-/// A number of one of the known issuers whose check digit holds.
+/// The card networks that Kubernetes accepts: the length of their numbers, and their prefixes (ISO/IEC 7812).
+#[rustfmt::skip]
+const CARD_NETWORKS: [(usize, &[&str]); 8] = [
+    (13, &["4"]),                                                  // Visa
+    (16, &["4"]),                                                  // Visa
+    (16, &["51", "52", "53", "54", "55"]),                         // Mastercard
+    (15, &["34", "37"]),                                           // American Express
+    (14, &["300", "301", "302", "303", "304", "305", "36", "38"]), // Diners Club
+    (16, &["6011", "65"]),                                         // Discover
+    (15, &["1800", "2131"]),                                       // JCB
+    (16, &["35"]),                                                 // JCB
+];
+
+/// A number of a known card network that passes the Luhn check. Everything but digits is ignored.
 fn credit_card(value: &str) -> bool {
-    static CARD: LazyLock<Regex> = LazyLock::new(|| {
-        regex(
-            "^(?:4[0-9]{12}(?:[0-9]{3})?|5[1-5][0-9]{14}|6(?:011|5[0-9][0-9])[0-9]{12}|3[47][0-9]{13}|3(?:0[0-5]|[68][0-9])[0-9]{11}|(?:2131|1800|35[0-9]{3})[0-9]{11})$",
-        )
-    });
     let plain: String = value.chars().filter(char::is_ascii_digit).collect();
-    if !CARD.is_match(&plain) {
+    let is_issued = CARD_NETWORKS.iter().any(|(length, prefixes)| {
+        plain.len() == *length && prefixes.iter().any(|prefix| plain.starts_with(prefix))
+    });
+    if !is_issued {
         return false;
     }
     let sum: u32 = (0..)
