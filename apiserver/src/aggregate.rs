@@ -1,15 +1,15 @@
-//! What others serve behind this server: extension API servers, as APIServices register them, and parts of this
-//! process that answer for a group version of their own.
+//! The aggregation layer: extension API servers registered by APIServices, and in-process components that serve a
+//! group version of their own.
 //!
 //! ```text
-//! APIServices (the cache) ─▶ follow ─┬─▶ own: one for each group version that is served here
-//!                                    ├─▶ check: is it available, what does it have ─▶ status
-//!                                    └─▶ served: a route for each group version
-//! request ─▶ authentication, authorization ─▶ route ─┬─▶ remote: TLS, the service, headers that say who asks
-//!                                                    └─▶ inner: a function
+//! APIServices (cache) ─▶ controller ─┬─▶ autoregister: one APIService per locally served group version
+//!                                    ├─▶ probe: availability and discovery ─▶ status
+//!                                    └─▶ served: one route per group version
+//! request ─▶ authentication, authorization ─▶ route ─┬─▶ remote: TLS to the Service, with identity headers
+//!                                                    └─▶ inner: a function call
 //! ```
 //!
-//! Pure are `registration`, `own`, `place`, `available` and `trust::combined`.
+//! `registration`, `autoregister`, `resolver`, `available` and `trust::combined` are pure.
 
 mod answer;
 mod available;

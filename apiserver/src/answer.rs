@@ -1,4 +1,4 @@
-//! What clients get: objects, lists and refusals in the form and encoding that they accept.
+//! HTTP responses: objects, lists and error statuses in the form and encoding that the client accepts.
 
 mod items;
 mod layout;

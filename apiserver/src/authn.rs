@@ -1,13 +1,13 @@
-//! Who asks.
+//! Authentication: front proxy, client certificates, bearer tokens, anonymous requests and impersonation.
 //!
 //! ```text
 //! Credentials ─▶ front proxy ─ client certificate ─ bearer token ─▶ anonymous ─▶ User
 //! ```
 //!
-//! - The first authenticator that knows the credentials decides; one that finds them wrong is
-//!   outvoted by a later one that knows them.
-//! - Who shows nothing is anonymous, if that is allowed; who shows what nobody accepts is not let in.
-//! - [`impersonate`] tells what has to be allowed for a request to be made as somebody else.
+//! - The first authenticator that accepts the credentials decides, even if an earlier one rejected them.
+//! - A request without credentials is anonymous, if that is enabled. One whose credentials no authenticator accepts is
+//!   rejected.
+//! - [`impersonate`] returns the authorization checks that an impersonated request must pass.
 
 mod anonymous;
 mod chain;

@@ -1,12 +1,12 @@
-//! May they.
+//! Authorization: the Node, RBAC, AlwaysAllow and AlwaysDeny authorizers.
 //!
 //! ```text
-//! Attributes ─▶ Union: superusers ─ node ─ rbac ─▶ Decision ─▶ forbidden (the text of a 403)
+//! Attributes ─▶ Union: superusers ─ node ─ rbac ─▶ Decision ─▶ forbidden (the message of a 403)
 //! ```
 //!
-//! - An [`Authorizer`] only looks at what it keeps in memory; nothing here waits.
-//! - [`rbac`] is fed with roles and bindings, [`node`] with what runs where.
-//! - [`review`] answers the kinds by which clients ask (SubjectAccessReview and its siblings).
+//! - An [`Authorizer`] reads only its in-memory state and never waits for I/O.
+//! - [`rbac`] is fed with roles and bindings, [`node`] with pods and the objects they use.
+//! - [`review`] evaluates SubjectAccessReview and the related kinds.
 
 pub mod builtin;
 mod forbidden;

@@ -1,15 +1,15 @@
-//! The watch cache: every object as the bytes of its JSON, kept up by one watch of the whole store.
+//! The watch cache: every object as serialized JSON, kept current by one watch of the whole store.
 //!
 //! ```text
-//! store ─ one watch of /registry/ ─▶ feed ─┬─▶ bucket (a resource): objects by key, a ring of events
-//!                                          └─▶ revision: everything up to here has been taken in
-//! get, list  ─▶ how far is the store? ─▶ wait until the cache is there ─▶ the objects of a bucket
+//! store ─ one watch of /registry/ ─▶ reflector ─┬─▶ bucket (a resource): objects by key, a ring of events
+//!                                               └─▶ revision: all changes up to here have been applied
+//! get, list  ─▶ read the store's revision ─▶ wait until the cache reaches it ─▶ the objects of a bucket
 //! watch      ─▶ a cursor into the ring of a bucket; a slow watcher costs a cursor, not a queue
 //! ```
 //!
-//! Invariants: the events of a bucket lie in the ring in the order of their revisions; an object never
-//! goes back; what a snapshot shows is the state of its bucket at the snapshot's revision, neither more
-//! nor less. A cursor that the ring has left behind ends its watch with "too old", never silently.
+//! Invariants: a bucket's ring holds its events in revision order; an object never reverts to an older revision; a
+//! snapshot shows exactly the state of its bucket at the snapshot's revision. A cursor that falls off the ring ends
+//! its watch with "too old resource version", never silently.
 
 mod bucket;
 mod entry;

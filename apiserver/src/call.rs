@@ -1,4 +1,4 @@
-//! One request, after its path, its query and its sender are known.
+//! The request context that verbs receive: the resolved resource, the parsed query and the authenticated user.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Every filter that a request meets, in its order.
+//! Building blocks of the HTTP filter chain: RequestInfo, query parsing, content negotiation, and in-flight and body
+//! limits.
 
 pub mod body;
 pub mod budget;

@@ -1,7 +1,7 @@
-//! Compacts the store: everything older than two intervals goes.
+//! Periodic etcd compaction: discards revisions older than two intervals.
 //!
-//! Several API servers on one store agree on who does it by a key that each changes only as it has read it
-//! (upstream's `compact_rev_key`).
+//! API servers that share a store decide which of them compacts by a compare-and-swap on one key (Kubernetes'
+//! `compact_rev_key`).
 
 use std::time::Duration;
 

@@ -1,12 +1,12 @@
-//! What others answer: the log of a container, what runs in it, ports and pages of pods, services, nodes.
+//! The connect subresources: pod `log`, `exec`, `attach` and `portforward`, and `proxy` to pods, Services and nodes.
 //!
 //! ```text
-//! client ─▶ pod, service, node: which address, which path ─▶ dial (TLS) ─▶ forward: a request, or
-//!                                                                         a tunnel once it was upgraded
+//! client ─▶ pod, service, node: resolve address and path ─▶ dial (TLS) ─▶ forward: a request, or
+//!                                                                         a tunnel after an upgrade
 //! ```
 //!
-//! Where a request goes is decided without I/O (`container`, `place`, `query`); upstream's rules for it are
-//! in `pkg/registry/core/{pod,service,node}`.
+//! The target of a request is resolved without I/O (`container`, `location`, `query`); Kubernetes' rules for it are in
+//! `pkg/registry/core/{pod,service,node}`.
 
 mod container;
 pub(crate) mod dial;

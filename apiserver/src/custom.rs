@@ -1,13 +1,13 @@
-//! Custom resources: what their definitions make the server serve.
+//! CustomResourceDefinitions (CRDs) and the custom resources they define.
 //!
 //! ```text
-//! definitions (the cache) ─▶ follow ─┬─▶ served: an endpoint for each version (version)
-//!                                    ├─▶ the cache: what objects of the folder look like (shapes)
-//!                                    ├─▶ status: accepted names, established
-//!                                    └─▶ cleanup: the objects of one that is being deleted
+//! CRDs (cache) ─▶ controller ─┬─▶ served: one served resource per version (version)
+//!                             ├─▶ cache: how stored objects are pruned and defaulted (shapes)
+//!                             ├─▶ status: accepted names, Established
+//!                             └─▶ cleanup: deletes the objects of a terminating CRD
 //! ```
 //!
-//! What can be decided without I/O stands in `api::crd`.
+//! The logic that needs no I/O is in `api::crd`.
 
 mod checks;
 mod cleanup;

@@ -1,4 +1,4 @@
-//! What is served beside objects: discovery, the version.
+//! API discovery, OpenAPI and `/version`: the non-resource routes that describe the server.
 
 use api::discovery::{self, Aggregated};
 use api::openapi::PROTOBUF;

@@ -1,4 +1,4 @@
-//! What requests are refused with: [`Status`], and how what goes wrong below becomes one.
+//! The error type of request handlers, [`Status`], and its conversion from storage errors.
 
 pub use api::status::Status;
 

@@ -1,4 +1,4 @@
-//! The flags of `kube-apiserver`: upstream's, as far as what they ask for exists.
+//! Command-line flags of `kube-apiserver`: the subset of Kubernetes' flags that this server accepts.
 
 pub(crate) mod ignored;
 

@@ -1,5 +1,4 @@
-//! Who asks, and may they: the ways to authenticate and the authorisers that the flags ask for, fed from
-//! the watch cache.
+//! The authentication and authorization chain: built from the flags and kept current from the watch cache.
 
 use std::collections::HashSet;
 use std::fs;

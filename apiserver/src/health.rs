@@ -1,6 +1,6 @@
-//! Health: `/healthz`, `/livez`, `/readyz`, whole and by check, as upstream prints them.
+//! Health endpoints: `/healthz`, `/livez`, `/readyz` and their individual checks, with kube-apiserver's output.
 //!
-//! Source: upstream's `apiserver/pkg/server/healthz`; the checks have the names of what they stand for there.
+//! Source: Kubernetes' `apiserver/pkg/server/healthz`; the checks are named after their counterparts there.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

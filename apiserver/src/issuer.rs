@@ -1,5 +1,5 @@
-//! What others verify tokens of service accounts by: the issuer's configuration and its keys (OpenID
-//! Connect discovery).
+//! Service account issuer discovery (OIDC): serves the OpenID configuration and the JWKS with which other systems
+//! verify tokens.
 
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, HOST};

@@ -1,4 +1,4 @@
-//! What a kind has of its own: one file per kind that needs more than the rules of all.
+//! Kind-specific strategies: one module for each kind that needs more than the generic create and update logic.
 
 pub mod job;
 pub mod pod;

@@ -1,5 +1,5 @@
-//! The server as a service within its process: no socket, no certificates; whoever gets it is who they are
-//! said to be.
+//! An in-process client of the API server: a `tower` service that needs no socket or certificate, and whose requests
+//! run as a fixed user.
 
 use std::convert::Infallible;
 use std::pin::Pin;

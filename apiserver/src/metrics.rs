@@ -1,7 +1,7 @@
-//! What the server counts and measures, under upstream's names, in Prometheus' text form.
+//! Prometheus metrics of the API server, under kube-apiserver's names.
 //!
-//! Dashboards and load tests written for Kubernetes read these names, labels and bounds, so they are kept to
-//! the letter. Counting is an atomic addition behind one look-up in a table; there are no globals.
+//! Dashboards and load tests written for Kubernetes depend on these names, labels and histogram buckets, so they match
+//! exactly. Recording is one map lookup and an atomic addition; there are no globals.
 
 mod process;
 mod request;

@@ -1,4 +1,4 @@
-//! The metadata of objects that are trees.
+//! Accessors for the `metadata` of unstructured objects.
 
 use serde_json::{Map, Value};
 

@@ -1,5 +1,5 @@
-//! Documents about what is served, each made when it is first asked for: those of OpenAPI, and the large ones
-//! of discovery. Those of extension API servers are theirs, and only named here.
+//! Lazily built OpenAPI v2 and v3 documents and large discovery documents. Extension API servers serve their own
+//! documents, which are only listed here.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,5 @@
-//! The resources that are served, each with what serving it takes.
+//! The resource registry: every served resource with its storage key prefix, schema and table printer, and the routes
+//! to them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Deref;

@@ -1,4 +1,4 @@
-//! `kube-apiserver` as a process: from its flags to its exit code.
+//! The `kube-apiserver` entry point: parses flags, sets up TLS and storage, serves, and returns an exit code.
 
 use std::ffi::OsString;
 use std::io::Write as _;

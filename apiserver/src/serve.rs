@@ -1,7 +1,7 @@
-//! The front door: TLS, HTTP/1.1 and HTTP/2 on one port.
+//! The HTTPS listener: TLS, HTTP/1.1 and HTTP/2 on one port.
 //!
 //! ```text
-//! accept ─ TLS (a client certificate is asked for, and decided on in authn) ─ hyper ─▶ chain
+//! accept ─ TLS (a client certificate is requested here and verified in authn) ─ hyper ─▶ chain
 //! ```
 
 use std::convert::Infallible;

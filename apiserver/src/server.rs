@@ -1,4 +1,4 @@
-//! The server: what all requests share, and the way of a request through it.
+//! The main request handler: applies timeouts, authentication, authorization and limits, then dispatches to a verb.
 
 mod own;
 mod request;

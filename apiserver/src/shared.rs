@@ -1,4 +1,4 @@
-//! What all requests share.
+//! Server state shared by all requests: the served resources, the authentication and admission chains, and settings.
 
 use std::sync::Arc;
 

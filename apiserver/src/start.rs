@@ -1,5 +1,5 @@
-//! What a server makes when it starts, if it is not there: the namespaces, priorities and roles that every
-//! cluster has.
+//! Bootstrap objects that the server creates at startup if they are missing: system namespaces, PriorityClasses and
+//! RBAC roles.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,9 +1,9 @@
-//! Where objects are kept: an etcd, spoken to through its generated client only, so that it may be the
-//! store of this process, one over the network, or a real etcd.
+//! The etcd storage layer. It uses only the generated gRPC client, so the backend can be the in-process store, a
+//! remote one, or a real etcd.
 //!
 //! ```text
-//! verb ─ object (tree) ─▶ encode (k8s\0 protobuf, or JSON) ─▶ keys ─▶ store (Txn) ─▶ etcd
-//! etcd ─ watch ─▶ cache/feed ─▶ decode ─▶ cache (JSON bytes) ─▶ verb
+//! verb ─ unstructured object ─▶ encode (k8s\0 protobuf, or JSON) ─▶ keys ─▶ store (Txn) ─▶ etcd
+//! etcd ─ watch ─▶ cache/reflector ─▶ decode ─▶ cache (JSON bytes) ─▶ verb
 //! ```
 
 pub mod encoding;

@@ -1,14 +1,14 @@
-//! Tokens of service accounts: JSON web tokens that are bound to what they are for.
+//! Service account tokens: JWTs bound to an audience and, optionally, to an object.
 //!
 //! ```text
 //! TokenRequest ─▶ Issuer (signing key) ─▶ token ─▶ Verifier (public keys, Lookup) ─▶ User
 //!                                                  └▶ discovery: JWKS, openid-configuration
 //! ```
 //!
-//! - A token counts as long as the account, and the pod, secret or node it is bound to, are there
-//!   with the same UID.
-//! - Keys are named by the hash of their public half, so verifiers find the right one.
-//! - Tokens without an audience and an end, as secrets hold them, are not known here.
+//! - A token is valid only while its service account, and the pod, Secret or node it is bound to, exist with the same
+//!   UID.
+//! - A key's ID is the hash of its public key, so verifiers can select the right one.
+//! - Legacy Secret-based tokens, which have no audience or expiry, are not supported.
 
 mod claims;
 pub mod discovery;

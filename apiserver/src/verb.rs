@@ -1,4 +1,4 @@
-//! What is done with a resource: one file per verb.
+//! Handlers of the API verbs, one module per verb, and the logic they share.
 
 pub mod admit;
 pub mod apply;

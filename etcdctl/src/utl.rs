@@ -26,7 +26,7 @@ use crate::flag::{self, Parsed, lossy};
 static ROOT: Command = Command {
     name: "etcdutl",
     synopsis: "",
-    summary: "An administrative command line tool for etcd3.",
+    summary: "Offline administration of etcd snapshots and data directories.",
     flags: &GLOBAL_FLAGS,
     required: &[],
     takes: None,
@@ -37,7 +37,7 @@ static ROOT: Command = Command {
         Command {
             name: "help",
             synopsis: "help [command]",
-            summary: "Help about any command",
+            summary: "Shows help for a command",
             flags: &[],
             required: &[],
             takes: None,

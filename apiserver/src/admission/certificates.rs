@@ -1,4 +1,5 @@
-//! Certificates: who may approve, sign and vouch for them, and for whom none are made.
+//! Admission plugins for CertificateSigningRequests (CSRs) and ClusterTrustBundles: approval, signing, attestation and
+//! subject restriction.
 
 use serde_json::Value;
 use x509_parser::certification_request::X509CertificationRequest;

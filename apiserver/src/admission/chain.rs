@@ -1,4 +1,5 @@
-//! The plugins, in upstream's order.
+//! The admission chain: all plugins in kube-apiserver's order, selected by `--enable-admission-plugins` and
+//! `--disable-admission-plugins`.
 
 use serde_json::Value;
 

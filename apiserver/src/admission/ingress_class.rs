@@ -1,4 +1,4 @@
-//! `DefaultIngressClass`: ingresses that name no class get the default one.
+//! `DefaultIngressClass` admission plugin: assigns the default IngressClass to an Ingress that names none.
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
-//! `NamespaceLifecycle`: nothing is made in a namespace that is not there or is going, and three
-//! namespaces stay.
+//! `NamespaceLifecycle` admission plugin: rejects creates in a missing or terminating namespace, and protects three
+//! system namespaces from deletion.
 
 use serde_json::Value;
 

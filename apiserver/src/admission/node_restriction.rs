@@ -1,6 +1,6 @@
-//! `NodeRestriction`: a node's own user changes only what is of that node.
+//! `NodeRestriction` admission plugin: a kubelet may modify only objects that belong to its own node.
 //!
-//! A node is known by a user `system:node:<name>` of the group `system:nodes`.
+//! A kubelet is identified as the user `system:node:<name>` in the group `system:nodes`.
 
 use api::status::text::quote;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! `TaintNodesByCondition`: nothing is scheduled on a new node until it is ready.
+//! `TaintNodesByCondition` admission plugin: taints a new Node as not ready, so that no pod is scheduled on it yet.
 
 use serde_json::{Value, json};
 

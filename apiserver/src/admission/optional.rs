@@ -1,4 +1,4 @@
-//! Plugins that are off unless a flag names them.
+//! Admission plugins that are disabled unless `--enable-admission-plugins` names them.
 
 pub mod always_admit;
 pub mod always_deny;

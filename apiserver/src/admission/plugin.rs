@@ -1,4 +1,4 @@
-//! What a plugin is, and where it looks things up.
+//! The admission plugin trait, and the lookup through which plugins read other objects.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! `PodSecurity`: pods do no more than their namespace lets them (the module `pod-security-admission` of
-//! kubernetes). There are no exemptions, and namespaces that say nothing let everything be.
+//! `PodSecurity` admission plugin: enforces the Pod Security Standards that a namespace's labels select (Kubernetes'
+//! `pod-security-admission`). There are no exemptions, and an unlabelled namespace is `privileged`.
 
 mod baseline;
 mod checks;

@@ -1,4 +1,4 @@
-//! `PodTopologyLabels`: a pod bears the labels that say where its node stands.
+//! `PodTopologyLabels` admission plugin: copies a node's topology labels to the pods bound to it.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! `Priority`: the priority of a pod is that of its class.
+//! `Priority` admission plugin: resolves a pod's PriorityClass to its priority, and allows only one default class.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What a plugin is told of a request.
+//! Admission attributes: the request as a plugin sees it, and the warnings and audit annotations it can add.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! `ServiceAccount`: every pod runs as a service account, and has its token at hand.
+//! `ServiceAccount` admission plugin: gives every pod a service account and mounts its projected token.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! `DefaultStorageClass`: claims that name no class get the default one.
+//! `DefaultStorageClass` admission plugin: assigns the default StorageClass to a PVC that names none.
 
 use serde_json::Value;
 

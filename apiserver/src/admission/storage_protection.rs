@@ -1,4 +1,5 @@
-//! `StorageObjectInUseProtection`: volumes and their claims do not go while they are in use.
+//! `StorageObjectInUseProtection` admission plugin: adds the finalizers that keep PersistentVolumes and PVCs from being
+//! deleted while in use.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Reaching into objects that are trees, whatever they hold.
+//! Accessors for unstructured objects (`serde_json::Value`) that tolerate missing and mistyped fields.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! Requests for what others answer.
+//! Request handler for aggregated APIs: dispatches to an extension API server or an in-process component.
 
 use bytes::Bytes;
 use http::Response;

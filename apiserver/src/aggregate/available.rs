@@ -1,5 +1,5 @@
-//! Whether an extension API server can be asked, as far as objects tell; and how that is told. Reasons and texts are
-//! those of upstream's `controllers/status`.
+//! The `Available` condition of an APIService, as far as its Service and EndpointSlices determine it. Reasons and
+//! messages match kube-aggregator's `controllers/status`.
 
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
-//! Looks after one extension API server: whether it can be asked, and what it has.
+//! Availability and discovery probe of one extension API server.
 //!
-//! A look is one request, whose answer tells both. There is another one after half a minute, and at once when the
-//! service or its endpoints change; sooner while the server does not answer.
+//! A probe is one request whose response yields both. It is repeated every 30 seconds, immediately when the Service or
+//! its endpoints change, and sooner (with exponential backoff) while the server does not respond.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Follows the APIServices: those of this server are kept, the others' servers looked after, and what they serve is
-//! served.
+//! APIService controller: reconciles the local APIServices, runs a probe for each extension API server, and publishes
+//! their routes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

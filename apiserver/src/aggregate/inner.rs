@@ -1,4 +1,4 @@
-//! Group versions that a part of this process answers for.
+//! Aggregated APIs served in process: a group version whose reads are handled by a function, such as the metrics API.
 
 use std::fmt;
 use std::sync::Arc;

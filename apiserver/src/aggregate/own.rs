@@ -1,4 +1,5 @@
-//! The APIServices of what this server serves itself (upstream's `autoregister` and `crdregistration`).
+//! Auto-registration of APIServices for the group versions that this server serves itself (Kubernetes' `autoregister`
+//! and `crdregistration`).
 
 use api::resources::{Registry, priorities};
 use serde_json::{Value, json};

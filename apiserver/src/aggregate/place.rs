@@ -1,4 +1,5 @@
-//! Where a service is reached (upstream's `ResolveCluster` and `ResolveEndpoint`).
+//! Service resolver: the host and port at which an APIService's Service is reached (Kubernetes' `ResolveCluster` and
+//! `ResolveEndpoint`).
 
 use rand::seq::IteratorRandom as _;
 use serde_json::Value;

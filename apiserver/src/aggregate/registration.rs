@@ -1,4 +1,4 @@
-//! What an APIService says.
+//! The parsed spec of an APIService.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

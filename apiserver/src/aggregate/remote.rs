@@ -1,4 +1,4 @@
-//! An extension API server behind a service: how it is reached, and what it is told of who asks.
+//! Reverse proxy to an extension API server behind a Service, which passes the user's identity in front-proxy headers.
 
 use std::sync::Arc;
 

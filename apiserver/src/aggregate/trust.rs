@@ -1,7 +1,7 @@
-//! By what extension API servers know this one and its clients: the ConfigMap `extension-apiserver-authentication`
-//! (upstream's `clusterauthenticationtrust`).
+//! Publishes the `extension-apiserver-authentication` ConfigMap, whose CA bundles and header names let extension API
+//! servers authenticate this server and its clients (Kubernetes' `clusterauthenticationtrust`).
 //!
-//! Several servers may publish, each what it knows: nothing is taken out but certificates whose time is over.
+//! Several API servers may each publish their own settings, so only expired certificates are ever removed.
 
 use std::collections::BTreeMap;
 use std::fs;

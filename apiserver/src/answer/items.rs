@@ -1,4 +1,4 @@
-//! What a list holds in the form that a request asks for: objects, their metadata, or rows of a table.
+//! The items of a list response in the requested form: whole objects, PartialObjectMetadata or Table rows.
 
 use std::sync::Arc;
 

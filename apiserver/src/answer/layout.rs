@@ -1,5 +1,5 @@
-//! A list in JSON or YAML as the text before its items, the items, and the text after them. Joined, they are what
-//! encoding the whole list at once gives.
+//! Framing of a streamed JSON or YAML list: the text before the items, each item, and the text after them.
+//! Concatenated, they equal the encoding of the whole list.
 
 use api::wire::yaml;
 use serde_json::Value;

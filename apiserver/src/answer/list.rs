@@ -1,8 +1,8 @@
-//! List responses, encoded piece by piece as the client reads them. In any encoding and form a response holds one
-//! decoded object at a time, so a client that asks for much and reads nothing costs one piece.
+//! List responses, encoded in chunks as the client reads them. In every encoding and form a response holds one decoded
+//! object at a time, so a client that requests a large list and reads nothing costs one chunk.
 //!
-//! Protobuf states the length of a list before its items, so they are first encoded to be measured. Those pieces are
-//! kept while the memory budget of lists has room; the rest is encoded a second time when it is sent.
+//! Protobuf puts the length of a list before its items, so they are first encoded to be measured. Those chunks are
+//! kept while the list memory budget allows; the rest is encoded a second time when it is sent.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

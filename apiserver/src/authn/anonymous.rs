@@ -1,4 +1,4 @@
-//! Those who show nothing.
+//! Anonymous authentication of requests without credentials (`--anonymous-auth`).
 
 use super::{ANONYMOUS, UNAUTHENTICATED, User};
 

@@ -1,4 +1,4 @@
-//! All ways to authenticate, one after the other.
+//! The authenticator chain: tries each configured authentication method in order.
 
 use std::sync::Arc;
 use std::time::SystemTime;

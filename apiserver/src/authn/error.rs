@@ -1,4 +1,4 @@
-//! What can go wrong.
+//! Authentication errors.
 
 /// Credentials are not accepted, or what accepts them cannot be set up.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,4 +1,5 @@
-//! Proxies that authenticate for the API server (`--requestheader-*`).
+//! Front-proxy (request header) authentication (`--requestheader-*`), and the identity headers that this server sends
+//! to extension API servers.
 
 use std::time::SystemTime;
 

@@ -1,4 +1,4 @@
-//! Requests that are made as somebody else (`Impersonate-*`).
+//! User impersonation (`Impersonate-*` headers).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Tokens from a file (`--token-auth-file`).
+//! Static bearer token authentication (`--token-auth-file`).
 
 use std::collections::HashMap;
 

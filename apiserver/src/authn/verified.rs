@@ -1,5 +1,5 @@
-//! Chains of certificates that have been verified, so that a connection's every request does not pay for its
-//! signatures again.
+//! Cache of verified client certificate chains, so that signatures are not checked again for every request on a
+//! connection.
 
 use std::collections::HashMap;
 

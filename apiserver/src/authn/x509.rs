@@ -1,4 +1,4 @@
-//! Client certificates.
+//! X.509 client certificate authentication (`--client-ca-file`).
 
 use std::sync::Arc;
 use std::time::SystemTime;

@@ -1,4 +1,4 @@
-//! Authorisers without rules.
+//! The AlwaysAllow, AlwaysDeny and superuser (`system:masters`) authorizers.
 
 use crate::authn::User;
 

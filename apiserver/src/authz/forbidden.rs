@@ -1,4 +1,4 @@
-//! What those are told who may not (upstream's `responsewriters`).
+//! The message of a 403 Forbidden response (Kubernetes' `responsewriters`).
 
 #[cfg(test)]
 mod tests;

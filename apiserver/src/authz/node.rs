@@ -1,4 +1,4 @@
-//! Nodes: each may only reach what runs on it.
+//! Node authorization: a kubelet may access only the objects related to the pods on its node.
 //!
 //! ```text
 //! pods, volumes, attachments ─▶ Graph ─▶ NodeAuthorizer   may a node read this object?

@@ -1,4 +1,4 @@
-//! Strings as Go's `%q` shows them; they stand in texts that clients see.
+//! Go's `%q` formatting of string lists, used in authorization error messages.
 
 #[cfg(test)]
 mod tests;

@@ -1,14 +1,14 @@
-//! Roles and who has them.
+//! RBAC authorization: Roles, ClusterRoles and their bindings.
 //!
 //! ```text
 //! Role, ClusterRole ───────────────┐
 //! RoleBinding, ClusterRoleBinding ─┴─▶ Rules ──▶ decision, listing
 //! ```
 //!
-//! - [`Rules`] is fed with objects and finds the bindings of a user by name and groups.
-//! - [`covers`] compares rules; [`escalation`] keeps users from giving away what they do not have.
-//! - [`bootstrap`] holds what every cluster has; [`reconcile()`] brings a cluster there.
-//! - [`aggregate()`] fills the roles that are made of others.
+//! - [`Rules`] indexes these objects and finds a user's bindings by name and groups.
+//! - [`covers`] compares rule sets; [`escalation`] keeps users from granting permissions they do not hold.
+//! - [`bootstrap`] holds the default policy; [`reconcile()`] applies it to a cluster.
+//! - [`aggregate()`] computes the rules of aggregated ClusterRoles.
 
 mod aggregate;
 pub mod bootstrap;

@@ -1,6 +1,6 @@
-//! The kinds by which clients ask who they are and what may be done: from object to object.
+//! Evaluation of SubjectAccessReview, TokenReview, SelfSubjectReview and the related kinds.
 //!
-//! Every function takes the object as the client sent it and gives it back with its status.
+//! Each function takes the object as the client sent it and returns it with its status filled in.
 
 mod wrong;
 

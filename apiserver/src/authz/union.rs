@@ -1,4 +1,4 @@
-//! Several authorisers, one after the other.
+//! The union authorizer: consults several authorizers in order until one decides.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The objects of one resource, and the events that led to them.
+//! The watch cache of one resource: its current objects and a ring buffer of recent events.
 
 use std::collections::VecDeque;
 use std::ops::Bound;

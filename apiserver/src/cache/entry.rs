@@ -1,4 +1,4 @@
-//! One object as the cache keeps it.
+//! A watch cache entry: one object's JSON, revision, labels and selectable fields.
 
 use bytes::Bytes;
 use serde_json::Value;

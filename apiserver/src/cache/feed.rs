@@ -1,6 +1,6 @@
-//! Keeps the cache up: one list of the whole store, then one watch, for as long as the server runs.
+//! The reflector that fills the watch cache: one list of the whole store, then one watch, for the life of the server.
 //!
-//! A watch that broke is resumed only if the store still has the history that the cache was built from. etcd
+//! An interrupted watch is resumed only if the store still has the history that the cache was built from. etcd
 //! accepts a watch from a future revision, so a store restored from a snapshot would otherwise go unnoticed.
 
 use std::collections::HashMap;

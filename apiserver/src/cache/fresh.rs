@@ -1,7 +1,7 @@
-//! Reads that are as fresh as the store, from the cache.
+//! Consistent reads from the watch cache.
 //!
-//! A read asks the store for its revision only, and waits until the cache has got there. Reads that come
-//! while such a question is under way cannot use its answer, but share the next one.
+//! A read fetches only the store's current revision, and waits until the cache has reached it. Reads that arrive while
+//! such a request is in flight cannot use its response, but share the next one.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What the objects of a folder look like: by what they can be selected, and how what was stored is read.
+//! Per-resource settings of the watch cache: the selectable fields, and how stored objects are pruned and defaulted.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Bodies: read within bounds, and made.
+//! HTTP bodies: size-limited reading of requests, and constructors for responses.
 
 use std::convert::Infallible;
 use std::time::Duration;

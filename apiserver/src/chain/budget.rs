@@ -1,5 +1,5 @@
-//! What the bodies of all requests may hold together, so that many large ones that come slowly do not take all
-//! memory there is. List responses have a second budget of the same size, so that slow readers do not block writes.
+//! The memory budget shared by all request bodies, so that many large, slow uploads cannot exhaust memory. List
+//! responses have a second budget of the same size, so that slow readers do not block writes.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! What a request is for, from its path and method alone (upstream's `RequestInfo`).
+//! `RequestInfo`: the verb, resource, namespace and name of a request, derived from its path and method.
 
 use http::Method;
 

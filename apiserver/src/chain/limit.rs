@@ -1,5 +1,5 @@
-//! How much is done at once: `--max-requests-inflight`, `--max-mutating-requests-inflight`. Watches and
-//! streams are not counted.
+//! Max-in-flight limits: `--max-requests-inflight` and `--max-mutating-requests-inflight`. Watches and streams are not
+//! counted.
 
 use http::header::RETRY_AFTER;
 use http::{HeaderValue, Method, Response};

@@ -1,4 +1,4 @@
-//! What form a client sends in and wants an answer in (`Content-Type`, `Accept`).
+//! Content negotiation: the `Content-Type` and `Accept` headers.
 
 /// An encoding of objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The query of a request.
+//! Parsing of a request's URL query parameters.
 
 use std::borrow::Cow;
 use std::sync::OnceLock;

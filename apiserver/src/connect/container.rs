@@ -1,4 +1,4 @@
-//! Which container of a pod is meant.
+//! Selects the container that a log, exec or attach request refers to.
 
 use serde_json::Value;
 

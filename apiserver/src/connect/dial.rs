@@ -1,4 +1,4 @@
-//! Connections to kubelets, pods and services.
+//! Dials TCP and TLS connections to kubelets, pods and Services.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Requests that go on as they are, and answers that come back.
+//! Reverse proxying for the `log` and `proxy` subresources: forwards the request and streams the response back.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Headers that go on, and those that do not.
+//! Hop-by-hop and upgrade headers of proxied requests.
 
 use http::header::{CONNECTION, HeaderMap, HeaderName, TE, TRAILER, TRANSFER_ENCODING, UPGRADE};
 

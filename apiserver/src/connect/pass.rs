@@ -1,4 +1,4 @@
-//! A request on its way to another server, over a connection that stands already.
+//! Sends a proxied HTTP request over an established connection, and tunnels it if it is upgraded.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! Where a request goes.
+//! Resolves the backend location (scheme, host, port and path) of a request to a kubelet, pod, Service or node.
 
 use std::net::IpAddr;
 

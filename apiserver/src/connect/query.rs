@@ -1,4 +1,4 @@
-//! What a client's query says to a kubelet.
+//! Translates the query parameters of log, exec, attach and port-forward requests into the kubelet's.
 
 use api::status::field::{Error, Path};
 use form_urlencoded::Serializer;

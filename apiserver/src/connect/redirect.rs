@@ -1,4 +1,4 @@
-//! Where a page that is shown under a path of this server sends its reader to.
+//! Rewrites the `Location` header of a proxied redirect so that it stays under the proxy path.
 
 use http::Uri;
 

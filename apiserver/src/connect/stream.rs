@@ -1,4 +1,4 @@
-//! Streams: a request that is upgraded at both ends, and bytes that go both ways from then on.
+//! Upgraded connections (SPDY, WebSocket) for exec, attach, port-forward and proxy: a byte tunnel to the backend.
 
 use std::sync::Arc;
 

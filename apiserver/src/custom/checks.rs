@@ -1,4 +1,4 @@
-//! What is checked of definitions and of custom objects before they are written, in upstream's order.
+//! Validation of CRDs and custom resources before a write, in the same order as Kubernetes.
 
 use api::crd;
 use api::status::field::Error;

@@ -1,4 +1,4 @@
-//! The end of a definition: first its objects go, then itself (upstream's `crdfinalizer`).
+//! The CRD finalizer: deletes a terminating CRD's custom resources, then the CRD itself (Kubernetes' `crdfinalizer`).
 
 use std::sync::Arc;
 use std::time::Duration;

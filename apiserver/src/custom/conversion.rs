@@ -1,4 +1,4 @@
-//! Writes that would need a conversion webhook, which this server does not call.
+//! Rejects custom resource writes that would need a conversion webhook, which this server does not call.
 
 use crate::cache::Cache;
 use crate::call::Call;

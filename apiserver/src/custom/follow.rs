@@ -1,4 +1,4 @@
-//! Follows the definitions: what they define is served, and their status says so.
+//! CRD controller: serves the resources that CRDs define, and updates their accepted names and conditions.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

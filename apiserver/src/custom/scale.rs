@@ -1,4 +1,4 @@
-//! The part `scale` of custom objects.
+//! The `scale` subresource of custom resources.
 
 use api::crd::ScaleError;
 use serde_json::Value;

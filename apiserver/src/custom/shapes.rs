@@ -1,5 +1,5 @@
-//! What stored objects of a custom resource look like: without the fields that their version does not know,
-//! with its defaults (upstream prunes and defaults whatever it reads from etcd).
+//! Pruning and defaulting of stored custom resources by their version's schema, which Kubernetes applies to everything
+//! it reads from etcd.
 
 use std::collections::HashMap;
 

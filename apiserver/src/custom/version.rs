@@ -1,4 +1,4 @@
-//! One version of a custom resource, ready to serve.
+//! One served version of a CRD: its schema, subresources and conversion to the storage version.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The flags of `kube-apiserver` that have no effect, always or beside the others that are given.
+//! Warnings for `kube-apiserver` flags that have no effect, either always or in combination with other flags.
 
 use unenforced::{Rule, Warnings, no_effect};
 

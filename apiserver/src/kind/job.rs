@@ -1,4 +1,4 @@
-//! Jobs (upstream's strategy of `Job`).
+//! The Job strategy: generates a Job's selector and pod template labels, as Kubernetes does.
 
 #[cfg(test)]
 mod tests;

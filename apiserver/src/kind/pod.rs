@@ -1,4 +1,4 @@
-//! Pods, and the templates of those that others make.
+//! The Pod strategy: prepares new pods and their initial status, and handles the pod templates of workloads.
 
 #[cfg(test)]
 mod tests;

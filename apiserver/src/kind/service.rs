@@ -1,15 +1,15 @@
-//! Services: the addresses and ports that they get.
+//! The Service strategy: allocation of ClusterIPs and node ports.
 //!
 //! ```text
-//! rules ─▶ prepare   what a client leaves out stays as it was; what another type cannot have goes
-//! store ─▶ claim     families, addresses (IPAddress objects), ports (a bitmap in the store)
-//!            │
-//!            ├── the write has happened ─▶ settle: what the service does not have any more is free
-//!            └── it has not             ─▶ undo: what was claimed is free again
-//! repair ─▶ what crashed between the two
+//! strategy ─▶ prepare   keeps allocated values that an update omits; drops fields that the new type cannot have
+//! store ────▶ claim     allocates IP families, ClusterIPs (IPAddress objects), node ports (a bitmap in the store)
+//!               │
+//!               ├── the write succeeded ─▶ settle: releases what the Service no longer uses
+//!               └── the write failed    ─▶ undo: releases what was just allocated
+//! repair ───▶ fixes what a crash between the two left behind
 //! ```
 //!
-//! Source: upstream's `pkg/registry/core/service` (`storage/alloc.go`, `ipallocator`, `portallocator`).
+//! Source: Kubernetes' `pkg/registry/core/service` (`storage/alloc.go`, `ipallocator`, `portallocator`).
 
 mod addresses;
 mod claim;

@@ -1,7 +1,7 @@
-//! Requests for certificates (upstream's strategy of `CertificateSigningRequest`).
+//! The CertificateSigningRequest (CSR) strategy, as in Kubernetes.
 //!
-//! Those who approve and sign go by who asked: the server alone says that. What was asked for does not change,
-//! and who may sign may not approve.
+//! Approvers and signers rely on the requester's identity, so only the server sets it. The spec is immutable, and
+//! permission to sign does not include permission to approve.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! StatefulSets.
+//! The StatefulSet strategy: sets `apiVersion` and `kind` on volume claim templates.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Requests: how many, how long, how many at once.
+//! Request metrics: counts, latency and requests in flight.
 
 use std::time::Instant;
 

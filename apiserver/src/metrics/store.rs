@@ -1,4 +1,4 @@
-//! How long calls of the store take.
+//! etcd request metrics: counts, errors and latency.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! What the server does to objects in its own name, without asking whether it may.
+//! Loopback writes: the creates, updates and deletes that the server makes as itself, bypassing authorization.
 
 use jiff::Timestamp;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! What a request is, as far as it says so itself.
+//! Classifies a request from its method, path and headers alone: RequestInfo, long-running, apply, error encoding.
 
 use http::header::ACCEPT;
 use http::request::Parts;

@@ -1,5 +1,5 @@
-//! Objects as the store keeps them: built-in kinds as `k8s\0` protobuf, custom ones and the two kinds of
-//! the API itself as JSON, as upstream does.
+//! The storage encoding of objects, as in Kubernetes: `k8s\0` protobuf for built-in kinds, JSON for custom resources,
+//! CRDs and APIServices.
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};

@@ -1,5 +1,5 @@
-//! The keys of objects, those of upstream: `/registry/<resource>/[<namespace>/]<name>`, with the group
-//! before the resource for custom resources and for the two kinds of the API itself.
+//! The etcd key layout, as in Kubernetes: `/registry/<resource>/[<namespace>/]<name>`, with the group before the
+//! resource for custom resources, CRDs and APIServices.
 
 use std::collections::HashSet;
 use std::sync::LazyLock;

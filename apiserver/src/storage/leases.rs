@@ -1,5 +1,5 @@
-//! Leases for objects that go by themselves (events): one for all objects of a minute or so, as upstream
-//! does, so that a busy cluster does not have one for each.
+//! The etcd lease manager for objects with a TTL (Events). As in Kubernetes, objects written within about a minute
+//! share a lease, so that a busy cluster does not need one each.
 
 use parking_lot::Mutex;
 use tokio::time::{Duration, Instant};

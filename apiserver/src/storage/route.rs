@@ -1,4 +1,4 @@
-//! The way to a store over the network.
+//! The gRPC transport to etcd: a channel to `--etcd-servers`, or direct calls into the in-process store.
 
 use std::io;
 use std::sync::Arc;

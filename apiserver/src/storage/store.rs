@@ -1,4 +1,4 @@
-//! The calls of an etcd that the API server makes.
+//! The API server's etcd client: ranges, conditional writes, leases and compaction.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! The store's stream of changes.
+//! The etcd watch stream that feeds the watch cache, and progress notification requests on it.
 
 use bytes::Bytes;
 use proto::etcdserverpb::watch_request::RequestUnion;

@@ -1,4 +1,4 @@
-//! What a token says.
+//! The JWT claims of a service account token.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! What tells others how to verify tokens (OpenID Connect discovery).
+//! OIDC discovery documents for service account tokens: the OpenID configuration and the JWKS.
 
 use serde_json::{Value, json};
 

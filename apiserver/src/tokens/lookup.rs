@@ -1,4 +1,4 @@
-//! What tokens are bound to.
+//! Lookup of the objects that a service account token is bound to.
 
 use std::time::SystemTime;
 

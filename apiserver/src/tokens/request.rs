@@ -1,4 +1,4 @@
-//! Issuing tokens (TokenRequest, the subresource `token` of service accounts).
+//! TokenRequest: issues tokens through the `token` subresource of ServiceAccounts.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

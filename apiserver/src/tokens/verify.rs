@@ -1,4 +1,4 @@
-//! Whether a token counts, and whose it is.
+//! Service account token authentication: verifies the signature, times, audiences and bound objects.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};

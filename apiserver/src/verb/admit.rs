@@ -1,4 +1,4 @@
-//! Admission, as verbs call it.
+//! Runs the admission chain for a verb, and writes its ResourceQuota charges.
 
 use std::pin::Pin;
 

@@ -1,4 +1,4 @@
-//! Server-side apply: PATCH with the fields that somebody wants an object to have.
+//! Server-side apply: a PATCH with the fields that a field manager wants the object to have.
 
 use api::status::Reason;
 use bytes::Bytes;

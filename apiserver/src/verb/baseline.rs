@@ -1,4 +1,4 @@
-//! The stored object as an update is compared with it.
+//! The baseline of an update: the stored object, normalized for comparison with the new one.
 
 use std::borrow::Cow;
 

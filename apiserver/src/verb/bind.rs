@@ -1,5 +1,5 @@
-//! The parts of a pod that are created: `binding`, which gives it a node, and `eviction`, which asks for its
-//! end if that is allowed.
+//! The pod subresources `binding`, which assigns a pod to a node, and `eviction`, which deletes it if its
+//! PodDisruptionBudget allows.
 
 use api::schema::{Gvk, builtin};
 use bytes::Bytes;

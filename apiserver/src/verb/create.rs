@@ -1,4 +1,4 @@
-//! CREATE.
+//! The CREATE verb: name generation, admission, validation and the write of a new object.
 
 use api::status::Reason;
 use bytes::Bytes;

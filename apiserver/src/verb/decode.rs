@@ -1,4 +1,4 @@
-//! The object in a request's body.
+//! Decodes the object in a request body, and applies `fieldValidation` to unknown and duplicate fields.
 
 use api::schema::{Gvk, Schema, TypeId};
 use api::wire::{self, DecodeError, Read, envelope};

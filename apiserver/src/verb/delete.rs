@@ -1,4 +1,4 @@
-//! DELETE: of one object, and of a collection.
+//! The DELETE and DELETECOLLECTION verbs.
 
 use bytes::Bytes;
 use http::Response;

@@ -1,5 +1,5 @@
-//! What a deletion does to an object, decided from the object and the options alone: goes at once, is
-//! marked and goes later, or is on its way already (upstream's registry store and `rest.BeforeDelete`).
+//! Graceful deletion and finalizers: decides from the object and DeleteOptions alone whether it is removed now, marked
+//! with a `deletionTimestamp`, or already terminating (Kubernetes' registry store and `rest.BeforeDelete`).
 
 use jiff::{Span, Timestamp};
 use serde_json::Value;

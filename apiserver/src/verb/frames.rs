@@ -1,4 +1,4 @@
-//! The frames of a watch.
+//! Encodes watch events as frames in the negotiated encoding and form.
 
 use std::sync::Arc;
 

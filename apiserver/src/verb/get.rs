@@ -1,4 +1,4 @@
-//! GET.
+//! The GET verb: reads one object from the watch cache.
 
 use http::Response;
 

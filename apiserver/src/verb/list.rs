@@ -1,4 +1,4 @@
-//! LIST: the objects of a collection, from the cache, or from the store where a past state is asked for.
+//! The LIST verb, with selectors and pagination: served from the watch cache, or from etcd for a past revision.
 
 mod past;
 

@@ -1,4 +1,4 @@
-//! What the query of a read says (`ListOptions`, `GetOptions`).
+//! Parsing and validation of `ListOptions` and `GetOptions`.
 
 use api::status::field::{Error, Path};
 

@@ -1,4 +1,4 @@
-//! Who owns which field (`metadata.managedFields`), kept with every write.
+//! Field management: updates `metadata.managedFields` on every write.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! PATCH: JSON patch, merge patch, strategic merge patch; server-side apply.
+//! The PATCH verb: JSON patch, merge patch and strategic merge patch, and dispatch to server-side apply.
 
 use api::patch::{self, PatchError};
 use api::schema::{Schema, TypeId};

@@ -1,5 +1,5 @@
-//! What is asked of the server by creating it and is kept nowhere: may somebody do something, who am I,
-//! whose token is this, a token for a service account.
+//! Handlers for create-only resources that are never stored: SubjectAccessReview, TokenReview, SelfSubjectReview,
+//! TokenRequest and the related kinds.
 
 use std::time::SystemTime;
 

@@ -1,5 +1,5 @@
-//! What upstream's registries do to objects of a kind before they are written: what the server sets, what
-//! cannot be changed, what is refused. The rules themselves are pure and stand in the `api` crate.
+//! Registry strategies (`PrepareForCreate`, `PrepareForUpdate` and validation): the fields that the server sets or
+//! preserves before a write, and what it rejects. The validation rules themselves are pure and live in the `api` crate.
 
 mod parts;
 

@@ -1,4 +1,4 @@
-//! The part `scale`: how many replicas there shall be, the same for all kinds that have some.
+//! The `scale` subresource, shared by all kinds that have a replica count.
 
 use api::schema::{Gvk, builtin};
 use api::selector::LabelSelector;

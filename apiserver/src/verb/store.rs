@@ -1,4 +1,5 @@
-//! The write of one object: read, decide, write if nothing has changed meanwhile, else again.
+//! Optimistic writes of one object (Kubernetes' `GuaranteedUpdate`): read, compute, compare-and-swap, and retry on
+//! conflict.
 
 use std::sync::Arc;
 

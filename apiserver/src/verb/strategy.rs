@@ -1,4 +1,5 @@
-//! Where resources differ in how they are updated and deleted. The values are those of kube-apiserver.
+//! Per-resource write policy: unconditional update, create on update and default orphaning. The values are those of
+//! kube-apiserver.
 
 use crate::registry::Endpoint;
 

@@ -1,4 +1,4 @@
-//! UPDATE: an object as a whole.
+//! The UPDATE verb (PUT): replaces an object.
 
 use api::status::Reason;
 use bytes::Bytes;

@@ -1,6 +1,6 @@
-//! WATCH: the events of a collection, one frame each, for as long as the client likes.
+//! The WATCH verb: streams a collection's events, one frame each, until the client disconnects or the watch times out.
 //!
-//! A watcher is a cursor into the ring of its bucket; it makes its frames when the connection takes them.
+//! A watcher is a cursor into its bucket's ring buffer; frames are encoded only as the connection accepts them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

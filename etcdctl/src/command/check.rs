@@ -21,7 +21,7 @@ use crate::session::Context;
 
 pub(super) const COMMAND: Command = group(
     "check",
-    "Measures a cluster",
+    "Runs load tests against a cluster",
     Group::Utility,
     &[perf::COMMAND, datascale::COMMAND],
 );
@@ -36,11 +36,11 @@ const fn flags(prefix: &'static str) -> [Flag; 4] {
             "load",
             Kind::Text,
             "s",
-            "the load: s(mall), m(edium), l(arge) or xl(arge)",
+            "workload size: s(mall), m(edium), l(arge) or xl(arge)",
         ),
-        Flag::new("prefix", Kind::Text, prefix, "what the keys begin with"),
-        Flag::switch("auto-compact", "forget the history afterwards"),
-        Flag::switch("auto-defrag", "give back the space afterwards"),
+        Flag::new("prefix", Kind::Text, prefix, "prefix of the keys that the test writes"),
+        Flag::switch("auto-compact", "compact the history after the test"),
+        Flag::switch("auto-defrag", "defragment the endpoints after the test"),
     ]
 }
 

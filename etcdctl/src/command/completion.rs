@@ -15,8 +15,8 @@ use crate::shell;
 pub(super) const COMMAND: Command = Command {
     name: "completion",
     usage: "[bash|zsh|fish|powershell]",
-    short: "Writes a completion script",
-    long: "Writes a script to stdout by which a shell completes command lines:\n\n  \
+    short: "Generates a shell completion script",
+    long: "Writes a shell completion script to stdout. To load it:\n\n  \
            bash:        source <(etcdctl completion bash)\n  \
            zsh:         etcdctl completion zsh > \"${fpath[1]}/_etcdctl\"\n  \
            fish:        etcdctl completion fish | source\n  \

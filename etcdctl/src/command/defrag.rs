@@ -16,7 +16,7 @@ use crate::session::Session;
 pub(super) const COMMAND: Command = Command {
     name: "defrag",
     usage: "[flags]",
-    short: "Gives unused disk space of the endpoints back",
+    short: "Defragments the endpoints' storage to release unused disk space",
     long: "",
     group: Group::Maintenance,
     flags: &[],
@@ -28,7 +28,7 @@ pub(super) const COMMAND: Command = Command {
 /// `--cluster`.
 pub(super) const CLUSTER: &[Flag] = &[Flag::switch(
     "cluster",
-    "ask every member of the cluster, not only --endpoints",
+    "use all members of the cluster as endpoints, not only --endpoints",
 )];
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {

@@ -19,7 +19,7 @@ pub(super) const COMMAND: Command = Command {
     short: "Deletes a key or a range of keys",
     long: "\
 Deletes a key, or the keys from <key> up to but not including <range_end>, and prints how many
-there were.
+were deleted.
 
   etcdctl del foo             one key
   etcdctl del a c --range     all keys from a up to, not including, c
@@ -34,8 +34,8 @@ there were.
 pub(super) const FLAGS: &[Flag] = &[
     Flag::switch("prefix", "delete all keys that start with <key>"),
     Flag::switch("prev-kv", "print the deleted keys and values"),
-    Flag::switch("from-key", "delete all keys from <key> on"),
-    Flag::switch("range", "delete a range without a pause to think again"),
+    Flag::switch("from-key", "delete all keys greater than or equal to <key>"),
+    Flag::switch("range", "delete a range without the 2-second confirmation delay"),
 ];
 
 /// How long a range stays, unless `--range` says that it is meant.

@@ -19,7 +19,7 @@ use crate::session::{Context, Session};
 pub(super) const COMMAND: Command = Command {
     name: "endpoint",
     usage: "",
-    short: "Asks single members how they are",
+    short: "Reports the health, status and hash of individual endpoints",
     long: "",
     group: Group::Maintenance,
     flags: &[],
@@ -28,7 +28,7 @@ pub(super) const COMMAND: Command = Command {
         Command {
             name: "health",
             usage: "[flags]",
-            short: "Tells whether the endpoints answer a linearizable read, and have no alarm",
+            short: "Checks that each endpoint serves a linearizable read and has no active alarm",
             long: "",
             group: Group::Sub,
             flags: &[],
@@ -54,12 +54,12 @@ downgrade target version, downgrade enabled.",
         Command {
             name: "hashkv",
             usage: "[flags]",
-            short: "Shows the hash of all keys and their history, per endpoint",
+            short: "Shows each endpoint's hash of the key-value history",
             long: "",
             group: Group::Sub,
             flags: &[Flag::int(
                 "rev",
-                "hash up to this revision (0 = the newest)",
+                "hash up to this revision (0 = latest)",
             )],
             shared: &[],
             commands: &[],

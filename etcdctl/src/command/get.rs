@@ -35,32 +35,32 @@ pub(super) const FLAGS: &[Flag] = &[
         "consistency",
         Kind::Text,
         "l",
-        "l: the newest data; s: what the asked member has",
+        "read consistency: l (linearizable) or s (serializable, may be stale)",
     ),
     Flag::new(
         "order",
         Kind::Text,
         "",
-        "order of the results: ASCEND or DESCEND",
+        "sort order: ASCEND or DESCEND",
     ),
     Flag::new(
         "sort-by",
         Kind::Text,
         "",
-        "what to order by: CREATE, KEY, MODIFY, VALUE or VERSION",
+        "field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION",
     ),
-    Flag::int("limit", "print at most so many keys (0 = all)"),
+    Flag::int("limit", "maximum number of keys to return (0 = no limit)"),
     Flag::switch("prefix", "read all keys that start with <key>"),
-    Flag::switch("from-key", "read all keys from <key> on"),
-    Flag::int("rev", "read as of this revision (0 = now)"),
-    Flag::switch("keys-only", "leave the values out"),
+    Flag::switch("from-key", "read all keys greater than or equal to <key>"),
+    Flag::int("rev", "read at this revision (0 = latest)"),
+    Flag::switch("keys-only", "return keys without their values"),
     Flag::switch(
         "count-only",
-        "only count the keys (with --write-out=fields)",
+        "return only the number of keys (requires --write-out=fields)",
     ),
     Flag::switch(
         "print-value-only",
-        "leave the keys out (with --write-out=simple)",
+        "print values without their keys (requires --write-out=simple)",
     ),
     Flag::int(
         "min-create-rev",
@@ -70,12 +70,12 @@ pub(super) const FLAGS: &[Flag] = &[
         "max-create-rev",
         "only keys created at or before this revision",
     ),
-    Flag::int("min-mod-rev", "only keys changed at or after this revision"),
+    Flag::int("min-mod-rev", "only keys modified at or after this revision"),
     Flag::int(
         "max-mod-rev",
-        "only keys changed at or before this revision",
+        "only keys modified at or before this revision",
     ),
-    Flag::switch("stream", "let the server send the range in pieces"),
+    Flag::switch("stream", "stream the range from the server in chunks"),
 ];
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {

@@ -27,14 +27,14 @@ use crate::session::{Context, Session};
 
 pub(super) const COMMAND: Command = group(
     "snapshot",
-    "Saves the whole store to a file",
+    "Manages snapshot backups of the store",
     Group::Maintenance,
     &[Command {
         name: "save",
         usage: "<filename>",
-        short: "Saves one member's store to a file",
+        short: "Saves a snapshot of one member's store to a file",
         long: "\
-Saves one member's store to a file, which `etcdutl snapshot restore` reads. There is no time limit
+Saves one member's store to a file, which `etcdutl snapshot restore` reads. There is no timeout
 unless --command-timeout is given.
 
   etcdctl --endpoints=10.0.0.1:2379 snapshot save backup.db",

@@ -31,17 +31,17 @@ pub(super) const COMMAND: Command = Command {
     long: "\
 Prints changes of a key, or of a range of keys, as they happen.
 
-After '--' stands a command to run for each event. It finds the event in its environment:
+A command given after '--' is run for each event, with the event in these environment variables:
 ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE.
 
   etcdctl watch foo
   etcdctl watch foo --prefix --rev 1
   etcdctl watch foo -- sh -c 'echo \"$ETCD_WATCH_VALUE\"'
 
-ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END stand in for key and range end.
+ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END can replace the key and range_end arguments.
 
-With -i, standard input has one request a line: 'watch [flags] key [range_end] [-- command]', or
-'progress' to ask how far the watches are.",
+With -i, requests are read from standard input, one per line: 'watch [flags] key [range_end]
+[-- command]', or 'progress' to request a progress notification.",
     group: Group::KeyValue,
     flags: FLAGS,
     shared: &[],
@@ -52,14 +52,14 @@ With -i, standard input has one request a line: 'watch [flags] key [range_end] [
 const FLAGS: &[Flag] = &[
     Flag::switch("interactive", "read requests from standard input").short('i'),
     Flag::switch("prefix", "watch all keys that start with <key>"),
-    Flag::int("rev", "start with this revision (0 = now)"),
+    Flag::int("rev", "revision to start watching from (0 = current)"),
     Flag::switch(
         "prev-kv",
-        "print the key and value before each change as well",
+        "also print the previous key and value of each event",
     ),
     Flag::switch(
         "progress-notify",
-        "print a line now and then while nothing changes",
+        "request periodic progress notifications while there are no events",
     ),
 ];
 

@@ -13,7 +13,7 @@ use crate::shell;
 pub(super) const COMMAND: Command = Command {
     name: "completion",
     synopsis: "completion [bash|zsh|fish|powershell]",
-    summary: "Generate completion script",
+    summary: "Generates a shell completion script",
     flags: &[],
     required: &[],
     takes: Some(1),

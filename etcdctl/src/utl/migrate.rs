@@ -23,7 +23,7 @@ const OLDEST: (u64, u64) = (3, 5);
 pub(super) const COMMAND: Command = Command {
     name: "migrate",
     synopsis: "migrate",
-    summary: "Migrates schema of etcd data dir files to make them compatible with different etcd version",
+    summary: "Checks whether a data directory has the storage version of a given etcd release",
     flags: &FLAGS,
     required: &["data-dir", "target-version"],
     takes: None,
@@ -32,17 +32,16 @@ pub(super) const COMMAND: Command = Command {
 };
 
 static FLAGS: [Flag; 3] = [
-    Flag::new("data-dir", Kind::Text, "", "Path to the etcd data dir"),
+    Flag::new("data-dir", Kind::Text, "", "Data directory to check"),
     Flag::new(
         "target-version",
         Kind::Text,
         "",
-        "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for \
-         example 3.6.",
+        "etcd release to check against, as X.Y (3.5 or later)",
     ),
     Flag::switch(
         "force",
-        "Ignore migration failure and forcefully override storage version. Not recommended.",
+        "No effect: a data directory is never converted to another storage version",
     ),
 ];
 
@@ -52,7 +51,7 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let dir = Path::new(OsStr::from_bytes(parsed.text("data-dir")));
     if !DataDir::is_ours(dir) {
         status::is_there(&dir.join("member").join("snap").join("db"))?;
-        let said = "this is the data of another etcd: use that one's etcdutl";
+        let said = "the data directory was written by another etcd implementation: use its etcdutl";
         return Err(Failure::new(exit::ERROR, said));
     }
     let _locked =
@@ -81,7 +80,7 @@ fn parse(target: &str) -> Result<(u64, u64), String> {
     }
     let (major, minor) = target.split_once('.').ok_or_else(wrong)?;
     let number = |part: &str| {
-        let text = format!("failed to parse target version: {part:?} is no number");
+        let text = format!("failed to parse target version: {part:?} is not a number");
         part.parse::<u64>().map_err(|_| text)
     };
     let version = (number(major)?, number(minor)?);

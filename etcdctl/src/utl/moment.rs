@@ -19,7 +19,7 @@ use crate::flag::{Flag, Kind, Parsed};
 pub(super) const COMMAND: Command = Command {
     name: "restore",
     synopsis: "restore [<filename>] --archive-dir {directory} --data-dir {output dir} [options]",
-    summary: "Restores the state of a moment from an archive",
+    summary: "Restores a data directory to a point in time from an archive",
     flags: &FLAGS,
     required: &["archive-dir"],
     takes: None,
@@ -33,14 +33,14 @@ static FLAGS: [Flag; 13] = {
         "archive-dir",
         Kind::List,
         "",
-        "Required. Directories that members were given by --archive-dir",
+        "Required. Archive directories, as passed to the members' --archive-dir",
     );
-    let revision = Flag::int("to-revision", "Revision to restore (default: the last one)");
+    let revision = Flag::int("to-revision", "Revision to restore (default: the latest)");
     let time = Flag::new(
         "to-time",
         Kind::Text,
         "",
-        "Time to restore, as 2006-01-02T15:04:05Z (default: the last moment)",
+        "Time to restore, such as 2006-01-02T15:04:05Z (default: the latest)",
     );
     [archive, revision, time, a, b, c, d, e, f, g, h, i, j]
 };
@@ -49,7 +49,7 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let base = match parsed.args.as_slice() {
         [] => None,
         [file] => Some(Path::new(OsStr::from_bytes(file))),
-        _ => return Err(Failure::args("restore takes one backup at most")),
+        _ => return Err(Failure::args("restore accepts at most one snapshot file")),
     };
     restore::check(parsed)?;
     let moment = moment(parsed)?;
@@ -80,7 +80,7 @@ fn moment(parsed: &Parsed) -> Result<Moment, Failure> {
         (true, "") => match parsed.int("to-revision") {
             revision if revision > 0 => Ok(Moment::Revision(revision)),
             revision => Err(Failure::args(format!(
-                "--to-revision={revision} is no revision"
+                "--to-revision={revision} is not a valid revision"
             ))),
         },
         (true, _) => Err(Failure::args(
@@ -91,7 +91,7 @@ fn moment(parsed: &Parsed) -> Result<Moment, Failure> {
             Err(why) => {
                 let shown = quote(time.as_bytes());
                 Err(Failure::args(format!(
-                    "--to-time={shown} is no time: {why}"
+                    "--to-time={shown} is not a valid time: {why}"
                 )))
             }
         },

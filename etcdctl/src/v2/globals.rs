@@ -23,7 +23,7 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
     Flag::switch(
         &["no-sync"],
-        "use the endpoints as given, without asking them for those of all members",
+        "use the endpoints as given, without fetching the member list",
     ),
     Flag::new(
         &["output", "o"],
@@ -33,42 +33,42 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
     Flag::text(
         &["discovery-srv", "D"],
-        "domain whose SRV records name the endpoints",
+        "domain whose DNS SRV records list the endpoints",
     ),
     Flag::switch(
         &["insecure-discovery"],
-        "accept endpoints without TLS from SRV records",
+        "accept non-TLS endpoints from DNS SRV discovery",
     ),
-    Flag::text(&["peers", "C"], "older name of --endpoints"),
-    Flag::text(&["endpoint"], "older name of --endpoints"),
+    Flag::text(&["peers", "C"], "deprecated alias of --endpoints"),
+    Flag::text(&["endpoint"], "deprecated alias of --endpoints"),
     Flag::text(
         &["endpoints"],
-        "addresses of the members, separated by commas (default http://127.0.0.1:2379,http://127.0.0.1:4001)",
+        "comma-separated client URLs of the members (default http://127.0.0.1:2379,http://127.0.0.1:4001)",
     ),
     Flag::text(
         &["cert-file"],
-        "file with the certificate to show to the servers",
+        "client certificate file for TLS",
     ),
-    Flag::text(&["key-file"], "file with the private key of --cert-file"),
+    Flag::text(&["key-file"], "private key file of --cert-file"),
     Flag::text(
         &["ca-file"],
-        "file with the certificates of the authorities that sign the servers' certificates",
+        "CA bundle used to verify server certificates",
     ),
     Flag::text(
         &["username", "u"],
-        "user to log in as: name, which asks for the password, or name:password",
+        "user to authenticate as: name (prompts for the password) or name:password",
     ),
     Flag::new(
         &["timeout"],
         Kind::Duration,
         "2s",
-        "how long one server may take to answer",
+        "timeout of a request to one endpoint",
     ),
     Flag::new(
         &["total-timeout"],
         Kind::Duration,
         "5s",
-        "how long a command may take, unless it watches",
+        "total timeout of a command, except for watches",
     ),
 ];
 

@@ -1,4 +1,4 @@
-//! `CertificateApproval`: only who may `approve` for a signer approves or denies requests to it.
+//! `CertificateApproval` admission plugin: approving or denying a CSR requires the `approve` verb on its signer.
 
 use api::status::text::quote;
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! `ClusterTrustBundleAttest`: only who may `attest` for a signer says which certificates are its own.
+//! `ClusterTrustBundleAttest` admission plugin: writing a signer's ClusterTrustBundle requires the `attest` verb on
+//! that signer.
 
 use api::status::text::quote;
 use serde_json::Value;

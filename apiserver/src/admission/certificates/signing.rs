@@ -1,4 +1,4 @@
-//! `CertificateSigning`: only who may `sign` for a signer issues certificates in its name.
+//! `CertificateSigning` admission plugin: issuing a CSR's certificate requires the `sign` verb on its signer.
 
 use api::status::text::quote;
 use serde_json::Value;

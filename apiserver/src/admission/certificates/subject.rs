@@ -1,4 +1,4 @@
-//! `CertificateSubjectRestriction`: no certificate makes anybody a `system:masters`.
+//! `CertificateSubjectRestriction` admission plugin: rejects client certificate CSRs for the group `system:masters`.
 
 use serde_json::Value;
 

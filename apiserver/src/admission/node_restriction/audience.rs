@@ -1,4 +1,4 @@
-//! For whom the tokens are that a pod's volumes need.
+//! `NodeRestriction` for token audiences: finds the audiences that a pod's projected and CSI volumes refer to.
 
 use serde_json::Value;
 

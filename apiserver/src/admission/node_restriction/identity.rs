@@ -1,4 +1,5 @@
-//! Certificates that a node asks for: its own, and those of the pods that it runs.
+//! `NodeRestriction` for CSRs and PodCertificateRequests: a node may request certificates only for itself and for the
+//! pods it runs.
 
 use api::status::Reason;
 use api::status::text::quote;

@@ -1,4 +1,5 @@
-//! Nodes: a node changes itself only, and of its labels only those that say what it is made of.
+//! `NodeRestriction` for Node objects: a kubelet may modify only its own Node and, of the reserved labels, only those
+//! that describe the machine.
 
 use std::collections::BTreeSet;
 

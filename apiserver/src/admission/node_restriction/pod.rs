@@ -1,4 +1,5 @@
-//! Pods: a node makes and deletes those that show what it runs by itself, and tells how its own are.
+//! `NodeRestriction` for Pods: a kubelet may create only mirror pods, and may delete, evict or update the status of
+//! only its own pods.
 
 use api::status::text::quote;
 use serde_json::Value;

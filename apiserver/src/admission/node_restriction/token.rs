@@ -1,4 +1,5 @@
-//! Tokens of service accounts: a node gets those of the pods that it runs, for whom their volumes are.
+//! `NodeRestriction` for TokenRequests: a kubelet gets service account tokens only for the pods it runs, with the
+//! audiences their volumes need.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! `AlwaysAdmit`: everything may be done, which is so without it.
+//! `AlwaysAdmit` admission plugin: admits every request, which is the same as not enabling it.
 
 use crate::admission::plugin::Plugin;
 use crate::admission::request::Operation;

@@ -1,4 +1,4 @@
-//! `AlwaysDeny`: nothing changes any more.
+//! `AlwaysDeny` admission plugin: rejects every modification.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! `AlwaysPullImages`: an image that lies on a node already is not run by those who may not pull it.
+//! `AlwaysPullImages` admission plugin: forces `imagePullPolicy: Always`, so that a pod cannot run an image cached on
+//! its node without the credentials to pull it.
 
 use std::collections::HashSet;
 

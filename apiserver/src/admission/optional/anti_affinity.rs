@@ -1,4 +1,5 @@
-//! `LimitPodHardAntiAffinityTopology`: pods keep others away from their node only, not from whole zones.
+//! `LimitPodHardAntiAffinityTopology` admission plugin: restricts required pod anti-affinity to the hostname topology
+//! key, so that a pod cannot exclude others from a whole zone.
 
 use serde_json::Value;
 

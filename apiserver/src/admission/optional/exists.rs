@@ -1,4 +1,4 @@
-//! `NamespaceExists`: nothing is done in a namespace that is not there.
+//! `NamespaceExists` admission plugin: rejects requests in a namespace that does not exist.
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
-//! `ExtendedResourceToleration`: pods that want a resource of some nodes tolerate the taint that keeps
-//! others away from them, which is called like the resource.
+//! `ExtendedResourceToleration` admission plugin: a pod that requests an extended resource gets a toleration for the
+//! taint of the same name, which keeps other pods off those nodes.
 
 use std::collections::BTreeSet;
 

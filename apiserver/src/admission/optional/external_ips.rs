@@ -1,4 +1,4 @@
-//! `DenyServiceExternalIPs`: services take no more addresses that the cluster has not given them.
+//! `DenyServiceExternalIPs` admission plugin: rejects new entries in a Service's `externalIPs`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! The rules of the level `baseline`.
+//! Pod Security Standards: the checks of the `baseline` level.
 
 use std::collections::BTreeSet;
 

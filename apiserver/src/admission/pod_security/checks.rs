@@ -1,4 +1,4 @@
-//! Which rules hold at which level since which version, in the order they are told.
+//! The table of Pod Security checks: the level and version from which each applies, in the order they are reported.
 
 use std::collections::BTreeSet;
 

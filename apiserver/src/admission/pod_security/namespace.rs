@@ -1,4 +1,5 @@
-//! Labels of namespaces: malformed ones are refused, and stricter ones warn of the pods that break them.
+//! Pod Security labels on namespaces: rejects malformed labels, and warns of existing pods that violate a stricter
+//! level.
 
 use std::collections::{BTreeMap, HashSet};
 

@@ -1,4 +1,4 @@
-//! Levels and versions, and which of them a namespace has.
+//! Pod Security levels and versions, and the policy that a namespace's labels select.
 
 use std::cmp::Ordering;
 use std::fmt;

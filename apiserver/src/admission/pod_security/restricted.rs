@@ -1,4 +1,4 @@
-//! The rules that the level `restricted` adds.
+//! Pod Security Standards: the checks that the `restricted` level adds to `baseline`.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! What the spec of a pod refers to: secrets, config maps, and other objects that a node cannot know
-//! without the server (kubernetes' `pkg/api/pod`).
+//! API objects that a pod spec references: Secrets, ConfigMaps and others that a kubelet must fetch from the API
+//! server (Kubernetes' `pkg/api/pod`).
 
 use serde_json::Value;
 

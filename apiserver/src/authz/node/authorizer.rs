@@ -1,4 +1,4 @@
-//! What nodes may ask for (upstream's `node_authorizer`, features as they are by default in 1.37).
+//! The Node authorizer's rules per resource (Kubernetes' `node_authorizer`, with the default feature gates of 1.37).
 
 use crate::authn::User;
 use crate::authz::quote::quoted;

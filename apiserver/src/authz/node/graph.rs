@@ -1,4 +1,4 @@
-//! Which objects belong to what runs on which node.
+//! The Node authorizer's graph, which relates objects to the nodes whose pods use them.
 //!
 //! ```text
 //! secret, config map, claim, resource claim, service account ─▶ pod ─▶ node

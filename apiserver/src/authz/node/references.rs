@@ -1,4 +1,5 @@
-//! What pods and volumes refer to.
+//! The Secrets, ConfigMaps, PVCs and ResourceClaims that pods and PersistentVolumes reference, for the Node
+//! authorizer's graph.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Cluster roles that are made of others (upstream's `clusterroleaggregation` controller).
+//! ClusterRole aggregation (Kubernetes' `clusterroleaggregation` controller).
 
 use std::collections::HashSet;
 

@@ -1,7 +1,6 @@
-//! The roles and bindings that every cluster has (Kubernetes 1.37, features as they are by default).
+//! The RBAC bootstrap policy: the default roles and bindings of Kubernetes 1.37 with its default feature gates.
 //!
-//! The facts stand in `v1_37.txt`, one object per paragraph, what is indented belongs to the line
-//! above:
+//! The data is in `v1_37.txt`, one object per paragraph; indented lines belong to the line above:
 //!
 //! ```text
 //! ClusterRole NAME                    Role NAMESPACE NAME

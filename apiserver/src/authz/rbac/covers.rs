@@ -1,4 +1,4 @@
-//! Whether rules allow all that others allow (upstream's `rbac/validation`).
+//! RBAC rule coverage: whether one set of rules allows everything that another allows (Kubernetes' `rbac/validation`).
 
 use std::collections::{HashMap, HashSet};
 

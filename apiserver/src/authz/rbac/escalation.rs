@@ -1,4 +1,4 @@
-//! Nobody gives away what they do not have: the checks on writing roles and bindings.
+//! RBAC privilege escalation prevention: a user who writes a role or binding cannot grant permissions they do not hold.
 
 use std::collections::BTreeSet;
 

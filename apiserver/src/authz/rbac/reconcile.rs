@@ -1,5 +1,5 @@
-//! Bringing roles and bindings to what they should be, keeping what users added (upstream's
-//! `rbac/reconciliation`, without the removal of what is too much).
+//! Reconciles RBAC roles and bindings with the bootstrap policy, keeping what users added (Kubernetes'
+//! `rbac/reconciliation`, without the removal of extra permissions and subjects).
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! One rule of a role.
+//! An RBAC PolicyRule and how it matches a request.
 
 use serde_json::{Map, Value};
 

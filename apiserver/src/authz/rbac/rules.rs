@@ -1,4 +1,4 @@
-//! The roles and bindings of a cluster, and what a user may do by them.
+//! The RBAC authorizer: an index of the cluster's roles and bindings, and the permissions they give a user.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What may not stand in a review (upstream's validation of `authorization.k8s.io`).
+//! Validation of SubjectAccessReview specs and metadata, as Kubernetes validates `authorization.k8s.io`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Addresses: each one that is given is an `IPAddress`, so that none is given twice, whoever gives it.
+//! The ClusterIP allocator. Each allocated IP is an `IPAddress` object, so no two API servers can allocate the same one.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! What a service is given when it is written.
+//! Allocates a Service's IP families, ClusterIPs and node ports for a write, and commits or rolls back the allocation.
 
 use std::net::IpAddr;
 

@@ -1,5 +1,5 @@
-//! Ports on nodes: one bitmap in the store, changed only by whoever has seen its last form
-//! (`/registry/ranges/servicenodeports`, as upstream's).
+//! The node port allocator: one bitmap in the store, updated by compare-and-swap (`/registry/ranges/servicenodeports`,
+//! as in Kubernetes).
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! What a write of a service does before it is judged.
+//! Prepares a Service for validation: carries over allocated values and drops fields that its type does not use.
 
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,6 @@
-//! Finds what a crash has left between a service and what it was given: an address without its service is free
-//! again after it has been found twice, a service's address that nobody holds is held (upstream's repair
-//! controllers).
+//! Repair controller for ClusterIP and node port allocations that a crash left inconsistent, as in Kubernetes.
+//!
+//! An address without a Service is released once two passes have found it; a Service's unallocated address is allocated.
 
 use std::collections::HashSet;
 use std::time::Duration;

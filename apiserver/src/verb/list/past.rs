@@ -1,5 +1,5 @@
-//! Lists of a past revision. The store says which keys there were; an object that has not changed since is shared with
-//! the cache, and only the others are read, a few at a time and under the memory budget of lists.
+//! LIST at a past revision. The keys come from etcd; an object that has not changed since is shared with the cache,
+//! and only the others are read, in small batches and under the list memory budget.
 
 use std::sync::Arc;
 

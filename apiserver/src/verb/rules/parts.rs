@@ -1,4 +1,4 @@
-//! Writes of a part of an object, such as its status.
+//! Subresource updates, such as `status`: only the subresource's fields change, and the rest is kept.
 
 use serde_json::Value;
 

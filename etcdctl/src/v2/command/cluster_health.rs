@@ -18,10 +18,10 @@ use crate::v2::session::Session;
 pub(super) const COMMAND: Command = Command::new(
     "cluster-health",
     "",
-    "shows how the members are",
+    "checks the health of every member",
     &[Flag::switch(
         &["forever", "f"],
-        "ask again every ten seconds, until interrupted",
+        "repeat the check every 10 seconds until interrupted",
     )],
     run,
 );

@@ -15,13 +15,13 @@ use crate::v2::session::Session;
 
 pub(super) const COMMAND: Command = Command::group(
     "member",
-    "the members of the cluster",
+    "manages cluster membership",
     &[
         Command::new("list", "", "lists the members", &[], list),
         Command::new(
             "add",
             "<name> <peerURL>",
-            "adds a member, and shows how it is to be started",
+            "adds a member and prints the settings to start it with",
             &[],
             add,
         ),
@@ -29,7 +29,7 @@ pub(super) const COMMAND: Command = Command::group(
         Command::new(
             "update",
             "<memberID> <peerURLs>",
-            "changes where other members reach a member",
+            "updates a member's peer URLs",
             &[],
             update,
         ),

@@ -1,5 +1,5 @@
-//! The keys `<prefix>/masterleases/<ip>` by which live API servers, ours and Kubernetes' own, announce their
-//! addresses.
+//! Endpoint reconciler leases: the keys `<prefix>/masterleases/<ip>` in which live API servers, ours and Kubernetes'
+//! own, announce their addresses.
 //!
 //! A value is an Endpoints object with one address. Ours also holds the port, which Kubernetes ignores.
 //! Kubernetes rewrites its key every ten seconds; we write ours once and keep its store lease alive.

@@ -1,5 +1,5 @@
-//! The objects named `kubernetes`: their desired state, and the writes that restore it. Each `ensure_…` returns
-//! whether it wrote.
+//! The `kubernetes` Service, Endpoints, EndpointSlice and ServiceCIDR: their desired state, and the writes that
+//! restore it. Each `ensure_…` returns whether it wrote.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
