@@ -1,10 +1,10 @@
-//! Server-side apply, and who owns which field of an object (`metadata.managedFields`).
+//! Server-side apply and field management (`metadata.managedFields`).
 //!
-//! Every write is tracked: [`update`] after a create, an update or a patch, [`apply`] for an apply patch, which also
-//! merges. Behaviour and texts are those of upstream's `managedfields` and `structured-merge-diff`.
+//! Every write is tracked: [`update`] after a create, update or patch, and [`apply`] for an apply patch, which also
+//! merges. Behaviour and messages match Kubernetes' `managedfields` and `structured-merge-diff`.
 //!
-//! An object's fields are a set of paths ([`FieldSet`]); the schema says which lists are merged by key, which lists and
-//! objects are one value ([`typed`]).
+//! A manager's fields are a set of paths ([`FieldSet`]). The schema says which lists are merged by key, and which lists
+//! and maps are atomic ([`typed`]).
 
 mod element;
 mod fields;

@@ -1,8 +1,7 @@
-//! Objects as rows of a table, as `kubectl get` shows them (`meta.k8s.io` `Table`).
+//! Server-side printing: objects as rows of a `meta.k8s.io` `Table`, which `kubectl get` displays.
 //!
-//! Which columns a kind has, and what stands in them, follows upstream's
-//! `pkg/printers/internalversion`, cell by cell; it always asks for the wide form, so that columns of
-//! priority 1 are always there. What describes a column is in our own words.
+//! The columns of each kind and their cells match Kubernetes' `pkg/printers/internalversion`. The wide form is always
+//! generated, so columns of priority 1 are always present. The column descriptions are our own.
 
 mod admission;
 mod age;

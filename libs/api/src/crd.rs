@@ -1,4 +1,4 @@
-//! Custom resource definitions (`apiextensions.k8s.io/v1`) and the objects they define, without I/O.
+//! CustomResourceDefinitions (CRDs, `apiextensions.k8s.io/v1`) and their custom resources, without I/O.
 //!
 //! ```text
 //! definition ─ prepare, validate_definition ─► stored ─ conditions ─► status: accepted names, conditions

@@ -1,8 +1,7 @@
-//! What fields hold that nobody has set: upstream's `pkg/apis/*/defaults.go`.
+//! Defaulting of built-in objects, matching Kubernetes' `pkg/apis/*/defaults.go`.
 //!
-//! An object is walked from the outside in, by its schema; each type has what it adds, most of it in a table
-//! (`table.txt`), the rest, where one field depends on another, in a function. So a pod template gets the
-//! same whatever it lies in.
+//! An object is walked from the outside in by its schema, and each type adds its defaults. Most are in `table.txt`;
+//! those that depend on another field are functions. A pod template therefore gets the same defaults in every kind.
 
 mod apps;
 mod autoscaling;

@@ -1,8 +1,8 @@
-//! What a server tells of its resources: one document per level (`APIVersions`, `APIGroupList`,
-//! `APIGroup`, `APIResourceList`), or all in one (`APIGroupDiscoveryList`).
+//! API discovery documents: one per level (`APIVersions`, `APIGroupList`, `APIGroup`, `APIResourceList`), or aggregated
+//! (`APIGroupDiscoveryList`).
 //!
-//! A document is made once per [`Registry`] and kept by the server. What extension API servers serve stands among
-//! the groups ([`Extension`]).
+//! A document is built once per [`Registry`] and cached by the server. The groups of extension API servers are listed
+//! among the others ([`Extension`]).
 
 mod extension;
 

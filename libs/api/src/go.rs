@@ -1,6 +1,7 @@
-//! How Go prints values, where clients see it: in error texts, in annotations, in keys of managed fields.
+//! Go's formatting of values (`%v`, `%#v`, `%T`, JSON), which clients see in errors, annotations and managed field
+//! keys.
 //!
-//! A whole number that fits 64 bits is Go's `int64`, every other number its `float64`.
+//! An integer that fits in 64 bits is Go's `int64`; every other number is a `float64`.
 
 use std::fmt::Write as _;
 

@@ -1,9 +1,7 @@
-//! What clients read to check objects before they send them, to explain fields and to merge: OpenAPI
-//! documents of version 3, one per group version with an index of them, and one of version 2 for clients
-//! before 1.28.
+//! OpenAPI documents, which clients use for validation, `kubectl explain` and patches: v3 per group version with an
+//! index, and one v2 document for clients before 1.28.
 //!
-//! A document takes a while to make: the server makes each at its first use and keeps it until the
-//! registry changes.
+//! A document is expensive to build, so the server builds each on first use and caches it until the registry changes.
 
 mod custom;
 mod gnostic;

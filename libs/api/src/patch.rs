@@ -1,5 +1,5 @@
-//! The patches clients send, applied to trees: JSON patch ([`json`]), merge patch ([`merge`]) and
-//! strategic merge patch ([`strategic`]). Server-side apply is in [`crate::apply`].
+//! Patch types: JSON patch ([`json`]), JSON merge patch ([`merge`]) and strategic merge patch ([`strategic`]).
+//! Server-side apply is in [`crate::apply`].
 
 pub mod json;
 pub mod merge;

@@ -1,8 +1,7 @@
-//! Which resources a server has: the built-in ones, read from a table, and those that custom resource
-//! definitions add while it runs.
+//! The registry of API resources: the built-in ones, read from a table, and those that CRDs add at run time.
 //!
-//! A [`Registry`] never changes: the server puts a new one in its place when a definition comes or goes,
-//! and a request keeps the one it began with.
+//! A [`Registry`] is immutable: the server replaces it when a CRD is added or removed, and a request keeps the one that
+//! it started with.
 
 mod custom;
 mod order;

@@ -1,11 +1,10 @@
-//! What fields a kind has, and how each is encoded, merged, defaulted.
+//! Type schemas of API kinds: their fields, and how each is encoded, merged and defaulted.
 //!
-//! One [`Schema`] holds types that refer to one another by number. That of the built-in kinds
-//! ([`builtin`]) is read from a table that `cargo xtask codegen` distils from upstream's Go modules;
-//! a custom resource gets one of its own, made from its definition.
+//! A [`Schema`] holds types that refer to each other by number. The schema of the built-in kinds ([`builtin`]) is read
+//! from a table that `cargo xtask codegen` generates from Kubernetes' Go modules. Each CRD gets a schema of its own.
 //!
-//! Sources: struct tags of k8s.io/api (JSON name, protobuf number, patch strategy), upstream's OpenAPI
-//! v3 documents (list and map types, defaults, required fields).
+//! Sources: struct tags of k8s.io/api (JSON name, protobuf number, patch strategy), and Kubernetes' OpenAPI v3
+//! documents (list and map types, defaults, required fields).
 
 mod table;
 

@@ -1,4 +1,4 @@
-//! Which objects a request is about: by their labels, by a few of their fields.
+//! Label selectors and field selectors.
 
 mod fields;
 mod labels;

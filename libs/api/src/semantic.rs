@@ -1,4 +1,4 @@
-//! Differences between two canonical trees of a built-in type that carry no meaning.
+//! Semantic equality of built-in objects: removes differences between two canonical objects that carry no meaning.
 //!
 //! Kubernetes compares objects by `equality.Semantic.DeepEqual`. Here they are compared with `==`, after these
 //! functions have removed such differences. Both visit only the subtrees that differ.

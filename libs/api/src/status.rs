@@ -1,7 +1,6 @@
-//! Answers of the kind `Status`: what failed, in upstream's words (apimachinery's `api/errors`).
+//! `Status` responses: API errors with the same messages as Kubernetes (apimachinery's `api/errors`).
 //!
-//! Clients act on [`Reason`] and on `details.causes`, and people and tests read the message, so each is
-//! upstream's to the letter.
+//! Clients act on [`Reason`] and `details.causes`, and people and tests read the message, so all three match exactly.
 
 pub mod field;
 mod generic;

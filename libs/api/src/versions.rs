@@ -1,8 +1,7 @@
-//! Kinds that are served in two versions of different shapes: in which of them objects are kept, and how one
-//! is made of the other.
+//! API version conversion for kinds that are served in two different shapes, and their storage version.
 //!
-//! Sources: the conversions of upstream's `pkg/apis/autoscaling/v1` and `pkg/apis/events/v1`, and which
-//! version its storage factory prefers.
+//! Sources: the conversions in Kubernetes' `pkg/apis/autoscaling/v1` and `pkg/apis/events/v1`, and the version that its
+//! storage factory prefers.
 
 mod autoscaling;
 mod behavior;

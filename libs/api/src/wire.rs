@@ -1,10 +1,9 @@
-//! The encodings of objects: JSON, YAML, protobuf; all driven by the tables of [`crate::schema`].
+//! The JSON, YAML and protobuf codecs of API objects, all driven by [`crate::schema`].
 //!
-//! Whatever an object came in, it is read into the same *canonical* tree: what Go prints as JSON after
-//! it decoded the object into its struct. So fields that the table does not know are gone (unless the
-//! type keeps them), `null` is gone, empty values that Go leaves out are gone, and those that Go prints
-//! though they are empty are there (`""`, `0`, `false`, `null` for a list that is not there, an object
-//! for a struct that is no pointer). Quantities, times, durations and bytes have one spelling.
+//! Every encoding is decoded to the same *canonical* tree: the JSON that Go prints after decoding the object into its
+//! struct. So unknown fields are dropped (unless the type preserves them), as are `null` and the empty values that Go
+//! omits. Empty values that Go prints are present (`""`, `0`, `false`, `null` for an absent list, an object for a
+//! struct that is not a pointer). Quantities, times, durations and bytes have one spelling.
 //!
 //! ```text
 //! JSON ──json::read──┐

@@ -1,4 +1,4 @@
-//! The subcommands of `etcd`.
+//! Command-line parsing and startup of `etcd gateway` and `etcd grpc-proxy`.
 
 use std::fmt::Display;
 use std::io::Write as _;

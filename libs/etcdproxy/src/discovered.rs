@@ -1,4 +1,4 @@
-//! Members that DNS names.
+//! DNS SRV discovery of cluster members (`--discovery-srv`), with TLS verification.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Flags that both commands have, and the values of Go's flag library.
+//! Flags common to the gateway and the gRPC proxy, and parsers for flag values in Go's syntax.
 
 use std::convert::Infallible;
 use std::path::PathBuf;

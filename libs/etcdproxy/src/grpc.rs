@@ -1,4 +1,4 @@
-//! `etcd grpc-proxy start`: one server for many clients, in front of a cluster.
+//! The etcd gRPC proxy (`etcd grpc-proxy start`): serves many clients in front of a cluster.
 //!
 //! ```text
 //! clients ── gRPC ──▶ kv ─ cache, namespace ──┐

@@ -1,4 +1,4 @@
-//! The `etcd` command, and the two things that etcd puts in front of a cluster.
+//! The `etcd` command, with etcd's TCP gateway and gRPC proxy.
 //!
 //! | command | what it does | where |
 //! |---|---|---|

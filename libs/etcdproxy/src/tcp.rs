@@ -1,7 +1,7 @@
-//! `etcd gateway start`: carries connections to members, whatever is spoken on them.
+//! The etcd gateway (`etcd gateway start`): a TCP proxy that forwards connections to members.
 //!
-//! Each connection goes to one member, in turn or as SRV records weigh them. A member that cannot be
-//! reached is left out until it can be again, which is tried every `--retry-delay`.
+//! Each connection goes to one member, round-robin or by the weights of SRV records. An unreachable member is skipped
+//! until it is reachable again, which is checked every `--retry-delay`.
 
 mod remotes;
 

@@ -1,4 +1,4 @@
-//! One step of a path through an object.
+//! Path elements of managed fields: a field name, or the key, value or index of a list item.
 
 use std::cmp::Ordering;
 use std::fmt::{self, Write as _};

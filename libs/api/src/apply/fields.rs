@@ -1,4 +1,4 @@
-//! Sets of fields: what a manager owns, what a request changed.
+//! Field sets for server-side apply: the paths that a manager owns or that a request changed, stored as a trie.
 
 mod encoding;
 

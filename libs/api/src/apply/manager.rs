@@ -1,4 +1,4 @@
-//! Who owns which field, and what requests do to that.
+//! The field manager: tracks which manager owns which field across apply and update requests.
 
 mod agent;
 mod applying;

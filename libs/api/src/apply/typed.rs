@@ -1,8 +1,7 @@
-//! Trees together with the schema they follow: what fields they set, how they differ, how they are merged.
+//! Schema-typed objects for server-side apply: field set extraction, comparison, merge and removal.
 //!
-//! A place in the schema says what may stand there: an [`Atom`], which is a scalar, a list, an object, or a choice
-//! of them. What a schema does not describe is typed by what stands there: objects are merged field by
-//! field, lists are taken as a whole.
+//! Each [`SchemaNode`] allows an [`atom::Atom`]: a scalar, a list, a map, or a choice of them. Where the schema gives
+//! no type, it is deduced from the value: maps are granular and lists are atomic.
 
 mod atom;
 mod compare;

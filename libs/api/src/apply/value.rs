@@ -1,7 +1,6 @@
-//! When values are equal and which comes first, as structured-merge-diff has it.
+//! Equality and total order of JSON values, compatible with structured-merge-diff.
 //!
-//! Numbers are compared by what they are worth, be they whole or not. The order of kinds: numbers, texts,
-//! booleans, lists, objects, null.
+//! Integers and floats are compared by numeric value. Types are ordered: numbers, strings, booleans, lists, maps, null.
 
 use std::cmp::Ordering;
 

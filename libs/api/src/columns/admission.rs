@@ -1,4 +1,5 @@
-//! What admits requests, and in which order they are served.
+//! Table columns of admission webhooks and policies, and of API Priority and Fairness (FlowSchema,
+//! PriorityLevelConfiguration).
 
 use serde_json::Value;
 

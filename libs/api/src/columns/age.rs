@@ -1,4 +1,4 @@
-//! Moments and how long ago they are.
+//! The `AGE` format of tables: time since a timestamp as a short duration such as `5m30s`.
 
 use jiff::Timestamp;
 

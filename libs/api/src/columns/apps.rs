@@ -1,5 +1,5 @@
-//! What keeps pods: replication controllers, replica sets, deployments, stateful and daemon sets, their
-//! revisions and disruption budgets.
+//! Table columns of workloads: ReplicationController, ReplicaSet, Deployment, StatefulSet, DaemonSet,
+//! ControllerRevision and PodDisruptionBudget.
 
 use serde_json::Value;
 

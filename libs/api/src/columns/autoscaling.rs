@@ -1,4 +1,4 @@
-//! Scales and what moves them.
+//! Table columns of HorizontalPodAutoscaler (HPA) and Scale.
 
 use serde_json::Value;
 

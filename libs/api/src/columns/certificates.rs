@@ -1,4 +1,4 @@
-//! Requests for certificates, and whom to trust.
+//! Table columns of CertificateSigningRequest (CSR), ClusterTrustBundle and PodCertificateRequest.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What a column is.
+//! Table column definitions, and the columns that several kinds share.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,5 @@
-//! Namespaces, what configures pods, who may do what, further servers.
+//! Table columns of Namespace, Secret, ConfigMap, ResourceQuota, RBAC bindings, APIService and other configuration
+//! kinds.
 
 use serde_json::Value;
 

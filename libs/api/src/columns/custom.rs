@@ -1,4 +1,4 @@
-//! The columns that the definition of a custom resource names (upstream's `tableconvertor`).
+//! Table columns of custom resources, from a CRD's `additionalPrinterColumns` (Kubernetes' `tableconvertor`).
 
 use std::borrow::Cow;
 

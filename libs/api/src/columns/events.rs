@@ -1,4 +1,4 @@
-//! Events, of both groups.
+//! Table columns of Event, in the core group and in `events.k8s.io`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Reads fields of a tree. What is not there, or of another type, reads as Go's zero value.
+//! Field accessors for table cells. A field that is missing or has another type reads as Go's zero value.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Jobs, once and again.
+//! Table columns of Job and CronJob.
 
 use serde_json::Value;
 

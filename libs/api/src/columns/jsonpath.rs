@@ -1,4 +1,4 @@
-//! The paths of columns of custom resources: client-go's JSONPath, without templates.
+//! JSONPath evaluation for CRD printer columns, in client-go's dialect without templates.
 //!
 //! ```text
 //! .spec.size  .status.conditions[?(@.type=="Ready")].status  .spec.ports[*].port  .items[-1]  ..name

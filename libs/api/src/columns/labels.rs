@@ -1,4 +1,4 @@
-//! Labels and selectors as texts.
+//! Formatting of labels and selectors for table cells.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What nodes and pods use, with the columns of metrics-server (`pkg/api/table.go`).
+//! Table columns of NodeMetrics and PodMetrics, matching metrics-server (`pkg/api/table.go`).
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Ingresses, network policies and addresses of services.
+//! Table columns of Ingress, IngressClass, NetworkPolicy, ServiceCIDR and IPAddress.
 
 use serde_json::Value;
 

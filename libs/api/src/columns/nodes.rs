@@ -1,4 +1,4 @@
-//! Nodes, and what they and the scheduler work with.
+//! Table columns of Node, ComponentStatus, RuntimeClass, Lease and PriorityClass.
 
 use std::collections::BTreeSet;
 

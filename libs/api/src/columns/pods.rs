@@ -1,4 +1,4 @@
-//! Pods and their templates.
+//! Table columns of Pod and PodTemplate, including the `STATUS` that `kubectl get pods` shows.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Devices and claims on them.
+//! Table columns of Dynamic Resource Allocation (DRA) kinds, such as ResourceClaim and ResourceSlice.
 
 use serde_json::Value;
 

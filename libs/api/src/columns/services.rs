@@ -1,4 +1,4 @@
-//! Services and what stands behind them.
+//! Table columns of Service, Endpoints and EndpointSlice.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Volumes, their claims, classes and drivers.
+//! Table columns of PersistentVolume, PersistentVolumeClaim (PVC), StorageClass and the CSI kinds.
 
 use serde_json::Value;
 

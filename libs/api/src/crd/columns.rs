@@ -1,4 +1,4 @@
-//! How tables and field selectors see the objects of a version.
+//! The printer columns and selectable fields of a CRD version.
 
 use std::collections::BTreeSet;
 

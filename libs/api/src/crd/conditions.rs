@@ -1,5 +1,5 @@
-//! The status of definitions: which names they get, and whether their resources are served (upstream's
-//! controllers of names, of structural schemas, and of establishing).
+//! CRD status: accepted names and conditions, as set by Kubernetes' naming, non-structural schema and establishing
+//! controllers.
 
 #[cfg(test)]
 mod tests;

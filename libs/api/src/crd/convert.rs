@@ -1,4 +1,4 @@
-//! Conversion of custom objects between versions.
+//! Conversion of custom resources between CRD versions with the strategy `None`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Defaults of custom objects (upstream's structural defaulting).
+//! Structural defaulting of custom resources from their CRD's schema.
 
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
-//! Validation of definitions, in upstream's words.
+//! CRD validation, with the same messages as Kubernetes.
 //!
-//! Upstream lifts what all versions have in common to the definition before it validates it, so a schema
-//! that they share lies at `spec.validation`, subresources at `spec.subresources`, and so on; otherwise at
+//! Kubernetes moves what all versions have in common to the top of the spec before it validates. So errors in a shared
+//! schema have the path `spec.validation`, shared subresources `spec.subresources`, and so on; otherwise the path is
 //! `spec.versions[0].schema`.
 
 mod defaults;

@@ -1,4 +1,4 @@
-//! Short ways into trees.
+//! Accessors for the fields of unstructured CRDs.
 
 use serde_json::Value;
 

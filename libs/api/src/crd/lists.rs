@@ -1,4 +1,4 @@
-//! Items that stand twice in lists that are sets or maps.
+//! Detection of duplicate items in custom resource lists with `x-kubernetes-list-type` `set` or `map`.
 
 use std::collections::HashMap;
 

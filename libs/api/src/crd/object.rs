@@ -1,4 +1,4 @@
-//! What is checked of custom objects besides their schema.
+//! Validation of custom resources beyond their schema: kind, `scale` fields and embedded resources.
 
 #[cfg(test)]
 mod tests;

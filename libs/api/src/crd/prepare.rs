@@ -1,4 +1,4 @@
-//! What the server makes of a definition before it is validated and stored.
+//! CRD defaulting and preparation before validation (`PrepareForCreate`, `PrepareForUpdate`).
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The subresource `scale` of custom objects.
+//! The `scale` subresource of custom resources.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! From the `openAPIV3Schema` of a version to a [`Schema`].
+//! Conversion of a CRD version's `openAPIV3Schema` to a [`Schema`].
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Value validation of custom objects by their OpenAPI v3 schema.
+//! Validation of custom resources against their CRD's OpenAPI v3 schema.
 
 mod compile;
 mod correlate;

@@ -1,4 +1,4 @@
-//! Deployments, daemon sets, stateful sets, jobs.
+//! Defaults of Deployment, DaemonSet, StatefulSet and Job.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! Horizontal pod autoscalers.
+//! Defaults of HorizontalPodAutoscaler (HPA).
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Pods and what is in them; secrets, volumes, limits.
+//! Defaults of the core group: Pod and its parts, Secret, volumes, Node, ReplicationController and LimitRange.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Roles' bindings, network policies.
+//! Defaults of RBAC bindings and NetworkPolicy.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Services.
+//! Defaults of Service.
 
 use serde_json::{Value, json};
 

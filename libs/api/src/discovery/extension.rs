@@ -1,4 +1,4 @@
-//! What extension API servers serve, among what this one does.
+//! Discovery of aggregated APIs: merges the groups of extension API servers into this server's documents.
 
 use std::cmp::Reverse;
 

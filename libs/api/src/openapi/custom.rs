@@ -1,4 +1,4 @@
-//! The schemas of custom resources.
+//! OpenAPI schemas of custom resources, published from their CRDs.
 
 use serde_json::{Map, Value, json};
 

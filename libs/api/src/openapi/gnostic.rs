@@ -1,5 +1,5 @@
-//! The messages of a document of version 2 in protobuf: those parts of gnostic's `openapi.v2` that our
-//! documents use, by its numbers.
+//! Protobuf messages of an OpenAPI v2 document: the parts of gnostic's `openapi.v2` that we use, with its field
+//! numbers.
 
 use prost::Message;
 

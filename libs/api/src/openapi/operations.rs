@@ -1,4 +1,4 @@
-//! The paths of a resource and what can be done there.
+//! OpenAPI paths and operations of a resource.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! The parameters of requests.
+//! OpenAPI query and path parameters.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! A document of version 2 in protobuf, as clients before 1.28 ask for it.
+//! Protobuf encoding of the OpenAPI v2 document, which clients before 1.28 request.
 
 use prost::Message as _;
 use serde_json::{Map, Value};

@@ -1,7 +1,7 @@
-//! The schemas of built-in types.
+//! OpenAPI schemas of the built-in types.
 //!
-//! Source: upstream's OpenAPI documents, whose defaults follow a rule: what is written even when it is
-//! empty has its zero value as the default, and so has every object that cannot be absent.
+//! Source: Kubernetes' OpenAPI documents, whose defaults follow a rule: a field that is serialized even when empty
+//! defaults to its zero value, and so does every object that cannot be absent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The document of version 2: all group versions in one.
+//! The OpenAPI v2 (Swagger) document, which covers all group versions.
 
 use serde_json::map::Entry;
 use serde_json::{Map, Value, json};

@@ -1,4 +1,4 @@
-//! How deep a tree is. What walks trees does so by recursion, so depth has a limit.
+//! The nesting limit for patches and patched objects, which bounds recursion.
 
 use serde_json::Value;
 

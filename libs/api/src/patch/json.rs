@@ -1,7 +1,7 @@
-//! JSON patch (RFC 6902) as upstream's library does it.
+//! JSON patch (RFC 6902), compatible with the library that Kubernetes uses.
 //!
-//! evanphx/json-patch 4 is laxer than the RFC, and clients may rely on it: `replace` makes a field that is
-//! not there, indexes may be negative, a missing `value` is `null`, all before a path's first `/` is ignored.
+//! evanphx/json-patch 4 is laxer than the RFC, and clients may rely on it: `replace` creates a missing field, indexes
+//! may be negative, a missing `value` is `null`, and everything before a path's first `/` is ignored.
 
 mod container;
 mod operation;

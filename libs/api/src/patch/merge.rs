@@ -1,4 +1,4 @@
-//! JSON merge patch (RFC 7396) as upstream's library does it.
+//! JSON merge patch (RFC 7396), compatible with the library that Kubernetes uses.
 
 use serde_json::{Map, Value};
 

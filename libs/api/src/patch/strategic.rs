@@ -1,4 +1,4 @@
-//! Strategic merge patch: a merge patch that knows, by the schema, which lists are merged and by what.
+//! Strategic merge patch: a merge patch in which the schema says which lists are merged, and by which key.
 //!
 //! ```text
 //! $patch: replace|delete                in an object: takes its place; in an item of a merged list:

@@ -1,4 +1,4 @@
-//! An `i64` times a power of ten.
+//! The fast representation of a resource quantity: an `i64` times a power of ten.
 
 /// `value × 10^scale`.
 #[derive(Clone, Copy, Debug)]

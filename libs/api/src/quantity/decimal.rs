@@ -1,4 +1,4 @@
-//! A decimal number of any size.
+//! The arbitrary-precision representation of a resource quantity.
 
 use std::cmp::Ordering;
 

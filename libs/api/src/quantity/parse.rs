@@ -1,4 +1,4 @@
-//! Text to quantity.
+//! Parsing of resource quantities.
 
 use num_bigint::BigInt;
 

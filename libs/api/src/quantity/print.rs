@@ -1,4 +1,4 @@
-//! Quantity to text.
+//! Canonical formatting of resource quantities.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The resources of a custom resource definition.
+//! The API resources and subresources that a CRD defines.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

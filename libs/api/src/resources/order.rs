@@ -1,4 +1,4 @@
-//! In which order groups and versions are shown, and which version of a group is the preferred one.
+//! Priority of API groups and versions in discovery, and the preferred version of a group.
 
 use std::cmp::Ordering;
 

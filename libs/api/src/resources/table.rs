@@ -1,4 +1,4 @@
-//! Reads the table of built-in resources.
+//! Parser for the table of built-in API resources, `schema/resources.txt`.
 //!
 //! ```text
 //! <group>/<version>

@@ -1,4 +1,4 @@
-//! Reads the table of built-in kinds.
+//! Parser for the schema table of the built-in kinds, `v1_37.txt`.
 //!
 //! ```text
 //! type <name without io.k8s.> [atomic] [<group>/<version>/<Kind> …]

@@ -1,4 +1,4 @@
-//! Selectors by fields (apimachinery's `fields`).
+//! Field selectors: parsing and matching (apimachinery's `fields`).
 
 use std::fmt;
 

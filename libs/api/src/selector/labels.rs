@@ -1,4 +1,4 @@
-//! Selectors by labels (apimachinery's `labels`).
+//! Label selectors: requirements and matching (apimachinery's `labels`).
 
 use std::fmt;
 

@@ -1,7 +1,7 @@
-//! By which fields the objects of a kind can be selected.
+//! The fields of each kind that field selectors support.
 //!
-//! Source: the field label conversions of upstream's `pkg/apis/*/*/conversion.go` and the
-//! `ToSelectableFields` functions of its `pkg/registry/*/*/strategy.go`.
+//! Source: the field label conversions in Kubernetes' `pkg/apis/*/*/conversion.go`, and the `ToSelectableFields`
+//! functions in its `pkg/registry/*/*/strategy.go`.
 
 use serde_json::Value;
 

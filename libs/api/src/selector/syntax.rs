@@ -1,4 +1,4 @@
-//! What keys and values of labels look like (apimachinery's `api/validate/content`).
+//! Validation of label keys and values (apimachinery's `api/validate/content`).
 
 const NAME: &str = "([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]";
 const NAME_TEXT: &str = "must consist of alphanumeric characters, '-', '_' or '.', and must start and end \

@@ -1,4 +1,4 @@
-//! What is wrong with a field of an object, in upstream's words (apimachinery's `field.Error`).
+//! Field validation errors and field paths, with the same messages as Kubernetes (apimachinery's `field.Error`).
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What is known of an answer by its HTTP status alone.
+//! Generic `Status` errors, derived from an HTTP status code alone.
 
 use super::{Reason, Status, full, text};
 

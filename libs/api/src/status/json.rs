@@ -1,4 +1,4 @@
-//! A status as JSON.
+//! JSON encoding of `Status`.
 
 use serde_json::{Map, Value, json};
 

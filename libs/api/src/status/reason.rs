@@ -1,4 +1,4 @@
-//! Why requests fail, for programs.
+//! `StatusReason`: the machine-readable reason of an API error, and its HTTP status code.
 
 /// Why a request failed, for programs. `Unknown` is written as no reason at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

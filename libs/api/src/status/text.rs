@@ -1,4 +1,4 @@
-//! Values and texts as Go prints them, for messages that clients compare.
+//! Go's formatting of strings and numbers, for error messages that clients compare.
 
 use std::fmt::Write as _;
 
@@ -107,7 +107,7 @@ pub(crate) fn json_text(out: &mut String, text: &str) {
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
             '<' | '>' | '&' | '\u{2028}' | '\u{2029}' | '\0'..='\x1f' => {
-                write!(out, "\\u{:04x}", u32::from(c)).expect("text takes all");
+                write!(out, "\\u{:04x}", u32::from(c)).expect("writing to a String cannot fail");
             }
             c => out.push(c),
         }

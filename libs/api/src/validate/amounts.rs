@@ -1,4 +1,4 @@
-//! What containers, quotas and volumes ask for: names of resources and their amounts (`core/helper`).
+//! Validation of resource names and quantities in containers, quotas and volumes (`core/helper`).
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! APIServices.
+//! APIService validation.
 
 #[cfg(test)]
 mod tests;

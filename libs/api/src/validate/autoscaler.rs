@@ -1,4 +1,4 @@
-//! Autoscalers of pods.
+//! HorizontalPodAutoscaler (HPA) validation.
 
 use std::borrow::Cow;
 

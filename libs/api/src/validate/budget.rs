@@ -1,4 +1,4 @@
-//! Budgets of disruptions of pods.
+//! PodDisruptionBudget (PDB) validation.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Claims of volumes, by themselves and in templates.
+//! PersistentVolumeClaim (PVC) validation, including claim templates.
 
 use serde_json::Value;
 

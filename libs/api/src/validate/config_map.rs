@@ -1,4 +1,4 @@
-//! ConfigMaps.
+//! ConfigMap validation.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What drivers of storage say of themselves, of nodes, of volumes that are attached, and of room that is left.
+//! Validation of the CSI kinds: CSIDriver, CSINode, VolumeAttachment and CSIStorageCapacity.
 
 use std::collections::HashSet;
 

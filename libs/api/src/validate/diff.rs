@@ -1,5 +1,5 @@
-//! What is different between two parts of objects, line by line: upstream ends some errors with it
-//! (apimachinery's `diff`, which compares as Python's `difflib` does).
+//! The unified diff that Kubernetes appends to some immutability errors (apimachinery's `diff`, which matches lines as
+//! Python's `difflib` does).
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Where services lead: `Endpoints` and `EndpointSlice`s.
+//! Endpoints and EndpointSlice validation.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Ingresses and their classes.
+//! Ingress and IngressClass validation.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Jobs.
+//! Job validation.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! When jobs have failed, and when they have succeeded, by their own word.
+//! Validation of a Job's `podFailurePolicy` and `successPolicy`.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Leases.
+//! Lease validation.
 
 #[cfg(test)]
 mod tests;

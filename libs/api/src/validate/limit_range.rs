@@ -1,4 +1,4 @@
-//! Ranges that what pods and claims ask for lies in.
+//! LimitRange validation.
 
 use serde_json::Value;
 

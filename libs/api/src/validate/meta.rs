@@ -1,4 +1,4 @@
-//! The metadata of objects of all kinds (apimachinery's `api/validation`).
+//! `ObjectMeta` validation, common to all kinds (apimachinery's `api/validation`).
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! What names, keys and ports look like, in apimachinery's words (`util/validation`): each function tells
-//! what is wrong, nothing of what is right.
+//! Validation of DNS labels and subdomains, qualified names and ports, with apimachinery's messages
+//! (`util/validation`). Each function returns the errors, so nothing for a valid value.
 
 use crate::selector;
 

@@ -1,4 +1,4 @@
-//! Namespaces.
+//! Namespace validation.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Numbers that may be shares (`IntOrString`).
+//! Validation of `IntOrString` values that are a count or a percentage.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Persistent volumes.
+//! PersistentVolume (PV) validation.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Classes of priority.
+//! PriorityClass validation.
 
 #[cfg(test)]
 mod tests;

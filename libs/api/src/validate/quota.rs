@@ -1,4 +1,4 @@
-//! Quotas: what a namespace may take at most, and of which of its objects.
+//! ResourceQuota validation, including scopes.
 
 use std::collections::BTreeSet;
 

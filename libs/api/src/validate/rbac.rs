@@ -1,4 +1,4 @@
-//! Roles and who has them.
+//! RBAC validation: Role, ClusterRole and their bindings.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! What keeps pods running by their labels alone, and templates that stand by themselves.
+//! ReplicationController and PodTemplate validation.
 
 use serde_json::Value;
 

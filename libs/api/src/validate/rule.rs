@@ -1,4 +1,4 @@
-//! What webhooks and policies of admission are asked about: operations, groups, versions, resources.
+//! Validation of the rules and match conditions of admission webhooks and policies.
 
 use std::collections::HashSet;
 

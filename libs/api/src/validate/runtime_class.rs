@@ -1,4 +1,4 @@
-//! Classes of runtimes.
+//! RuntimeClass validation.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Secrets.
+//! Secret validation.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Services. Whether addresses and ports are free is decided where they are given out.
+//! Service validation. Whether a cluster IP or node port is free is checked by its allocator.
 
 use std::collections::HashSet;
 use std::net::IpAddr;

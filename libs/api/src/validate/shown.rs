@@ -1,9 +1,9 @@
-//! Parts of objects as upstream shows them in errors. Its own structs have Go's names and order, and show all
-//! fields; in those of the API fields are named as in JSON, and most are left out if they are empty.
+//! Formatting of struct values in validation errors, as in Kubernetes. Its internal structs show all fields, with Go's
+//! names and order; versioned structs use the JSON names and omit most empty fields.
 //!
-//! `shown.txt` has a type a line, as `tests/interop/go/validation types` prints them: of each field the name that is
-//! shown, the name in the API, what is shown if it is not there (nothing: `null`; `-`: it is left out), and
-//! the type of the objects in it. The name in the API is a path if the field lies deeper there.
+//! `shown.txt` has one type per line, as printed by `tests/interop/go/validation types`. Each field has its displayed
+//! name, its name in the API (a path if it is nested there), what is displayed if it is absent (empty: `null`; `-`:
+//! omitted), and the type of the objects in it.
 
 #[cfg(test)]
 mod tests;

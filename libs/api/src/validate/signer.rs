@@ -1,4 +1,4 @@
-//! Names of signers of certificates, and of the bundles that trust them (`core/validation/names.go`).
+//! Validation of certificate signer names and ClusterTrustBundle names (`core/validation/names.go`).
 
 use super::meta::told;
 use super::name;

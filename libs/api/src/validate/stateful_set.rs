@@ -1,4 +1,4 @@
-//! Sets of pods that have names and volumes of their own.
+//! StatefulSet validation.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! Classes of storage, and of what volumes are like.
+//! StorageClass and VolumeAttributesClass validation.
 
 #[cfg(test)]
 mod tests;

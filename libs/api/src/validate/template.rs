@@ -1,4 +1,4 @@
-//! Templates of pods.
+//! Validation of the pod templates of workloads.
 
 use serde_json::Value;
 

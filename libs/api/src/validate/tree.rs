@@ -1,4 +1,4 @@
-//! Short ways into trees.
+//! Accessors for the fields of unstructured objects under validation.
 
 use serde_json::{Map, Value};
 

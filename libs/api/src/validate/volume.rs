@@ -1,5 +1,5 @@
-//! Where volumes come from: what inline ones of pods and persistent ones have in common. Sources of which both kinds
-//! differ have a function for each.
+//! Validation of the volume sources that pod volumes and PersistentVolumes share. A source that differs between the two
+//! has a function for each.
 
 pub(super) mod block;
 pub(super) mod disk;

@@ -1,4 +1,4 @@
-//! What is odd about an object, but allowed: upstream warns clients of it.
+//! API warnings (the `Warning` header) for objects that are valid but deprecated or suspect.
 
 use std::net::IpAddr;
 

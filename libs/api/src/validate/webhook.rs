@@ -1,4 +1,4 @@
-//! Configurations of webhooks of admission.
+//! ValidatingWebhookConfiguration and MutatingWebhookConfiguration validation.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What keeps pods running: Deployments, ReplicaSets, DaemonSets.
+//! Deployment, ReplicaSet and DaemonSet validation.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Autoscalers: what version 1 has no fields for stands in its annotations.
+//! HorizontalPodAutoscaler (HPA) conversion between v1 and v2. Fields that v1 lacks are kept in annotations.
 
 use serde_json::{Map, Value, json};
 

@@ -1,5 +1,5 @@
-//! How fast an autoscaler scales, as an annotation of version 1 has it: with the names that Go's fields
-//! have, since upstream writes a type without names for JSON there.
+//! The HPA `behavior` annotation of `autoscaling/v1`. It uses Go's field names, because Kubernetes serializes a type
+//! without JSON tags there.
 
 use serde_json::Value;
 

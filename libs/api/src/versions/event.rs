@@ -1,4 +1,4 @@
-//! Events of the core group and of `events.k8s.io`: the same facts under other names.
+//! Event conversion between the core group and `events.k8s.io`, which differ only in field names.
 
 use serde_json::Value;
 

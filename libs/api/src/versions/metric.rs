@@ -1,5 +1,5 @@
-//! Metrics of autoscalers. Version 1 has for each value a field of its own; version 2 has them in one
-//! object, which `part` names: `target` of what is wanted, `current` of what is there.
+//! Conversion of HPA metrics. v1 has a field for each value; v2 groups them in one object, which `part` names: `target`
+//! in the spec and `current` in the status.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! Built-in objects as a store holds them, read as objects of the version that is kept now.
+//! Storage versions: decodes stored built-in objects of any supported version into the current one.
 //!
 //! A kube-apiserver stores each kind in one version, which need not be the one it serves: CRDs in `v1beta1` to this
 //! day, and most kinds in their beta version for a release after they became generally available. An object keeps

@@ -1,4 +1,4 @@
-//! Bytes as base64, by the rules and in the words of Go's `encoding/base64`.
+//! Base64 for byte fields, with the rules and error messages of Go's `encoding/base64`.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! What a canonical object holds: which fields are left out, and what stands in those that are not.
+//! The canonical form of an object: which empty fields are omitted (`omitempty`), and the zero values of the others.
 
 use serde_json::{Map, Number, Value};
 

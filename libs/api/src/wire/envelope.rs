@@ -1,4 +1,4 @@
-//! What lies around protobuf messages: the envelope of an object, and the frames of a watch.
+//! Kubernetes' protobuf framing: the `runtime.Unknown` envelope of an object, and the frames of a watch stream.
 //!
 //! ```text
 //! object   "k8s\0"  Unknown{ 1 TypeMeta{1 apiVersion, 2 kind}, 2 message, 3 contentEncoding, 4 contentType }

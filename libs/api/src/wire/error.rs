@@ -1,4 +1,4 @@
-//! Errors of the encodings. Those of JSON and YAML are upstream's to the letter: clients see them.
+//! Codec errors. Those of JSON and YAML reach clients and match Kubernetes' exactly.
 
 /// Why bytes are no object of a type.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

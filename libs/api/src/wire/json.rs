@@ -1,4 +1,4 @@
-//! JSON.
+//! The JSON codec of API objects.
 
 mod any;
 mod decode;

@@ -1,4 +1,4 @@
-//! Values that hold no others: read from a token of JSON into their one spelling.
+//! Decoding of scalar fields (numbers, bytes, quantities, times) from a JSON token to their canonical spelling.
 
 use serde_json::Value;
 

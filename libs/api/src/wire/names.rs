@@ -1,4 +1,4 @@
-//! Names of Go types and fields, for messages that show them.
+//! Go type and field names, for JSON decoding errors.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! How deeply objects may nest. Trees are walked by recursion, so a thread's stack sets the limits.
+//! Nesting limits of objects. Objects are walked recursively, so the limits follow from a thread's stack size.
 
 use serde_json::Value;
 

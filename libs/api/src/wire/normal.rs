@@ -1,4 +1,4 @@
-//! A tree that is already there, made canonical.
+//! Normalization of an already parsed object to its canonical form.
 
 use serde_json::{Map, Value};
 

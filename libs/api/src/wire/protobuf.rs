@@ -1,9 +1,8 @@
-//! Protobuf, as the Go types' generated code writes and reads it.
+//! The protobuf codec of API objects, compatible with Kubernetes' generated Go code.
 //!
-//! A kind's fields have numbers; what JSON shows inlined is a message of its own (`Field::within`). Go
-//! writes what is no pointer even where it is empty, and maps by ascending keys, so that the bytes of an
-//! object are always the same. `apiVersion` and `kind` are not in the message but around it
-//! ([`super::envelope`]).
+//! A struct that JSON inlines is a nested message (`Field::within`). Go writes non-pointer fields even when they are
+//! empty, and maps in key order, so the encoding is deterministic. `apiVersion` and `kind` are in the envelope
+//! ([`super::envelope`]), not in the message.
 
 mod buffer;
 mod input;

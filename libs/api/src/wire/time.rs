@@ -1,4 +1,4 @@
-//! Moments and durations as Go reads and prints them.
+//! Timestamps (`metav1.Time`, `MicroTime`) and durations, parsed and printed as in Go.
 
 mod layout;
 

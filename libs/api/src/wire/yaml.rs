@@ -1,8 +1,7 @@
-//! YAML 1.1, as sigs.k8s.io/yaml reads and prints it.
+//! The YAML 1.1 codec, compatible with sigs.k8s.io/yaml.
 //!
-//! A document is read as the JSON it stands for: a bare `y`, `yes` or `on` is `true`, `0o17` and `017`
-//! are 15, keys that are no texts become texts. Of several documents the first counts, as upstream has
-//! it.
+//! A document is converted to JSON: a bare `y`, `yes` or `on` is `true`, `0o17` and `017` are 15, and non-string keys
+//! become strings. Only the first of several documents is read, as in Kubernetes.
 
 mod compose;
 mod convert;

@@ -1,4 +1,4 @@
-//! The `etcd` command under etcd's name.
+//! The `etcd` binary.
 
 use std::ffi::OsString;
 use std::process::ExitCode;

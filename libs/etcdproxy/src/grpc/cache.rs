@@ -1,7 +1,7 @@
-//! Answers to reads, for serializable reads that ask the same again.
+//! The gRPC proxy's cache of Range responses, used for serializable reads.
 //!
-//! An answer is kept until a write that goes through this proxy may have changed it. Writes by other
-//! ways are not seen, as in etcd: whoever reads serializably has to bear with old answers.
+//! An entry is kept until a write through this proxy may have changed it. As in etcd, other writes are not seen: a
+//! serializable read may be stale.
 
 #[cfg(test)]
 mod tests;

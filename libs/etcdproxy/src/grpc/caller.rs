@@ -1,4 +1,4 @@
-//! What goes with a call to the member that answers it: who asks, and on what terms.
+//! The gRPC metadata that is forwarded with a request, such as the auth token and the require-leader flag.
 
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};

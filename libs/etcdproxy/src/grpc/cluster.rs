@@ -1,4 +1,4 @@
-//! Cluster: clients that ask for the members are told of the proxies, so that they stay with them.
+//! The proxy's Cluster service. MemberList returns the proxies, so that clients that sync their endpoints stay on them.
 
 use std::sync::Arc;
 

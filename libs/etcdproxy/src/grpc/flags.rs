@@ -1,4 +1,4 @@
-//! The flags of `etcd grpc-proxy start`, and what does not go together.
+//! The flags of `etcd grpc-proxy start`, and their validation.
 
 use std::path::PathBuf;
 use std::time::Duration;

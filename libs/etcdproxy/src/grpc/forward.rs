@@ -1,6 +1,6 @@
-//! Calls that the proxy has nothing to add to: carried to a member and back as the bytes they are.
+//! Pass-through of the RPCs that the proxy does not interpret, without decoding them.
 //!
-//! All of them are one message, answered by one or by a stream.
+//! All of them are unary or server-streaming.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the proxy answers over plain HTTP.
+//! The gRPC proxy's HTTP endpoints for metrics and health checks.
 //!
 //! | path | answer |
 //! |---|---|

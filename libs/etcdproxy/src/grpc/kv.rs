@@ -1,4 +1,4 @@
-//! KV: the namespace and the cache in front of the members.
+//! The proxy's KV service, which applies the namespace and the read cache.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

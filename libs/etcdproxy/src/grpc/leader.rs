@@ -1,8 +1,7 @@
-//! Whether the cluster has a leader, for streams that must not outlive it.
+//! Leader loss detection, which ends streams that require a leader.
 //!
-//! A watch of a revision that never comes is kept open at a member, on the condition that there is a
-//! leader. A member that knows of none ends it; that a member is lost says nothing of the leader, and
-//! another one is asked.
+//! The proxy keeps a require-leader watch open on a revision that is never reached. A member without a leader cancels
+//! it. Losing the connection says nothing about the leader, so the watch then moves to another member.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Lease: renewals are shared, all else is passed on.
+//! The proxy's Lease service: keep-alives are coalesced, and other RPCs are forwarded.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `--namespace`: keys of clients have a prefix at the members, which clients do not see.
+//! Key namespacing (`--namespace`): adds a prefix to the keys of requests and strips it from responses.
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,4 @@
-//! `--resolver-prefix`: proxies that stand side by side find each other by keys of the cluster, in the
-//! form of etcd's `naming/endpoints`.
+//! Proxy registration and discovery (`--resolver-prefix`), through keys in the format of etcd's `naming/endpoints`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Renewals of leases: one stream to a member for all clients of one name, and one renewal on its way
-//! for each lease, whoever asked.
+//! Coalescing of lease keep-alives: clients with the same credentials share one stream to a member, and each lease has
+//! at most one renewal in flight.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! The members, and calls on whichever of them is there: each call to the next one in turn.
+//! The proxy's client of the cluster: round-robin load balancing over the connected members, with retries.
 //!
-//! A call that was not sent goes to another member; one that was sent and lost does so only if it
-//! changes nothing, as with etcd's own client.
+//! A request that was not sent is retried on another member. One that was sent and lost is retried only if it is
+//! idempotent, as in etcd's own client.
 
 mod member;
 mod sync;

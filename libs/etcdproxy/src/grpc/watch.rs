@@ -1,4 +1,4 @@
-//! Watches: clients that watch the same range share one watch of the members.
+//! The proxy's Watch service, which coalesces watches: clients that watch the same range share one upstream watch.
 //!
 //! ```text
 //! client stream ─ stream ─▶ ranges ─ group ─▶ feed ══ one watch of a member ══▶

@@ -1,5 +1,5 @@
-//! Whose turn it is: of the members that are active and of least priority one by its weight; where
-//! there are no weights one after the other (RFC 2782).
+//! The gateway's load balancing: picks among the active members of lowest priority by weight, or round-robin if there
+//! are no weights (RFC 2782).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -1,4 +1,4 @@
-//! The JSON form of sets of fields (`FieldsV1`).
+//! The `FieldsV1` JSON encoding of field sets in `metadata.managedFields`.
 //!
 //! ```text
 //! {"f:spec": {"f:replicas": {},                                    spec.replicas

@@ -1,4 +1,4 @@
-//! The name of a client that gives none.
+//! The default field manager name, derived from the `User-Agent` header.
 
 use crate::go;
 

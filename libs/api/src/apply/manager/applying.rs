@@ -1,4 +1,4 @@
-//! Apply patches.
+//! Server-side apply requests: checks the apply patch, merges it and updates `managedFields`.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Not too many owners that update.
+//! The limit on `Update` entries in `managedFields`: the oldest are merged into one.
 
 use std::collections::BTreeMap;
 

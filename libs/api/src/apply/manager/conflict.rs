@@ -1,4 +1,4 @@
-//! What refuses an apply.
+//! Errors of server-side apply, including field ownership conflicts and their messages.
 
 use std::collections::BTreeMap;
 use std::fmt;

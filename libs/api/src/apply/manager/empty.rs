@@ -1,4 +1,4 @@
-//! An object without fields.
+//! The empty object of a kind, which field tracking uses as the live object on create.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! The annotation that client-side apply keeps what it has applied in.
+//! The `last-applied-configuration` annotation, for migrating from client-side to server-side apply.
 
 use std::borrow::Cow;
 

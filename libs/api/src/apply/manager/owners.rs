@@ -1,4 +1,4 @@
-//! The entries of `metadata.managedFields`.
+//! Decoding, validation and encoding of the entries of `metadata.managedFields`.
 
 use std::collections::BTreeMap;
 

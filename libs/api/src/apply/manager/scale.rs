@@ -1,4 +1,5 @@
-//! Managed fields of the subresource `scale`, whose object is another kind than the one it belongs to.
+//! Managed fields of the `scale` subresource: translates ownership of the replica count between a `Scale` and its
+//! parent object.
 
 use serde_json::{Value, json};
 

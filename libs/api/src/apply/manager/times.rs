@@ -1,4 +1,4 @@
-//! Writes that change nothing but the time at which they were.
+//! Keeps the `managedFields` timestamps of a write that changes nothing else, so that it stays a no-op.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
-//! What becomes of owners when fields change: the rules of structured-merge-diff.
+//! Field ownership rules of server-side apply: ownership transfer, conflicts, and pruning of fields that are no longer
+//! applied.
+//!
+//! Source of the rules: structured-merge-diff.
 
 use std::collections::BTreeMap;
 

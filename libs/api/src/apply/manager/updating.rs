@@ -1,4 +1,4 @@
-//! Writes that are no apply.
+//! Field tracking for writes other than apply: create, update and patch.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! An object in the versions it is served in.
+//! API version conversion for field management, since each manager's fields refer to the version that it wrote.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! What may stand at a place in the schema.
+//! The schema as server-side apply sees it: scalars, atomic or associative lists, and atomic or granular maps.
 
 use serde_json::{Value, json};
 

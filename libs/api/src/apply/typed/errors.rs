@@ -1,4 +1,4 @@
-//! What does not follow the schema, in upstream's words.
+//! Schema errors of server-side apply with their field paths, formatted as in Kubernetes.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What an item of a list is known by.
+//! Keys of the items of an associative list (`x-kubernetes-list-type` `map` or `set`).
 
 use serde_json::Value;
 

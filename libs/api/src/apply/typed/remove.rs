@@ -1,4 +1,4 @@
-//! Taking fields out of a tree.
+//! Removal of a field set from an object, used for pruning in server-side apply.
 
 use serde_json::{Map, Value};
 

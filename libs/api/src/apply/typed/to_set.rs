@@ -1,4 +1,4 @@
-//! Which fields a tree sets.
+//! Extraction of the field set that an object specifies, which its applier then owns.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Whether a tree follows the schema.
+//! Type checking of an object against its schema before server-side apply or field tracking.
 
 use std::collections::BTreeSet;
 

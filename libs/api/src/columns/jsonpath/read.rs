@@ -1,4 +1,4 @@
-//! Reads paths.
+//! The JSONPath parser.
 
 use serde_json::{Number, Value};
 

@@ -1,4 +1,4 @@
-//! Defaults of a schema have to be values that it takes.
+//! Validation of the `default` values in a CRD schema against that schema.
 
 use serde_json::Value;
 

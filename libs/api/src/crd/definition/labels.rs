@@ -1,4 +1,4 @@
-//! Names as DNS has them, told as definitions do.
+//! DNS name checks with the messages of CRD validation.
 
 use crate::validate::name;
 

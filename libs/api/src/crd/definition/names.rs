@@ -1,4 +1,4 @@
-//! The names of a definition.
+//! Validation of a CRD's `spec.names`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What of OpenAPI a schema may use, and how Kubernetes' extensions go together.
+//! Validation of the OpenAPI keywords and `x-kubernetes-*` extensions in a CRD schema.
 
 use std::collections::HashSet;
 

@@ -1,5 +1,5 @@
-//! What makes a schema structural: each field has a type at one place, and alternatives only restrict
-//! values.
+//! Structural schema validation for CRDs: each field has exactly one type, and `allOf`, `anyOf`, `oneOf` and `not` only
+//! restrict values.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! The versions of a definition.
+//! Validation of a CRD's `spec.versions`: schemas, subresources, printer columns and selectable fields.
 
 use std::collections::HashSet;
 

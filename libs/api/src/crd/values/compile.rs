@@ -1,4 +1,4 @@
-//! A schema made ready: its patterns are compiled, and what it asks for lies in fields.
+//! Compilation of an OpenAPI schema for validation: constraints are parsed and patterns compiled once.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Which part of the old object a part of the new one stands for.
+//! Correlation of old and new values for CRD validation ratcheting.
 
 use serde_json::Value;
 

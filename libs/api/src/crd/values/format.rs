@@ -1,4 +1,4 @@
-//! Formats of texts, as kube-openapi's `strfmt` has them.
+//! OpenAPI string formats in CRD schemas (`format: uuid`, `date-time` and others), accepting what Kubernetes accepts.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::LazyLock;

@@ -1,4 +1,5 @@
-//! Bounds of numbers. Those of whole numbers are whole: fractions of bounds are cut off, as upstream does.
+//! OpenAPI numeric constraints: `minimum`, `maximum` and `multipleOf`. For integers, fractional bounds are truncated,
+//! as in Kubernetes.
 
 use serde_json::{Number, Value};
 

@@ -1,4 +1,4 @@
-//! Patterns in Go's syntax (RE2), as the `regex` crate wants them.
+//! Translation of OpenAPI `pattern`s from Go's regular expression syntax (RE2) to that of the `regex` crate.
 
 use regex::{Regex, RegexBuilder};
 

@@ -1,4 +1,4 @@
-//! A value held against a schema, in the order of kube-openapi's validators.
+//! Validation of a value against a compiled OpenAPI schema. Errors come in the order of kube-openapi's validators.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Objects and lists as paths go through them.
+//! JSON Pointer resolution, and edits of objects and arrays, for JSON patch.
 
 use std::borrow::Cow;
 use std::fmt;

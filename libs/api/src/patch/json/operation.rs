@@ -1,4 +1,4 @@
-//! The operations of a patch as they are sent.
+//! Parsing of JSON patch operations.
 
 use serde_json::{Map, Value};
 

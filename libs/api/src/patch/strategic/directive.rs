@@ -1,4 +1,4 @@
-//! The directives of a patch: `$patch`, `$retainKeys`, and the names of parallel lists.
+//! Strategic merge patch directives: `$patch`, `$retainKeys`, `$setElementOrder` and `$deleteFromPrimitiveList`.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! When two scalars are the same one, as Go's `==` on values of any type has it.
+//! Equality of merge keys and scalars in a strategic merge patch, matching Go's `==` on interface values.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Merging lists: of objects by a key, of scalars by value.
+//! List merging in a strategic merge patch: objects by merge key, scalars by value.
 
 use std::collections::{HashMap, HashSet};
 

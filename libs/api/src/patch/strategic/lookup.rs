@@ -1,4 +1,4 @@
-//! Where in the schema a value of the patch stands, and how it is to be merged there.
+//! Schema lookup of the patch strategy and merge key of a field in a strategic merge patch.
 
 use crate::patch::PatchError;
 use crate::schema::{Field, Schema, Shape, TypeId};

@@ -1,5 +1,4 @@
-//! How the items of a merged list are ordered: as `$setElementOrder` says, then as in the patch, then as in
-//! the original.
+//! List order after a strategic merge patch: by `$setElementOrder`, then as in the patch, then as in the original.
 
 use std::collections::{HashMap, HashSet};
 

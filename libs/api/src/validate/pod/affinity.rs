@@ -1,4 +1,4 @@
-//! Which nodes a pod wants, and beside which other pods it is to run.
+//! Validation of node affinity, pod affinity and pod anti-affinity.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Annotations that say something of a pod: some are older than the fields that took their place.
+//! Validation of well-known pod annotations, some of which predate the fields that replaced them.
 
 use serde_json::Value;
 

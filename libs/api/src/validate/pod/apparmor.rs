@@ -1,4 +1,4 @@
-//! Profiles of AppArmor, as fields.
+//! Validation of `appArmorProfile` fields.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What the spec that is replaced had already, though rules that came later forbid it.
+//! Validation ratcheting for pods: whether the old spec already broke a rule that was added later.
 
 use serde_json::Value;
 

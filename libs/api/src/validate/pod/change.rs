@@ -1,5 +1,5 @@
-//! What may change of a pod: images, how long it runs and ends, tolerations that are added; before it is let go to a
-//! node, where it may run, too.
+//! Pod update validation. Only images, deadlines and added tolerations may change and, while the pod has scheduling
+//! gates, its node selector and node affinity.
 
 use serde_json::{Value, json};
 

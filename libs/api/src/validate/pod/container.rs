@@ -1,4 +1,4 @@
-//! Containers: what all kinds have in common, and those that run as long as their pod.
+//! Container validation: the rules common to all container types, and those of regular containers.
 
 use std::collections::HashSet;
 

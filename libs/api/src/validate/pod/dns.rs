@@ -1,4 +1,4 @@
-//! Names: how a pod finds others, and what it is called itself.
+//! Validation of a pod's DNS policy and config, host aliases and hostname.
 
 use serde_json::Value;
 

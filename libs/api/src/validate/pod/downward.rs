@@ -1,4 +1,4 @@
-//! What a container may learn of its own pod, in variables and in files.
+//! Validation of Downward API references in environment variables and volumes.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Variables of the environment of containers.
+//! Validation of a container's environment variables (`env`, `envFrom`).
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Containers that are added to pods for a look inside.
+//! Validation of ephemeral containers.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Volumes whose files come out of objects: secrets, config maps, the pod itself, and several of them together.
+//! Validation of Secret, ConfigMap, Downward API and projected volumes.
 
 use std::collections::HashSet;
 

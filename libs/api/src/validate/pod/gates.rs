@@ -1,5 +1,4 @@
-//! Fields of features that are off by default: upstream takes them out of what is written, unless the object had such
-//! fields before (`DropDisabledPodFields`).
+//! Drops the pod fields of disabled feature gates, unless the old object used them (`DropDisabledPodFields`).
 
 use serde_json::Value;
 

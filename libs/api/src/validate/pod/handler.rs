@@ -1,4 +1,4 @@
-//! What is done to a container or asked of it: by probes, and when it begins and ends.
+//! Validation of probe and lifecycle hook handlers.
 
 use serde_json::Value;
 

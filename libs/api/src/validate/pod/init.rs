@@ -1,4 +1,4 @@
-//! Containers that run before the others, or beside them (`restartPolicy: Always`).
+//! Validation of init containers and sidecar containers (`restartPolicy: Always`).
 
 use std::collections::HashSet;
 

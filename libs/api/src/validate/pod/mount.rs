@@ -1,4 +1,4 @@
-//! Volumes in containers: mounted as files, or as devices.
+//! Validation of `volumeMounts` and `volumeDevices`.
 
 use std::collections::HashSet;
 

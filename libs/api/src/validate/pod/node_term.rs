@@ -1,4 +1,4 @@
-//! Which nodes are meant: terms of selectors for nodes.
+//! Validation of node selector terms.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Ports of containers, and of the host that they take.
+//! Validation of container ports and host ports.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Probes of containers.
+//! Validation of liveness, readiness and startup probes.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What may change of a pod that runs where it is: how much CPU and memory its containers ask for.
+//! Validation of in-place pod resize: changes to CPU and memory through the `resize` subresource.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! When containers are started again, where that is not what the pod says.
+//! Validation of a container's `restartPolicy` and `restartPolicyRules`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! What pods and their containers may do, and as whom.
+//! Validation of pod and container security contexts.
 
 use std::collections::HashSet;
 use std::sync::LazyLock;

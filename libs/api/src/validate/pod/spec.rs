@@ -1,4 +1,4 @@
-//! A spec as a whole: its parts in upstream's order, and its single values.
+//! `PodSpec` validation: runs the checks of its parts in Kubernetes' order, and checks its scalar fields.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! How pods are spread over zones, nodes and the like.
+//! Validation of topology spread constraints.
 
 use serde_json::Value;
 

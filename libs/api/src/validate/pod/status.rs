@@ -1,4 +1,4 @@
-//! What is wrong with the status of a pod, and what may change of it.
+//! Validation of pod status updates.
 
 use std::collections::HashSet;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! Taints that pods bear.
+//! Validation of tolerations.
 
 use serde_json::Value;
 

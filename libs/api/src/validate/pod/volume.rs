@@ -1,4 +1,4 @@
-//! Volumes of pods: each has a name of its own and comes from one place.
+//! Validation of a pod's volumes: each has a unique name and exactly one source.
 
 use std::collections::{HashMap, HashSet};
 

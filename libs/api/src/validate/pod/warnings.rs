@@ -1,4 +1,4 @@
-//! What is odd about a pod or a template, but allowed (upstream's `pkg/api/pod/warnings.go`).
+//! API warnings for pods and pod templates (Kubernetes' `pkg/api/pod/warnings.go`).
 
 use std::collections::{HashMap, HashSet};
 

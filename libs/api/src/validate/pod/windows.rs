@@ -1,4 +1,4 @@
-//! What only pods for Windows have, and what they do not have.
+//! Validation of Windows options, and of the fields that a pod's `os` forbids.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,4 @@
-//! Blocks over a network: iSCSI, Fibre Channel, RBD.
+//! Validation of network block volume sources: iSCSI, Fibre Channel and RBD.
 
 use std::sync::LazyLock;
 

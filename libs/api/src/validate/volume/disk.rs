@@ -1,4 +1,4 @@
-//! Disks of clouds.
+//! Validation of cloud disk volume sources.
 
 use serde_json::Value;
 

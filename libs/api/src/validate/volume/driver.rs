@@ -1,4 +1,4 @@
-//! Volumes of drivers, and of systems that manage volumes themselves.
+//! Validation of CSI, FlexVolume and storage vendors' volume sources.
 
 use serde_json::Value;
 

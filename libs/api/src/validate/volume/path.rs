@@ -1,4 +1,4 @@
-//! Paths of files within volumes and on nodes.
+//! Validation of file paths in volumes and of host paths.
 
 use serde_json::Value;
 

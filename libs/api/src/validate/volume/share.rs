@@ -1,4 +1,4 @@
-//! Files over a network.
+//! Validation of network file system volume sources, such as NFS.
 
 use serde_json::Value;
 

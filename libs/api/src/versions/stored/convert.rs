@@ -1,4 +1,4 @@
-//! From old stored versions to `v1`. Each function leaves a tree that still has to be normalized.
+//! Conversions from old storage versions to `v1`. Each result still has to be normalized.
 
 #![allow(
     clippy::unnecessary_wraps,

@@ -1,5 +1,5 @@
-//! Fields that a kube-apiserver fills in when it reads an object, because the release that stored it had none such.
-//! On a write they are set by the kind's own rules and not as defaults.
+//! Defaults on read: fields that a kube-apiserver fills in because the release that stored the object lacked them. On a
+//! write they are set by the kind's strategy, not by defaulting.
 
 use serde_json::{Value, json};
 

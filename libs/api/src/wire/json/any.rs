@@ -1,4 +1,4 @@
-//! Values of which no type is known.
+//! JSON decoding of values without a schema.
 
 use serde_json::{Map, Value};
 

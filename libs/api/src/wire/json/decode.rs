@@ -1,4 +1,4 @@
-//! JSON text to canonical tree, by a type.
+//! The schema-driven JSON decoder, which produces a canonical object.
 
 use std::collections::HashSet;
 

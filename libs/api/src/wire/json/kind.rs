@@ -1,4 +1,4 @@
-//! Which kind a text is about, before it is read by its type.
+//! Extracts `apiVersion` and `kind` from a JSON document before it is decoded by its schema.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Where a decoder is, for its messages.
+//! The JSON decoder's current field path, for type errors and strict decoding errors.
 
 use std::borrow::Cow;
 use std::collections::HashSet;

@@ -1,5 +1,5 @@
-//! The tokens of JSON text, accepted and refused exactly as Go's `encoding/json` does, in its words:
-//! malformed UTF-8 and lone surrogates in texts become U+FFFD, numbers keep their literal.
+//! The JSON tokenizer, which accepts the same input as Go's `encoding/json` and returns the same errors. Invalid UTF-8
+//! and lone surrogates in strings become U+FFFD, and numbers keep their literal.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The fields of an object that were read already.
+//! The set of fields already decoded in a JSON object, for detecting duplicates.
 
 /// Which fields were there; most types have few.
 pub(super) struct Seen {

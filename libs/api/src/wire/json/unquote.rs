@@ -1,4 +1,4 @@
-//! What a JSON text's escapes stand for.
+//! Unescaping of JSON strings.
 
 /// The text between the quotes of a literal whose escapes are well formed. Lone surrogates and
 /// malformed UTF-8 become U+FFFD.

@@ -1,4 +1,4 @@
-//! A buffer that is filled from its end, so that a message's length is known when it is written.
+//! The protobuf output buffer. It is filled back to front, so a message's length is known when its prefix is written.
 
 use super::input::Wire;
 

@@ -1,4 +1,4 @@
-//! Protobuf's own layer: tags, varints, lengths; with bounds checked.
+//! Bounds-checked reading of the protobuf wire format: tags, varints and lengths.
 
 use crate::wire::DecodeError;
 

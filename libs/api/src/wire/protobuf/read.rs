@@ -1,4 +1,4 @@
-//! Protobuf to canonical tree.
+//! The schema-driven protobuf decoder, which produces a canonical object.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! Messages that JSON does not show as objects.
+//! Protobuf encoding of the types whose JSON form is not an object, such as `Time`, `Quantity` and `IntOrString`.
 //!
 //! ```text
 //! Time, MicroTime   1 seconds  2 nanoseconds (nothing: the zero time)

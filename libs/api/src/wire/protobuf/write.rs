@@ -1,4 +1,4 @@
-//! Canonical tree to protobuf, from the last field to the first.
+//! The schema-driven protobuf encoder, which writes the fields from last to first.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! Text to moment, by the rules and in the words of Go's `time.Parse`.
+//! RFC 3339 timestamp parsing, with the rules and error messages of Go's `time.Parse`.
 
 use gocompat::quote::quote_time as quote;
 

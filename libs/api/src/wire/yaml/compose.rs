@@ -1,4 +1,4 @@
-//! YAML text to a tree of nodes; aliases stay what they are.
+//! Parsing of YAML text to a tree of nodes, with aliases unresolved.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! Nodes to the JSON value they stand for.
+//! Conversion of YAML nodes to a JSON value, resolving aliases and merge keys.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,4 @@
-//! Errors in go-yaml's words.
+//! YAML syntax errors, with go-yaml's messages.
 
 use saphyr_parser::ScanError;
 

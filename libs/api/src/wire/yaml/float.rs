@@ -1,4 +1,4 @@
-//! Floating-point numbers as Go prints them.
+//! Go's formatting of floating-point numbers, for YAML output.
 
 /// Go's `strconv.FormatFloat` with format `g` and as few digits as needed.
 pub(super) fn general(value: f64) -> String {

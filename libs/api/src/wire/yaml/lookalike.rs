@@ -1,4 +1,4 @@
-//! Texts that look like something else, so that they are quoted.
+//! Detection of strings that YAML output must quote because they would be read as another type.
 
 use super::resolve::{self, Scalar};
 

@@ -1,4 +1,4 @@
-//! The order of keys.
+//! The order of mapping keys in YAML output.
 
 use std::cmp::Ordering;
 

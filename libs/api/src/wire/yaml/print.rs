@@ -1,5 +1,4 @@
-//! JSON value to YAML text: where what stands. The rules are those of libyaml's emitter, which go-yaml
-//! took over.
+//! The YAML emitter: layout and indentation. The rules are those of libyaml's emitter, which go-yaml adopted.
 
 use serde_json::{Map, Number, Value};
 

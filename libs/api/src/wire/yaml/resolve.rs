@@ -1,4 +1,4 @@
-//! What a scalar stands for, by YAML 1.1 as go-yaml has it.
+//! YAML 1.1 tag resolution, as in go-yaml: the type and value of a scalar.
 
 use std::borrow::Cow;
 

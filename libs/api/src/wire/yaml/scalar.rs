@@ -1,4 +1,4 @@
-//! Scalars: which styles can hold a text, and the text in each.
+//! YAML scalar styles: which of them can represent a string, and its text in each.
 
 use super::print::Printer;
 

@@ -1,4 +1,4 @@
-//! One member: connected again whenever its connection is lost.
+//! The connection to one member, which reconnects with backoff.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `--endpoints-auto-sync-interval`: the members that the cluster itself names.
+//! Endpoint auto-sync (`--endpoints-auto-sync-interval`): refreshes the endpoints from the member list.
 
 use std::sync::Arc;
 use std::time::Duration;

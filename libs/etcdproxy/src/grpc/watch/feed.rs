@@ -1,4 +1,4 @@
-//! One watch of the members, which goes on where it was when its member is lost.
+//! One upstream watch, which resumes at its next revision when its member is lost.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who shares a watch with whom, and what each gets of it. Pure.
+//! Watch coalescing for one key range: which watchers share an upstream watch, and which events each receives. No I/O.
 
 use std::collections::HashMap;
 

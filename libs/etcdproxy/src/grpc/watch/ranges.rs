@@ -1,4 +1,4 @@
-//! All watches by their range, and the way of responses to the clients' streams.
+//! The proxy's watch groups by key range, and the dispatch of responses to client streams.
 
 use std::collections::HashMap;
 use std::sync::Arc;

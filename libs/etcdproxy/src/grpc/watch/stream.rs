@@ -1,4 +1,4 @@
-//! One client's stream of watches.
+//! One client's Watch stream at the proxy: handles its create and cancel requests.
 
 use std::collections::HashMap;
 use std::pin::Pin;
