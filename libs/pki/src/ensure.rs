@@ -57,7 +57,7 @@ pub struct Pki {
     pub scheduler: Pair,
     /// `system:node:<node>` of `system:nodes`.
     pub kubelet: Pair,
-    /// What the kubelet shows those who ask it for logs and the like.
+    /// The kubelet's serving certificate.
     pub kubelet_server: Pair,
     /// What the store shows its clients.
     pub store_server: Pair,

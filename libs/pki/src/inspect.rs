@@ -24,7 +24,7 @@ pub(crate) struct CertificateInfo {
 }
 
 impl CertificateInfo {
-    /// The facts of the first certificate in a PEM text; a text says why there are none.
+    /// Parses the first certificate in a PEM text, or returns an error message.
     pub(crate) fn of(pem: &str) -> Result<Self, String> {
         parsed(pem, |certificate| {
             let subject = certificate.subject();

@@ -19,7 +19,7 @@ const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 /// By how much the clocks of machines may differ.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
-/// What a certificate is to say.
+/// The subject, SANs and usages that a certificate must have.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CertificateSpec {
     /// The name of its files, without their ends, within the folder.
@@ -32,8 +32,8 @@ pub(crate) struct CertificateSpec {
     pub(crate) is_client: bool,
 }
 
-/// The certificate in its files, made where there is none, where it says something else, where it
-/// comes to its end, or where another authority signed it.
+/// Loads the certificate from its files. Issues a new one if it is missing, does not match the spec, is about to
+/// expire, or was signed by another CA.
 pub(crate) fn ensure(
     folder: &Path,
     wanted: &CertificateSpec,

@@ -7,7 +7,7 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SanType};
 
 use crate::{Pair, PkiError, files};
 
-/// What a certificate shall say, as PKCS #10, and the key that goes with it.
+/// A PKCS #10 certificate signing request and its private key.
 pub struct Request {
     /// The request, PEM.
     pub pem: String,

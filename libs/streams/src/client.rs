@@ -41,7 +41,7 @@ pub enum Error {
     },
 }
 
-/// Asks for SPDY on a connection, with one of these protocols within it.
+/// Upgrades a connection to SPDY, offering these stream protocols.
 ///
 /// # Errors
 /// The other side refuses, or breaks off.

@@ -26,7 +26,7 @@ pub(crate) const CHUNK_SIZE: usize = 32 * 1024;
 /// What a piece takes besides its bytes, about.
 const OVERHEAD: usize = 128;
 
-/// Room for bytes on their way in one direction of a connection.
+/// The limit on buffered bytes in one direction of a connection.
 #[derive(Clone, Debug)]
 pub(crate) struct ByteBudget {
     left: Arc<Semaphore>,
@@ -47,7 +47,7 @@ impl ByteBudget {
         u32::try_from((len + OVERHEAD).min(self.size)).unwrap_or(u32::MAX)
     }
 
-    /// Waits for room. Nothing once it is closed.
+    /// Waits for budget for `len` bytes. Returns `None` once closed.
     async fn take(&self, len: usize) -> Option<OwnedSemaphorePermit> {
         let left = self.left.clone();
         left.acquire_many_owned(self.cost(len)).await.ok()
@@ -59,7 +59,7 @@ impl ByteBudget {
         self.left.available_permits()
     }
 
-    /// Nobody gets any more.
+    /// Fails all pending and future reservations.
     pub(crate) fn close(&self) {
         self.left.close();
     }
@@ -74,7 +74,7 @@ pub(crate) fn queue<T>() -> (mpsc::UnboundedSender<T>, mpsc::UnboundedReceiver<T
     mpsc::unbounded_channel()
 }
 
-/// Bytes on their way, and the room that they take.
+/// A buffered chunk and its share of the budget.
 struct Piece {
     bytes: Bytes,
     _room: OwnedSemaphorePermit,
@@ -85,7 +85,7 @@ struct Piece {
 pub(crate) struct Inlet(mpsc::UnboundedSender<Piece>);
 
 impl Inlet {
-    /// Passes bytes on, once there is room. They are lost if nobody reads them.
+    /// Delivers bytes once the budget allows. They are discarded if the reader was dropped.
     pub(crate) async fn put(&self, bytes: Bytes, room: &ByteBudget) {
         if bytes.is_empty() || self.0.is_closed() {
             return;
@@ -99,7 +99,7 @@ impl Inlet {
     }
 }
 
-/// What comes by a stream. It ends when the other side has ended it, or is gone.
+/// The inbound half of a stream. It reaches EOF when the peer closes the stream or disconnects.
 pub struct Reader {
     pieces: mpsc::UnboundedReceiver<Piece>,
     current: Option<Piece>,

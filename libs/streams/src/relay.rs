@@ -6,7 +6,7 @@ use crate::client::Command;
 use crate::pipe::{Reader, Writer};
 use crate::server::Session;
 
-/// Leads a session to a command until that has ended, or the client is gone.
+/// Relays a session to a command until the command exits or the client disconnects.
 pub async fn relay(session: Session, command: Command) {
     let Session {
         stdin,

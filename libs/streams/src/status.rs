@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub enum End {
     /// The command exited with this code.
     Exited(i32),
-    /// It could not be run, or nobody knows how it ended.
+    /// The command could not be run, or its exit status is unknown.
     Failed(String),
 }
 

@@ -20,11 +20,11 @@ const ACCEPTED: HeaderName = HeaderName::from_static("x-accepted-stream-protocol
 /// SPDY, as `Upgrade` calls it.
 pub(crate) const SPDY: &str = "SPDY/3.1";
 
-/// A request that is not taken: code, text and headers are upstream's.
+/// A rejected upgrade request. Status code, body and headers match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct Refused {
-    /// The code of the answer.
+    /// The HTTP status of the response.
     pub code: StatusCode,
     /// The response body.
     pub text: String,
@@ -32,7 +32,7 @@ pub struct Refused {
     headers: Vec<(HeaderName, String)>,
 }
 
-/// The answer to a request for streams, and what there is once that is sent.
+/// The response to an upgrade request, and a future that resolves once it has been sent.
 pub type Taken<T> = Result<(Response<Full<Bytes>>, BoxFuture<'static, io::Result<T>>), Refused>;
 
 impl Refused {
@@ -65,7 +65,7 @@ impl Refused {
     }
 }
 
-/// Whether a request asks to go on with another protocol.
+/// Whether a request is a protocol upgrade.
 #[must_use]
 pub fn is_upgrade(headers: &HeaderMap) -> bool {
     listed(headers, &CONNECTION).any(|it| it.eq_ignore_ascii_case("upgrade"))

@@ -11,7 +11,7 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use crate::signature;
 
-/// Clients that are asked; that they hold the key of what they show is checked, nothing else.
+/// Requests a client certificate, and verifies only that the client holds its private key.
 #[derive(Debug)]
 pub(crate) struct OptionalClientCert(pub(crate) Arc<CryptoProvider>);
 

@@ -65,8 +65,8 @@ impl Server {
         })
     }
 
-    /// Reads certificate and key; clients are asked for a certificate, and may show any or none. Who they
-    /// are by it is for others to find out ([`Self::shown`]).
+    /// Creates an acceptor that requests a client certificate but accepts any or none. The caller authenticates it
+    /// later ([`Self::shown`]).
     ///
     /// # Errors
     /// A file cannot be read or does not hold what it should, or rustls refuses the settings.
@@ -112,8 +112,8 @@ impl Server {
         Ok(stream)
     }
 
-    /// The common name of the certificate that a client has shown; empty if it names none, nothing
-    /// if none was shown. Whoever shows one has been checked.
+    /// The common name of the client's verified certificate: empty if it has none, `None` if no certificate was
+    /// presented.
     pub fn common_name<S>(stream: &ServerStream<S>) -> Option<String> {
         let chain = stream.get_ref().1.peer_certificates();
         let leaf = chain.and_then(<[_]>::first)?;

@@ -46,11 +46,11 @@ pub struct Settings {
     pub allowed: Allowed,
     /// Whether a client's certificate need not name the address that it calls from.
     pub skip_client_san: bool,
-    /// Whether the certificate was made here: nobody can check the others' then.
+    /// Whether the certificate is auto-generated, in which case those of other members cannot be verified.
     pub is_self_signed: bool,
     /// The suites of TLS 1.2, where they were chosen; those of 1.3 are not open to choice, as in Go.
     pub suites: Vec<Suite>,
-    /// The oldest version; 1.2 where none is asked for.
+    /// The minimum TLS version; 1.2 by default.
     pub min: Option<Version>,
     /// The maximum TLS version.
     pub max: Option<Version>,

@@ -104,9 +104,9 @@ pub(crate) struct Servers {
 
 #[derive(Debug)]
 enum Chains {
-    /// Nobody asks who vouches for a server.
+    /// The server's chain is not verified.
     Unchecked,
-    /// There is nobody who could vouch for one.
+    /// There are no trusted CAs.
     NoRoots,
     Checked(Arc<WebPkiServerVerifier>),
 }

@@ -29,7 +29,7 @@ use resolv::Servers;
 
 /// Questions on their way at the same time; more are answered with a failure.
 const MAX_IN_FLIGHT: usize = 1000;
-/// How long one server has for an answer.
+/// The timeout of a query to one upstream server.
 const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Completes "failed to".
 const FORWARD: &str = "forward a DNS query";
@@ -55,13 +55,13 @@ impl Reply {
     }
 }
 
-/// A question, and whether signatures are wanted with the answer.
+/// A query, and whether DNSSEC signatures are requested.
 type Question = (Query, bool);
 
 /// The caching forwarder for names outside the cluster domain.
 pub(crate) struct Forwarder {
     servers: Servers,
-    /// The server that answered last is asked first.
+    /// The server that responded last, which is tried first.
     preferred: AtomicUsize,
     failures: FailureLog,
     cache: Mutex<Cache>,
@@ -69,7 +69,7 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    /// Asks the servers in a `resolv.conf`, but none of our `own` addresses.
+    /// Forwards to the servers in a `resolv.conf`, except this server's `own` addresses.
     pub(crate) fn new(file: PathBuf, own: Vec<IpAddr>) -> Self {
         Self {
             servers: Servers::new(file, own),
@@ -80,7 +80,7 @@ impl Forwarder {
         }
     }
 
-    /// Answers a question, from the cache or by asking.
+    /// Resolves a query from the cache or upstream.
     pub(crate) async fn resolve(self: &Arc<Self>, query: &Query, signed: bool) -> Reply {
         let mut query = query.clone();
         query.name = query.name.to_lowercase();
@@ -116,7 +116,7 @@ impl Forwarder {
         Arc::unwrap_or_clone(shared.await)
     }
 
-    /// Asks one server after the other until one has an answer, each at least once and all together twice.
+    /// Tries the servers in turn until one responds: each at least once, and at least two attempts in total.
     async fn exchange(&self, (query, signed): &Question) -> Reply {
         let servers: Vec<SocketAddr> = self.servers.now();
         let mut last = Reply::of(ResponseCode::ServFail);

@@ -30,9 +30,9 @@ use crate::source::Source;
 /// The DNS server of one node, which publishes itself as the Service `kube-dns` in `kube-system`.
 #[derive(Clone, Debug)]
 pub struct Dns {
-    /// Where it listens for UDP and TCP: an address of this node that pods reach, never `0.0.0.0`, since answers
-    /// have to come from where the proxy sent the query. Port 0 lets the kernel choose; clients use port 53 of
-    /// the Service in any case.
+    /// The UDP and TCP listen address: an address of this node that pods can reach. Never `0.0.0.0`, because responses
+    /// must come from the address that kube-proxy sent the query to. Port 0 lets the kernel choose; clients always use
+    /// port 53 of the Service.
     pub listen: SocketAddr,
     /// The name that all names of the cluster end with: `cluster.local`.
     pub zone: String,

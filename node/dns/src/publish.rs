@@ -25,7 +25,7 @@ const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpoints
 /// When it is tried again; at the start the namespace may not be there yet.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Keeps both as they should be for as long as it is polled; `changed` tells that somebody has changed them.
+/// Reconciles the Service and its EndpointSlice for as long as it is polled; `changed` signals that they were modified.
 pub(crate) async fn keep(client: &Client, dns: &Dns, ports: Ports, changed: &Notify) {
     let failures = FailureLog::default();
     loop {
@@ -38,7 +38,7 @@ pub(crate) async fn keep(client: &Client, dns: &Dns, ports: Ports, changed: &Not
     }
 }
 
-/// Takes the endpoint away, so that nobody is sent to a server that has ended.
+/// Deletes the EndpointSlice, so that no queries go to a stopped server.
 pub(crate) async fn withdraw(client: &Client, dns: &Dns) {
     let path = format!("{SLICES}/{}", slice_name(dns));
     let options = delete_options(Propagation::Background, "", "");

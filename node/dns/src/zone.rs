@@ -22,7 +22,7 @@ use reconcile::informer::Key;
 
 use crate::model::{Port, Service, Slice, undashed};
 
-/// How long clients may keep an answer, or that there is none; as kubeadm configures CoreDNS.
+/// The TTL of records and of negative responses, as kubeadm configures CoreDNS.
 const TTL: u32 = 30;
 /// The version of the specification.
 const VERSION: &str = "1.1.0";
@@ -94,7 +94,7 @@ impl Zone {
         self.apex.zone_of(name)
     }
 
-    /// The record that says how long the absence of others counts.
+    /// The SOA record, which sets the negative caching TTL.
     pub(crate) fn authority(&self) -> Record {
         let name = |first: &str| self.below(&[first]);
         let server = self.below(&["ns", "dns"]);
@@ -330,7 +330,7 @@ impl Zone {
 
 /// Zone updates.
 impl Zone {
-    /// A Service is there, is other than before, or is gone.
+    /// Adds, updates or removes a Service.
     pub(crate) fn set_service(&mut self, key: &Key, service: Option<Arc<Service>>) {
         self.unlist(key);
         match service {

@@ -26,7 +26,7 @@ pub(crate) struct Slice {
 pub(crate) struct Endpoint {
     pub(crate) address: IpAddr,
     pub(crate) ready: bool,
-    /// It answers, though it may be ending.
+    /// The `serving` condition: it accepts traffic, though it may be terminating.
     pub(crate) serving: bool,
     pub(crate) terminating: bool,
     /// The node it is on; empty if that is not known.
@@ -94,21 +94,21 @@ pub(crate) struct NodeTopology {
     pub(crate) zone: String,
 }
 
-/// Who takes the traffic to a port.
+/// The endpoints selected for a Service port.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Choice {
     /// Traffic that may go to any node.
     pub(crate) cluster: Vec<SocketAddr>,
     /// Traffic that has to stay on this node.
     pub(crate) local: Vec<SocketAddr>,
-    /// There is somebody, though maybe not for this node: then packets are dropped, not refused.
+    /// Whether any endpoint exists, possibly on other nodes only: packets are then dropped, not rejected.
     pub(crate) anywhere: bool,
     /// Those of the above that are on this node, and so may speak to themselves.
     pub(crate) here: Vec<IpAddr>,
 }
 
-/// Chooses by upstream's rules: ready endpoints, by hints if all of them have some and this node is meant by
-/// one, else those that end but still serve.
+/// Selects endpoints as Kubernetes does: the ready ones, filtered by topology hints if all have hints and one matches
+/// this node; otherwise those that are terminating but still serving.
 pub(crate) fn choose<'a>(
     slices: impl IntoIterator<Item = &'a Slice>,
     port: &Port,
@@ -184,7 +184,7 @@ fn hints<'a>(
     }
 }
 
-/// How many ready endpoints of a Service are on this node, for balancers that ask.
+/// Counts a Service's ready endpoints on this node, for load balancer health checks.
 pub(crate) fn count_here<'a>(
     service: &Service,
     slices: impl IntoIterator<Item = &'a Slice> + Clone,

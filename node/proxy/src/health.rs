@@ -30,7 +30,7 @@ pub(crate) struct Health {
     written: Arc<AtomicBool>,
 }
 
-/// What is said about one Service.
+/// The health check response for one Service.
 #[derive(Debug)]
 struct Answer {
     service: Key,

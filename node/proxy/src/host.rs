@@ -23,7 +23,7 @@ const SETTINGS: [(&str, &str); 4] = [
     ),
 ];
 
-/// Turns them on. Those that a kernel does not have are left out; who may not change them is told.
+/// Enables the sysctls. Skips those that the kernel lacks, and warns about those that cannot be set.
 pub(crate) fn prepare() {
     for (name, consequence) in SETTINGS {
         let path = Path::new("/proc/sys").join(name);

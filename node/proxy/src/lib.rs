@@ -39,8 +39,7 @@ use crate::source::Source;
 pub struct Proxy {
     /// The name of this node.
     pub node: String,
-    /// Where pods have their addresses, one network for each family. Who comes from elsewhere is masqueraded on
-    /// the way to a Service. Without any, nobody is.
+    /// The cluster's pod CIDRs, one per IP family. Service traffic from outside them is masqueraded; if empty, none is.
     pub pods: Vec<Prefix>,
     /// Masquerade (SNAT) all traffic to cluster IPs, including traffic from pods.
     pub masquerade_all: bool,
@@ -78,7 +77,7 @@ impl Loop for Proxy {
     }
 }
 
-/// Removes all rules that a proxy, this or upstream's, has left on this machine.
+/// Removes all rules that this proxy or Kubernetes' kube-proxy has left on this host.
 ///
 /// # Errors
 ///

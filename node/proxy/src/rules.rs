@@ -26,7 +26,7 @@ use crate::table::{MASQUERADE, Map, REJECT};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Settings {
     pub(crate) place: NodeTopology,
-    /// Where pods have their addresses. Who comes from elsewhere is masqueraded.
+    /// The cluster's pod CIDRs. Traffic from outside them is masqueraded.
     pub(crate) pods: Vec<Prefix>,
     /// Masquerade traffic from pods as well.
     pub(crate) masquerade_all: bool,
@@ -48,14 +48,14 @@ pub(crate) struct ServiceRules {
     /// The clients that keep their endpoint.
     pub(crate) memories: BTreeMap<String, Set>,
     pub(crate) entries: BTreeMap<Entry, Option<Data>>,
-    /// Who may answer for which address over UDP.
+    /// The valid UDP endpoints of each Service address, for conntrack cleanup.
     pub(crate) datagrams: Datagrams,
 }
 
 /// Endpoints by the address, or the port of this node, that clients use.
 pub(crate) type Datagrams = BTreeMap<(Option<IpAddr>, u16), BTreeSet<SocketAddr>>;
 
-/// Decides what a Service needs. `name` is its namespace and name, for people who read the rules.
+/// Computes a Service's rules. `name` is its namespace and name, for people who read the ruleset.
 pub(crate) fn part<'a>(
     name: &str,
     service: &Service,
@@ -169,7 +169,7 @@ impl OnePort<'_> {
         self.datagrams(part, internal.iter().chain(&external));
     }
 
-    /// Refused if there is nobody, dropped if there is somebody on other nodes: balancers then go there.
+    /// Rejects if there are no endpoints. Drops if there are some on other nodes, so that load balancers fail over.
     fn refusal(&self) -> Verdict {
         if self.choice.anywhere {
             Verdict::Drop

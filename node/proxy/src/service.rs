@@ -14,7 +14,7 @@ pub(crate) struct Service {
     pub(crate) cluster_ips: Vec<IpAddr>,
     pub(crate) external_ips: Vec<IpAddr>,
     pub(crate) balancer_ips: Vec<IpAddr>,
-    /// Who may use the balancers' addresses; all if empty.
+    /// `loadBalancerSourceRanges`; empty allows all clients.
     pub(crate) source_ranges: Vec<Prefix>,
     /// Traffic to the cluster IPs only goes to endpoints of this node.
     pub(crate) internal_local: bool,
@@ -22,7 +22,7 @@ pub(crate) struct Service {
     pub(crate) external_local: bool,
     /// For how long a client keeps its endpoint.
     pub(crate) affinity: Option<Duration>,
-    /// Where balancers ask whether this node has endpoints.
+    /// The `healthCheckNodePort`.
     pub(crate) health_port: Option<u16>,
 }
 

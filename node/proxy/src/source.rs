@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use crate::endpoint::Slice;
 use crate::service::Service;
 
-/// Services of other proxies, and those without addresses, by upstream's labels.
+/// The label selector that excludes headless Services and those of other proxies.
 const OURS: &str = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless";
 const ZONE: &str = "topology.kubernetes.io/zone";
 
@@ -29,7 +29,7 @@ pub(crate) struct Source {
     pub(crate) changed: Notify,
 }
 
-/// What is known of a Service: itself, unless it is gone, and its slices.
+/// A Service, or `None` if it was deleted, and its EndpointSlices.
 pub(crate) type ServiceInputs = (Option<Arc<Service>>, Vec<Arc<Slice>>);
 
 #[derive(Default)]

@@ -122,7 +122,7 @@ fn parts(
     facts.iter().map(one).collect()
 }
 
-/// Removes empty chains, and tells whether the table is still there.
+/// Deletes empty chains, and returns whether the table still exists.
 async fn sweep_and_check(state: &mut State) -> bool {
     let table = state.table().clone();
     let there = blocking(move || nftables::exists(&table)).await;
@@ -143,7 +143,7 @@ async fn apply(batch: Batch) -> Result<(), nftables::Error> {
     blocking(move || nftables::apply(&batch)).await
 }
 
-/// Runs what waits for the kernel where it holds nobody up.
+/// Runs a blocking netlink call off the async threads.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     tokio::task::spawn_blocking(work)
         .await

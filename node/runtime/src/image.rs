@@ -48,9 +48,9 @@ const MAX_CONCURRENT_LAYERS: usize = 2;
 /// What can be chosen about the store of images.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// A directory as containerd's `certs.d`: `<host>/hosts.toml` says how a registry is reached.
+    /// A directory in the format of containerd's `certs.d`: `<host>/hosts.toml` configures a registry's endpoints.
     pub registries: Option<PathBuf>,
-    /// References of images that are told to be pinned: the kubelet never collects them.
+    /// References of images that are reported as pinned, so that the kubelet never garbage collects them.
     pub pinned: Vec<String>,
 }
 
@@ -65,12 +65,12 @@ struct Inner {
     store: Store,
     settings: Settings,
     machine: Platform,
-    /// Layers that are being unpacked, or were and wait for the rest of their image. Whoever needs one that is
-    /// under way waits for it.
+    /// Layers that are being unpacked, or are unpacked and wait for the rest of their image. Concurrent pulls of the
+    /// same layer wait for the one in flight.
     arriving: Mutex<HashMap<Digest, Arc<OnceCell<Arc<Layer>>>>>,
 }
 
-/// What a container needs of an image. Whoever holds one keeps its layers on disk.
+/// The parts of an image that a container needs. Holding one keeps its layers on disk.
 #[derive(Clone, Debug, Default)]
 pub struct Image {
     /// `sha256:…` of its configuration.
@@ -86,7 +86,7 @@ pub struct Image {
     held: Vec<Arc<Layer>>,
 }
 
-/// How the author of an image wants it to be run; empty where nothing is said.
+/// The image's default run configuration; unset fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Config {
     /// `user`, `uid`, `user:group` or `uid:gid`.
@@ -261,7 +261,7 @@ impl Images {
         self.layer(&packed.digest, unpack).await
     }
 
-    /// A layer that is there, or that somebody is bringing, or that `bring` brings.
+    /// Returns an existing layer, waits for one in flight, or fetches it with `bring`.
     async fn layer<F>(
         &self,
         digest: &Digest,

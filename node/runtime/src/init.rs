@@ -22,7 +22,7 @@ use crate::wire;
 /// What went wrong, in runc's words where users know them.
 pub(crate) type Failure = String;
 
-/// Does as the shim says. Returns only if it fails, or if there is nobody to obey.
+/// Executes the shim's task. Returns only on failure, or if the shim sends none.
 pub(crate) fn run() -> std::io::Result<()> {
     // Whoever shares a container with this process must not reach the host's files through it.
     rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;

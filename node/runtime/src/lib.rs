@@ -50,7 +50,7 @@ pub struct Settings {
     pub listen: PathBuf,
     /// Images, containers' own layers, and what is known of them.
     pub root: PathBuf,
-    /// What is gone when the machine starts anew.
+    /// The directory for state that does not survive a reboot.
     pub state: PathBuf,
     /// How images are brought here.
     pub images: image::Settings,
@@ -103,7 +103,7 @@ pub enum Error {
     Serve(#[from] tonic::transport::Error),
 }
 
-/// Serves CRI until it is told to stop. Pods go on without it; the next server finds them.
+/// Serves CRI until `stop` is cancelled. Pods keep running, and the next server recovers them.
 ///
 /// # Errors
 ///
@@ -149,7 +149,7 @@ pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Er
     Ok(())
 }
 
-/// A socket that an earlier server has left is in the way, and nobody's any more.
+/// Binds the socket, replacing a stale one from a previous server.
 fn listen(path: &PathBuf) -> io::Result<UnixListener> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;

@@ -31,7 +31,7 @@ pub(crate) struct Pod {
     pub(crate) sysctls: Vec<(String, String)>,
 }
 
-/// The answer to [`Pod`], and to the requests that have nothing else to tell.
+/// The response to [`Pod`], and to requests that return no data.
 pub(crate) type Done = Result<(), String>;
 
 /// The server to a shim; one for each connection.
@@ -47,8 +47,8 @@ pub(crate) enum Request {
         command: Vec<String>,
         terminal: bool,
     },
-    /// Joins the standard streams of a container with pipes that come beside it (one to read from,
-    /// if there is to be input, and two to write to) until either side is gone; [`Done`] comes back.
+    /// Attaches to a container's standard streams through pipes sent with the request (one to read from, if there is
+    /// input, and two to write to) until either side closes. The response is [`Done`].
     Attach { container: String, stdin: bool },
     /// Sends a signal to the first process of a container, or to all; [`Done`] comes back.
     Signal {
@@ -60,7 +60,7 @@ pub(crate) enum Request {
     Resize { container: String, size: Size },
     /// The log has been moved away; [`Done`] comes back.
     Reopen { container: String },
-    /// Asks for the ids of containers that have ended, from now on.
+    /// Subscribes to the IDs of containers that exit from now on.
     Watch,
     /// Requests the containers whose state could not be written to disk; a list of [`Unrecorded`]
     /// comes back.
@@ -115,7 +115,7 @@ pub(crate) struct Unrecorded {
     pub(crate) end: Option<End>,
 }
 
-/// The exit code of a process, as shells tell it: 128 and the signal, if it was killed.
+/// A process's exit code, by the shell convention: 128 plus the signal number if it was killed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Ended(pub(crate) i32);
 
@@ -137,7 +137,7 @@ pub(crate) enum Task {
     },
 }
 
-/// What comes back. If nothing follows [`Answer::Ready`], the program runs.
+/// The init process's response. If nothing follows [`Answer::Ready`], the program is running.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
     /// All is prepared; beside it comes the master of the terminal, if there is one.

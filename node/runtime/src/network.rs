@@ -42,11 +42,10 @@ pub struct Settings {
     pub state: PathBuf,
     /// The name of our own bridge.
     pub bridge: String,
-    /// The range of pods' addresses, if it is known before the kubelet tells it; one of each family with a comma
-    /// between.
+    /// The pod CIDR, if it is known before the kubelet provides it; one per IP family, comma-separated.
     pub pod_cidr: Option<String>,
-    /// The ranges of all nodes' pods. Who is sent something within them sees the pod's own address, others see the
-    /// node's. If it is not known, only pods of this node see those of each other.
+    /// The cluster CIDR. Traffic to it keeps the pod's source address; other traffic is masqueraded. If unset, only
+    /// traffic between pods on this node keeps it.
     pub cluster_cidr: Option<String>,
     /// Where CNI configuration is looked for; if there is some, it replaces the bridge.
     pub cni_conf_dir: PathBuf,
@@ -80,7 +79,7 @@ pub struct Pod {
     pub namespace: String,
     /// The pod's uid.
     pub uid: String,
-    /// The path of its network namespace; empty if that is gone.
+    /// The path of the pod's network namespace; empty if it no longer exists.
     pub netns: PathBuf,
     /// Ports of the host that lead to it.
     pub ports: Vec<Port>,
@@ -152,8 +151,7 @@ impl Network {
         Ok(network)
     }
 
-    /// Tells the range of pods' addresses on this node, as `UpdateRuntimeConfig` brings it: one of each family with a
-    /// comma between, the primary one first.
+    /// Sets this node's pod CIDR, from `UpdateRuntimeConfig`: one per IP family, comma-separated, the primary first.
     pub fn set_pod_cidr(&self, cidr: &str) {
         *self.inner.ranges.lock() = prefixes(cidr).ok_or_else(|| cidr.to_owned());
     }
@@ -211,8 +209,8 @@ impl Network {
         Ok(())
     }
 
-    /// Takes back what pods have that are gone without having been detached: all but these, by the ids of their
-    /// sandboxes. For the start of a process, before it attaches any.
+    /// Releases the network resources of pods that disappeared without being detached: all but the sandbox IDs in
+    /// `alive`. Call it at startup, before attaching any pod.
     ///
     /// # Errors
     ///

@@ -36,12 +36,12 @@ pub(crate) struct SpecInputs<'a> {
     /// The pod's `/dev/shm`.
     pub(crate) shm: &'a Path,
     pub(crate) groups: Vec<crate::spec::Group>,
-    /// Devices of the host: all for privileged containers, else those asked for.
+    /// Host devices: all for privileged containers, otherwise the requested ones.
     pub(crate) devices: Vec<Device>,
     pub(crate) filters: Vec<Vec<u64>>,
 }
 
-/// What the container's first process is told.
+/// Builds the spec for the container's init process.
 ///
 /// # Errors
 ///
@@ -97,7 +97,7 @@ pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(
     Ok(())
 }
 
-/// The security context, or one that asks for nothing.
+/// The container's security context, or an empty one.
 pub(crate) fn security(config: &ContainerConfig) -> LinuxContainerSecurityContext {
     let linux = config.linux.as_ref();
     linux

@@ -37,7 +37,7 @@ use crate::{Settings, cgroup};
 pub(crate) use error::Error;
 pub(crate) use service::Service;
 
-/// Events that a watcher may lag behind before it loses some; it is told then, and lists everything.
+/// How many events a watcher may lag behind before it loses some; it is then notified, and relists.
 const EVENTS_MAX: usize = 1024;
 
 /// All pods and containers of this machine.
@@ -55,7 +55,7 @@ pub(crate) struct Runtime {
     streams: streams::Streams,
 }
 
-/// A pod, and who is changing it.
+/// A pod sandbox, and the lock that serializes changes to it.
 #[derive(Debug)]
 struct Pod {
     record: Mutex<store::Pod>,

@@ -16,11 +16,11 @@ mod requests;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-/// The hidden role under which the binary starts itself anew: `<binary> pintle-shim …`.
+/// The hidden subcommand with which the binary re-executes itself: `<binary> pintle-shim …`.
 pub const ROLE: &str = "pintle-shim";
 
-/// Plays the hidden roles: `pod` is a shim, `init` a process of a container, `pause` reaps in
-/// pods whose containers share their processes. The first argument is the name of the role.
+/// Runs the hidden subcommand: `pod` is a shim, `init` a container process, and `pause` the reaper of a pod with a
+/// shared PID namespace. The first argument is the subcommand's name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let result = match arguments.get(1).and_then(|what| what.to_str()) {
@@ -42,15 +42,15 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Sends a signal to a child. One that has ended meanwhile is left alone: until it is reaped its
-/// number belongs to nobody else, and then it is in no list any more.
+/// Sends a signal to a child. One that has exited is unaffected: its PID cannot be reused until it is reaped, and then
+/// it is no longer tracked.
 fn signal(pid: i32, signal: rustix::process::Signal) {
     if let Some(pid) = rustix::process::Pid::from_raw(pid) {
         let _ = rustix::process::kill_process(pid, signal);
     }
 }
 
-/// Leaves a line in the shim's own log, since there is nobody to answer.
+/// Writes an error to the shim's own log, when there is no request to respond to.
 fn complain(text: &str) {
     use std::io::Write as _;
     let _ = writeln!(std::io::stderr(), "{text}");

@@ -38,7 +38,7 @@ pub(crate) fn send(
     Ok(())
 }
 
-/// The next message of a socket that blocks; none if the other side is gone.
+/// Receives the next message from a blocking socket; `None` if the peer has closed it.
 pub(crate) fn receive<T: DeserializeOwned>(
     socket: impl AsFd,
 ) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
@@ -64,7 +64,7 @@ pub(crate) fn receive<T: DeserializeOwned>(
     Ok(Some((serde_json::from_slice(&body)?, descriptors)))
 }
 
-/// One end of such a conversation, for those who must not block.
+/// The async end of a shim protocol connection.
 #[derive(Debug)]
 pub(crate) struct Channel(UnixStream);
 

@@ -64,7 +64,7 @@ pub struct Size {
 /// What a client has opened.
 #[derive(Debug)]
 pub struct Session {
-    /// What the client writes. It ends when the client has ended it, or is gone.
+    /// The client's input. It reaches EOF when the client closes it or disconnects.
     pub stdin: Option<Reader>,
     /// What the client shows.
     pub stdout: Option<Writer>,
@@ -72,7 +72,7 @@ pub struct Session {
     pub stderr: Option<Writer>,
     /// The sizes of the client's terminal.
     pub sizes: Sizes,
-    /// To tell how it ended.
+    /// The handle for reporting the exit status.
     pub ending: Ending,
 }
 
@@ -135,14 +135,14 @@ impl std::fmt::Debug for Ending {
 }
 
 impl Ending {
-    /// Tells how it ended, after all that was written before; nothing can be written from here on.
+    /// Sends the exit status after all output written so far; later writes fail.
     pub async fn finish(mut self, end: End) {
         // Whoever is gone does not want to know.
         let _ = self.errors.write_all(&end.write(self.is_json)).await;
         let _ = self.errors.shutdown().await;
     }
 
-    /// Set once the client is gone.
+    /// Cancelled when the client disconnects.
     #[must_use]
     pub fn gone(&self) -> CancellationToken {
         match &self.carrier {
@@ -152,8 +152,7 @@ impl Ending {
     }
 }
 
-/// Answers a request for a command, or to be attached to one. The answer has to be sent; then the session
-/// begins.
+/// Accepts an exec or attach request. The session starts once the caller has sent the response.
 ///
 /// # Errors
 /// The request is none for streams, or for others than are spoken here.

@@ -25,7 +25,7 @@ pub struct Forward {
     pub port: u16,
     /// What comes and goes.
     pub data: Duplex,
-    /// What went wrong is told here. Nothing, as a rule.
+    /// The error stream; it stays empty unless forwarding fails.
     pub errors: Writer,
 }
 
@@ -56,7 +56,7 @@ impl Forwards {
         Self(Source::Spdy { connection, halves })
     }
 
-    /// The next one; nothing once the client is gone.
+    /// Returns the next forwarded connection, or `None` once the client has disconnected.
     pub async fn next(&mut self) -> Option<Forward> {
         match &mut self.0 {
             Source::Spdy { connection, halves } => loop {
@@ -118,8 +118,8 @@ fn port(stream: &Stream) -> Option<u16> {
     port
 }
 
-/// Answers a request for ports. The answer has to be sent; then connections come. `ports` are for clients that
-/// speak of none later: those of the query.
+/// Accepts a port-forward request. Connections arrive once the caller has sent the response. `ports`, from the query,
+/// apply to clients that do not name a port per stream.
 ///
 /// # Errors
 /// The request is none for streams, or for others than are spoken here.

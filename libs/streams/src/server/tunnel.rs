@@ -13,7 +13,7 @@ pub const TUNNEL: &str = "SPDY/3.1+portforward.k8s.io";
 /// The bytes that come and go within.
 pub type Tunnelled = Tunnel<Upgraded>;
 
-/// Answers a request for a tunnel.
+/// Accepts a request to tunnel SPDY over WebSocket.
 ///
 /// # Errors
 /// The request is none for [`TUNNEL`].

@@ -30,7 +30,7 @@ pub(crate) enum Error {
     },
 }
 
-/// Makes our routes be these. All are tried; the first error is told.
+/// Replaces this proxy's routes with `wanted`. Attempts all of them, and returns the first error.
 pub(crate) async fn set(wanted: &Routes) -> Result<(), Error> {
     let (connection, handle, _) = new_connection()?;
     let connection = tokio::spawn(connection);

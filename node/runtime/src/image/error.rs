@@ -69,10 +69,10 @@ pub enum Error {
     /// A registry cannot be reached, or has no time for us.
     #[error("{0}")]
     Silent(String),
-    /// A registry answers with something else.
+    /// A registry returned an unexpected response.
     #[error("{0}")]
     Registry(String),
-    /// Content is not what its digest says.
+    /// Content does not match its digest.
     #[error("unexpected commit digest {actual}, expected {expected}: failed precondition")]
     Digest {
         /// The digest of the received content.

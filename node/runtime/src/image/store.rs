@@ -34,17 +34,17 @@ pub(crate) struct Store {
     seen: Mutex<CachedTable>,
 }
 
-/// What the table said when it was read last.
+/// The image table as last read from disk.
 #[derive(Debug, Default)]
 struct CachedTable {
-    /// Tells one state of the file from another.
+    /// Identifies the version of the file.
     stamp: Option<(u64, i64, i64, u64)>,
     table: Arc<Table>,
     images: HashMap<Digest, Arc<Image>>,
 }
 
 impl Store {
-    /// Opens the store, or makes one, and clears away what nobody finished.
+    /// Opens or creates the store, and removes incomplete layers.
     pub(crate) fn open(root: &Path) -> Result<Self, Error> {
         // Others mount what lies here, from wherever they are.
         let root = std::path::absolute(root).map_err(Error::io("find", root))?;
@@ -77,8 +77,8 @@ impl Store {
         Arc::clone(&self.seen().table)
     }
 
-    /// What the table says now. The lock keeps layers from vanishing before they are held; it always comes
-    /// before the mutex.
+    /// Returns the current table. The file lock keeps layers from being removed before they are held; it is always
+    /// taken before the mutex.
     fn seen(&self) -> MutexGuard<'_, CachedTable> {
         let seen = self.seen.lock();
         if seen.stamp == stamp(&self.path()) {
@@ -169,12 +169,12 @@ impl Store {
         })
     }
 
-    /// Takes all names of an image away, and says whether there was one.
+    /// Removes all names of an image, and returns whether it existed.
     pub(crate) fn remove(&self, id: &Digest) -> Result<bool, Error> {
         self.with_reserve(|| self.change(|table, _| Ok(table.remove(id))))
     }
 
-    /// Drops removed images that nobody uses, and takes all off the disk that no image needs.
+    /// Garbage collects: drops removed images that are unused, and deletes files that no image needs.
     pub(crate) fn sweep(&self) -> Result<(), Error> {
         self.with_reserve(|| {
             self.change(|table, images| {

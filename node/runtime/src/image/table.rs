@@ -44,7 +44,7 @@ pub(crate) struct ImageRecord {
     pub(crate) layers: Vec<Digest>,
     /// Bytes as they were pulled.
     pub(crate) size: u64,
-    /// Nobody wants it any more but those who use it.
+    /// Removed, but kept while containers use it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) removed: bool,
 }
@@ -66,7 +66,7 @@ impl Table {
         }
     }
 
-    /// Takes all names of an image away, and says whether there was one.
+    /// Removes all names of an image, and returns whether it existed.
     pub(crate) fn remove(&mut self, id: &Digest) -> bool {
         let Some(record) = self.images.get_mut(id).filter(|record| !record.removed) else {
             return false;
@@ -76,7 +76,7 @@ impl Table {
         true
     }
 
-    /// Drops removed images that nobody uses, and layers that no image has.
+    /// Drops removed images that are unused, and layers that no image references.
     pub(crate) fn sweep(&mut self, used: impl Fn(&Digest) -> bool) {
         self.images.retain(|id, record| !record.removed || used(id));
         let needed: BTreeSet<&Digest> = self.images.values().flat_map(|i| &i.layers).collect();

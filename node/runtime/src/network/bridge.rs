@@ -22,8 +22,8 @@ use super::range::gateway;
 use super::{Error, Pod};
 
 const INTERFACE: &str = "eth0";
-/// Whether packets between ports of a bridge meet the node's rules. Without, the answer of a pod to another on the
-/// same node would bypass the rules that sent the question there for a service.
+/// The sysctls that pass bridged packets through netfilter. Without them, a pod's reply to another pod on the same node
+/// would bypass the Service NAT that was applied to the request.
 const BRIDGE_RULES: [&str; 2] = [
     "/proc/sys/net/bridge/bridge-nf-call-iptables",
     "/proc/sys/net/bridge/bridge-nf-call-ip6tables",

@@ -23,7 +23,7 @@ use config::{List, kind};
 
 /// The version that brought the commands `STATUS` and `GC`.
 const STATUS_SINCE: &str = "1.1.0";
-/// How old an answer to `STATUS` may be before plugins are asked again.
+/// How long the result of CNI `STATUS` is cached.
 const STATUS_TTL: Duration = Duration::from_secs(5);
 
 /// The CNI network: runs plugins and records pod attachments.
@@ -82,7 +82,7 @@ impl Cni {
         Ok(addresses)
     }
 
-    /// Disconnects a pod in the opposite order, if it was connected here. Says whether it was.
+    /// Runs CNI DEL in reverse plugin order if the pod was attached here, and returns whether it was.
     pub(super) async fn delete(&self, pod: &Pod) -> Result<bool, Error> {
         let path = self.path(&pod.id);
         let kept: Attachment = match fs::read(&path) {
@@ -134,7 +134,7 @@ impl Cni {
             .collect()
     }
 
-    /// Whether pods can be connected with this configuration, as far as its plugins have said lately.
+    /// Whether this configuration is ready for pods, according to the latest `STATUS` result.
     pub(super) fn ready(&self, list: &List) -> Result<(), String> {
         for kind in list.plugins.iter().filter_map(kind) {
             if call::program(&self.programs, kind).is_none() {
@@ -147,7 +147,7 @@ impl Cni {
         }
     }
 
-    /// Asks plugins how they are, if the last answer is old.
+    /// Runs CNI `STATUS` if the cached result has expired.
     pub(super) async fn refresh_status(&self, list: &List) {
         let fresh = |status: &Option<(Instant, _)>| {
             status

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 /// Why a pod has no network.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Nobody has told the range of addresses yet.
+    /// The pod CIDR has not been set yet.
     #[error("the pod CIDR of this node is not known yet")]
     NoCidr,
     /// The range of addresses is none.

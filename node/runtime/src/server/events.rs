@@ -5,7 +5,7 @@ use proto::cri::{ContainerEventResponse, ContainerEventType};
 use super::{Runtime, now};
 
 impl Runtime {
-    /// Tells everybody who listens, with the state that the pod has now. For a pod itself, both ids are its own.
+    /// Broadcasts an event with the pod's current status. For a sandbox event, both IDs are the sandbox's.
     pub(super) fn emit_event(&self, id: &str, pod: &str, kind: ContainerEventType) {
         if self.events.receiver_count() == 0 {
             return;

@@ -10,7 +10,7 @@ use super::{Container, Error, Pod, Runtime, State, container, legacy, now, retry
 use crate::message::{Done, Request, Unrecorded};
 use crate::shim::files::{self, End};
 
-/// The exit code of a container of which nobody knows how it ended.
+/// The exit code reported when a container's real one is unknown.
 const UNKNOWN: i32 = 255;
 
 fn unknown_end() -> End {
@@ -71,7 +71,7 @@ impl Runtime {
         Ok(())
     }
 
-    /// Listens to the shim of a pod until it is gone.
+    /// Watches a pod's shim for container exits until the shim exits.
     pub(super) async fn watch(self: &Arc<Self>, pod: &str) -> Result<(), Error> {
         let state = self.paths.state(pod);
         let channel = shim::send_request(&state, &Request::Watch, &[]).await?;
@@ -148,8 +148,8 @@ impl Runtime {
         }
     }
 
-    /// The shim of a pod is gone: the pod has been stopped, or the shim was killed. Nothing of its
-    /// containers may go on, since nobody reads their output any more.
+    /// Handles the exit of a pod's shim, because the pod was stopped or the shim was killed. Its containers must not
+    /// keep running, since nothing reads their output any more.
     async fn lost(&self, pod: &str) {
         self.settle(pod);
         let Ok(found) = self.pod(pod) else { return };

@@ -13,8 +13,8 @@ use tonic::{Request, Response, Status};
 
 use super::{Error, Runtime, shim};
 
-/// Serves pods and containers; to be wrapped into `RuntimeServiceServer`. Streams of events end
-/// when it is told to stop, since nobody else would end them.
+/// The runtime service, to be wrapped in `RuntimeServiceServer`. Event streams are closed on cancellation, since
+/// nothing else would close them.
 #[derive(Clone, Debug)]
 pub(crate) struct Service(pub(crate) Arc<Runtime>, pub(crate) CancellationToken);
 

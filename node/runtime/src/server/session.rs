@@ -102,7 +102,7 @@ impl Runtime {
         }
     }
 
-    /// Joins a container's own streams until either side is gone.
+    /// Attaches to a container's streams until either side closes.
     pub(super) async fn attach_session(
         self: Arc<Self>,
         wanted: AttachRequest,
@@ -178,7 +178,7 @@ impl Runtime {
         Ok(())
     }
 
-    /// Leads connections to ports of a pod, until the client is gone.
+    /// Forwards connections to a pod's ports until the client disconnects.
     pub(super) async fn forward_session(
         self: Arc<Self>,
         pod: &str,
@@ -271,8 +271,7 @@ async fn copy(stdin: Option<Reader>, to: &Stream) {
     }
 }
 
-/// Carries what a program writes to a client. What nobody wants to see is read all the same, so
-/// that the program does not stop.
+/// Copies a program's output to a client. Unwanted output is still drained, so that the program does not block.
 async fn output(program: Option<&Stream>, mut client: Option<Writer>) {
     let Some(program) = program else { return };
     let mut buffer = vec![0; 32 << 10];

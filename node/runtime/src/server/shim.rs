@@ -19,10 +19,10 @@ const SMALL: [(&str, &str); 1] = [(
     "percpu_arena:disabled,narenas:1,tcache:false,dirty_decay_ms:0",
 )];
 
-/// Why a shim has not done what was asked.
+/// The failure of a request to a shim.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// It is gone, or never was.
+    /// The shim has exited, or was never started.
     #[error("pod's shim is not responding: {0}")]
     Gone(#[from] io::Error),
     /// The shim reported a failure.
@@ -69,7 +69,7 @@ pub(crate) async fn start(program: Option<&Path>, pod: &Pod) -> Result<i32, Erro
     }
 }
 
-/// Asks the shim of the pod whose state is there; answers come over the channel.
+/// Sends a request to the shim with this state directory; responses arrive on the returned channel.
 pub(crate) async fn send_request(
     state: &Path,
     request: &Request,
@@ -82,7 +82,7 @@ pub(crate) async fn send_request(
     Ok(channel)
 }
 
-/// Asks, and waits for an answer of that kind.
+/// Sends a request, and waits for a response of type `T`.
 pub(crate) async fn call<T: serde::de::DeserializeOwned>(
     state: &Path,
     request: &Request,

@@ -12,7 +12,7 @@ use crate::message::Request;
 use crate::plan::mounts::namespaces;
 
 impl Runtime {
-    /// Asks a container to end, and ends it after so many seconds.
+    /// Sends the stop signal to a container, and kills it after `seconds`.
     pub(super) async fn stop_container(&self, id: &str, seconds: i64) -> Result<(), Error> {
         let container = match self.container(id) {
             Err(error) if error.is_not_found() => return Ok(()),

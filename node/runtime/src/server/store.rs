@@ -64,7 +64,7 @@ pub(crate) struct Container {
     /// The limits of now.
     #[prost(message, optional, tag = "7")]
     pub(crate) resources: Option<LinuxContainerResources>,
-    /// Why it could not be started; empty if nobody has failed to.
+    /// The error message if it failed to start; otherwise empty.
     #[prost(string, tag = "8")]
     pub(crate) failure: String,
 }
@@ -82,7 +82,7 @@ impl Paths {
         self.root.join("pods").join(id)
     }
 
-    /// What of a pod is gone when the machine starts anew.
+    /// The pod's state directory, which does not survive a reboot.
     pub(crate) fn state(&self, id: &str) -> PathBuf {
         self.state.join(id)
     }

@@ -28,7 +28,7 @@ const URL_TTL: Duration = Duration::from_secs(60);
 /// Addresses that have been promised and not been used yet.
 const PENDING_MAX: usize = 1000;
 
-/// What somebody has been promised an address for.
+/// The exec, attach or port-forward request that a streaming URL stands for.
 #[derive(Clone, Debug)]
 enum StreamRequest {
     Exec(ExecRequest),

@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use crate::stream::Stream;
 
-/// How long a program waits for a listener who does not read.
+/// How long output is held up by a client that does not read.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes that are kept. Whoever says more unheard is no quick program, and nobody gets a part of it.
+/// The limit on buffered early output, in bytes. If a program exceeds it, the whole buffer is discarded.
 const KEPT_MAX: usize = 32 << 10;
 
-/// The outputs of somebody attached.
+/// The output streams of one attached client.
 #[derive(Debug)]
 pub(super) struct Listener {
     pub(super) output: Option<Stream>,
@@ -30,7 +30,7 @@ type Chunks = Vec<(&'static str, Vec<u8>)>;
 pub(super) struct AttachedClients {
     /// Nothing once the program has ended.
     listeners: RefCell<Option<Vec<Rc<Listener>>>>,
-    /// What nobody has heard; nothing if that is not kept, or not any more.
+    /// Output that no client has received; `None` if it is not buffered, or no longer.
     backlog: RefCell<Option<Chunks>>,
 }
 
@@ -48,7 +48,7 @@ impl Listener {
 }
 
 impl AttachedClients {
-    /// Nobody yet; `is_expected` says whether somebody will come.
+    /// Starts without clients; `is_expected` enables buffering for the first one.
     pub(super) fn new(is_expected: bool) -> Self {
         Self {
             listeners: RefCell::new(Some(Vec::new())),
@@ -56,7 +56,7 @@ impl AttachedClients {
         }
     }
 
-    /// Tells all who are there.
+    /// Sends output to all attached clients.
     pub(super) async fn broadcast(&self, bytes: &[u8], name: &'static str) {
         self.keep(bytes, name);
         let listeners = self.listeners.borrow().clone();
@@ -69,7 +69,7 @@ impl AttachedClients {
         }
     }
 
-    /// One more, who is told first what nobody has heard.
+    /// Adds a client, which first receives the buffered output.
     pub(super) async fn join(&self, one: Listener) {
         while let Some(words) = self.take_backlog() {
             for (name, bytes) in words {

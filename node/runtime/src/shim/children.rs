@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::ROLE;
 
-/// The children of this process. Nobody else may wait for any.
+/// The children of this process. No other code may `wait` for them.
 #[derive(Debug)]
 pub(super) struct Children {
     /// What is started: this binary.
@@ -90,7 +90,7 @@ impl Children {
     }
 }
 
-/// As shells tell it.
+/// The exit code, by the shell convention.
 fn code(status: WaitStatus) -> i32 {
     let signal = status.terminating_signal().map(|signal| 128 + signal);
     status.exit_status().or(signal).unwrap_or(255)

@@ -20,7 +20,7 @@ use crate::spec::{Group, Identity, Process};
 use crate::stream::Stream;
 use crate::wire::Channel;
 
-/// How long the log waits for those who still hold a stream of a program that has ended.
+/// How long the log waits for other processes that still hold the streams of an exited program.
 const DRAIN_MAX: Duration = Duration::from_secs(2);
 
 /// A container that runs.
@@ -28,11 +28,11 @@ const DRAIN_MAX: Duration = Duration::from_secs(2);
 pub(super) struct RunningContainer {
     pub(super) pid: i32,
     pub(super) groups: Vec<Group>,
-    /// What its first process was told; those that join it later are like it.
+    /// The process spec of its init process, which exec processes inherit.
     pub(super) process: Process,
     /// The master of its terminal, if it has one.
     pub(super) terminal: Option<Rc<Stream>>,
-    /// Closed by whoever is attached first, if the container wants its input once.
+    /// The container's stdin. With `stdinOnce`, the first attached client closes it.
     pub(super) input: RefCell<Option<Rc<Stream>>>,
     pub(super) stdin_once: bool,
     log: RefCell<Option<Log>>,
@@ -232,7 +232,7 @@ fn namespace(shim: &Shim, wanted: &PidNamespace) -> io::Result<Option<File>> {
 }
 
 impl RunningContainer {
-    /// Goes on in a new log.
+    /// Reopens the log file after rotation.
     pub(super) fn reopen(&self) -> io::Result<()> {
         match &mut *self.log.borrow_mut() {
             Some(log) => log.reopen(),

@@ -13,7 +13,7 @@ use crate::message::{Done, Ended, Kill, NOT_RUNNING, Running, Started, Task};
 use crate::stream::Stream;
 use crate::wire::Channel;
 
-/// Starts a process in a container, says so, and says later how it ended.
+/// Starts a process in a container, and reports its start and later its exit.
 pub(super) async fn exec(
     shim: &Shim,
     connection: &Channel,

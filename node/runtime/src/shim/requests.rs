@@ -94,7 +94,7 @@ async fn handle(
     connection.send(&done, &[]).await
 }
 
-/// Tells of each container that ends. One that was too slow is told of an empty name, and reads everything.
+/// Reports each container exit. A watcher that lags gets an empty ID, and rereads all state.
 async fn watch(shim: &Shim, connection: &Channel) -> io::Result<()> {
     use tokio::sync::broadcast::error::RecvError;
     let mut ends = shim.ends.subscribe();

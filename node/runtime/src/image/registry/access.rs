@@ -14,13 +14,13 @@ use serde::Deserialize;
 use super::remote::{silent, unexpected};
 use crate::image::Error;
 
-/// What a pull secret says.
+/// Registry credentials from a pull secret.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Credentials {
     Anonymous,
     /// User and password.
     Password(String, String),
-    /// For the one who gives out tokens.
+    /// An identity token, for the registry's token service.
     Identity(String),
     /// For the registry itself.
     Token(String),
@@ -78,7 +78,7 @@ impl Credentials {
     }
 }
 
-/// What to say with requests to a registry that has refused one with these headers, to pull from a repository.
+/// Returns the `Authorization` value for pulling from a repository, given the headers of the registry's rejection.
 pub(super) async fn authorize(
     client: &Client,
     refusal: &HeaderMap,
@@ -110,7 +110,7 @@ pub(super) async fn authorize(
     }
 }
 
-/// Fetches a token from where the registry says.
+/// Fetches a Bearer token from the realm in the registry's challenge.
 async fn token(
     client: &Client,
     challenge: &Challenge,

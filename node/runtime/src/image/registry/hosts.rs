@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use toml::{Table, Value};
 
-/// One address to ask for images of a registry.
+/// One endpoint, possibly a mirror, that serves a registry's images.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Endpoint {
     /// Where the API starts: `https://host:port/v2`.
@@ -34,9 +34,9 @@ pub(super) struct Endpoint {
     /// Authorities that are trusted beside the system's.
     pub(super) authorities: Vec<PathBuf>,
     pub(super) skip_verify: bool,
-    /// Whether it may say which digest a tag has.
+    /// The `resolve` capability: whether it is trusted to resolve tags to digests.
     pub(super) resolves: bool,
-    /// What it is told with each request.
+    /// Extra headers for every request.
     pub(super) headers: Vec<(String, String)>,
 }
 
@@ -51,7 +51,7 @@ impl Endpoint {
     }
 }
 
-/// Reads the configuration of a registry, and says what is to be asked in which order.
+/// Reads a registry's configuration, and returns its endpoints in the order to try.
 pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<Endpoint>, String> {
     let Some(root) = configured else {
         return Ok(own(host));
@@ -72,7 +72,7 @@ pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<End
     Ok(own(host))
 }
 
-/// Those of a registry that nothing is said of. One on this machine rarely has a certificate.
+/// The endpoints of a registry without configuration. One on loopback rarely has a certificate.
 fn own(host: &str) -> Vec<Endpoint> {
     if host == "docker.io" {
         return vec![Endpoint::new("https", "registry-1.docker.io")];

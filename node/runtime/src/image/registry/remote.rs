@@ -47,7 +47,7 @@ pub(super) struct Remote {
 }
 
 impl Remote {
-    /// Asks one endpoint after the other, until one has the manifest or index of this reference.
+    /// Tries the endpoints in order until one has the manifest or index of this reference.
     pub(super) async fn resolve(
         reference: &Reference,
         endpoints: &[Endpoint],
@@ -128,7 +128,7 @@ impl Remote {
         Ok(bytes.into())
     }
 
-    /// Asks for something of the repository, from an offset on, and shows who we are if that is wanted.
+    /// Sends a GET for a path of the repository, from an offset, and authenticates if challenged.
     async fn get(&self, path: &str, from: u64) -> Result<Response, Error> {
         let mut believed = false;
         loop {
@@ -160,8 +160,7 @@ impl Remote {
         }
     }
 
-    /// Sends a blob piece by piece to whoever unpacks it, and ends early if nobody does any more. Who unpacks
-    /// it checks it.
+    /// Streams a blob in chunks to the unpacker, which verifies it. Stops early if the unpacker stops reading.
     pub(super) async fn send(
         &self,
         descriptor: &Descriptor,
@@ -295,7 +294,7 @@ fn client(endpoint: &Endpoint) -> Result<Client, Error> {
         .map_err(|error| silent(&error))
 }
 
-/// What an answer says that is none. Registries explain themselves in their own form.
+/// Converts an unexpected response to an error, including the message in the registry's error format.
 pub(super) async fn unexpected(response: Response) -> Error {
     let (status, url) = (response.status(), response.url().clone());
     match status {
@@ -318,7 +317,7 @@ pub(super) async fn unexpected(response: Response) -> Error {
     }
 }
 
-/// A request that failed, with the causes, which say what is really wrong.
+/// Converts a failed request to an error, including its causes, which name the actual problem.
 pub(super) fn silent(error: &reqwest::Error) -> Error {
     let mut text = format!("failed to do request: {error}");
     let mut source = std::error::Error::source(error);
