@@ -1,9 +1,8 @@
-//! The connection to the servers, and calls on it with etcdctl's retry rules.
+//! The gRPC client: connection handling, authentication and etcdctl's retry policy.
 //!
-//! All endpoints are dialled at once and the first that answers is used; when it is lost the next
-//! call dials again. A call that only reads is retried while the server says Unavailable; one that
-//! writes is sent once, because it may have taken effect. A failed attempt leaves one warning line
-//! on stderr, as etcd's own client does.
+//! All endpoints are dialled concurrently and the first to connect is used; if the connection is lost, the next call
+//! dials again. A read-only call is retried while the server returns Unavailable; a write is sent once, because it may
+//! have taken effect. Each failed attempt logs one warning to stderr, as etcd's own client does.
 
 use std::io::Write;
 use std::time::Duration;

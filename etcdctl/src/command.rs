@@ -1,5 +1,4 @@
-//! The command tree: one file per command, each with its entry in the tree, its function, and its
-//! request.
+//! The etcdctl v3 command tree. Each command's module holds its definition, its handler and its request.
 
 use crate::cli::{Action, Command, GLOBAL, Group};
 use proto::etcdserverpb as pb;

@@ -1,5 +1,5 @@
-//! `ETCDCTL_*` variables: each sets the flag of its name; one that meets the same flag on the
-//! command line is fatal, one without a flag is warned about.
+//! `ETCDCTL_*` environment variables. Each sets the flag of the same name; setting both is a fatal error, and a
+//! variable that matches no flag logs a warning.
 
 use std::io::Write;
 use std::os::unix::ffi::OsStrExt;

@@ -1,6 +1,6 @@
-//! Exit codes, and the one way a command ends early.
+//! Exit codes, and the error type with which a command ends early.
 //!
-//! The codes are etcdctl's (etcd.md §3.1): scripts test them, so they are part of the contract.
+//! The codes are etcdctl's. Scripts test them, so they are part of the contract.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The flags every command takes, and what they say together.
+//! The global flags of etcdctl, and the connection, TLS and login settings derived from them.
 
 use std::io::Write as _;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Help and usage texts, drawn from the command tree.
+//! Help and usage texts, generated from the command tree.
 
 use std::io::{self, Write};
 

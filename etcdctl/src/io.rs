@@ -1,5 +1,4 @@
-//! The outside world of one run: streams and clocks come in here, so that tests drive
-//! [`crate::run`] in process.
+//! The standard streams and clocks of one invocation, injected so that tests can drive [`crate::run`] in process.
 
 use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::time::{Instant, SystemTime};

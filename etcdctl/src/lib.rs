@@ -1,20 +1,16 @@
-//! `etcdctl`, and `etcdutl` in [`utl`].
+//! `etcdctl`, the command-line client of the store, and `etcdutl` in [`utl`].
 //!
-//! `etcdctl` is the command line of the store, with etcdctl 3.7's commands, output, error texts and
-//! exit codes.
+//! `etcdctl` has the commands, output, error messages and exit codes of etcdctl 3.7.
 //!
-//! [`run`] takes everything from its caller (arguments, environment, streams, clocks) and gives
-//! back an exit code, so that one process can hold many runs: the multi-call binary, tests, and the
-//! `etcdctl` binary all call it.
+//! [`run`] takes everything from its caller (arguments, environment, streams, clocks) and returns an exit code, so one
+//! process can run it many times: the multi-call binary, tests and the `etcdctl` binary all call it.
 //!
-//! A run goes: `cli` finds the command in the tree of `command`, `flag` reads its flags,
-//! `environment` adds the `ETCDCTL_*` variables, `client` talks to the servers, and one of `print`
-//! writes the reply.
+//! In one invocation, `cli` finds the command in the tree of `command`, `flag` parses its flags, `environment` adds the
+//! `ETCDCTL_*` variables, `client` calls the servers, and a printer from `print` writes the response.
 //!
-//! With `ETCDCTL_API=2` it is etcdctl 3.4 for the second API instead, in [`v2`].
+//! With `ETCDCTL_API=2` it acts as etcdctl 3.4 for the etcd v2 API instead; see [`v2`].
 //!
-//! Keys and values are bytes from the command line to stdout; only sentences on stderr are made
-//! valid UTF-8.
+//! Keys and values stay raw bytes from the command line to stdout; only messages on stderr are converted to valid UTF-8.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{ErrorKind, Write};

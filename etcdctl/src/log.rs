@@ -1,5 +1,5 @@
-//! Log lines on stderr, one JSON object each, with the keys of etcd's own logger: `level`, `ts`,
-//! `logger`, `msg`, then the fields.
+//! Structured logging to stderr, one JSON object per line, with the keys of etcd's own logger: `level`, `ts`, `logger`,
+//! `msg`, then the fields.
 
 use std::io::{self, Write};
 use std::time::{SystemTime, UNIX_EPOCH};

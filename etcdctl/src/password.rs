@@ -1,6 +1,6 @@
-//! Asking for a password.
+//! Password prompts.
 //!
-//! The prompt goes to stdout, the answer is a line of stdin; a terminal does not show it.
+//! The prompt goes to stdout and the password is read as a line of stdin, with echo disabled on a terminal.
 
 use std::io::{self, BufRead, Write};
 

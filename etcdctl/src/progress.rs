@@ -1,4 +1,4 @@
-//! How far long work is, on stderr and only if that is a terminal.
+//! Progress bars and spinners for long operations, shown on stderr only if it is a terminal.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! One run: the streams, the environment, the found command; and the step from flags to a connected
-//! client.
+//! The state of one etcdctl invocation (streams, environment, command), and the setup of a connected client from its
+//! flags.
 
 use std::io::Write;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
-//! etcdutl: looks into backups and restores them, with etcdutl 3.7's commands, texts and exit codes.
+//! `etcdutl`: inspects and restores snapshots offline, with the commands, output and exit codes of etcdutl 3.7.
 //!
-//! It never changes a file it is given, and a restore that fails leaves nothing behind.
+//! It never modifies a snapshot file it is given, and a failed restore leaves nothing behind.
 
 mod command;
 mod completion;

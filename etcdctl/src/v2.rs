@@ -1,13 +1,13 @@
-//! `ETCDCTL_API=2`: the keys, members, users and roles of etcd's second API, which goes over plain
-//! HTTP, with the commands, output, error texts and exit codes of etcdctl 3.4.
+//! The etcd v2 API client (`ETCDCTL_API=2`): keys, members, users and roles over plain HTTP, with the commands,
+//! output, error messages and exit codes of etcdctl 3.4.
 //!
 //! ```text
-//! cli ─ finds the command ─▶ command::<name> ─▶ client ─ one endpoint after the other ─▶ server
-//!  └ flag, help                  └ print            └ keys, members, auth: requests and answers
+//! cli ─ finds the command ─▶ command::<name> ─▶ client ─ tries each endpoint in turn ─▶ server
+//!  └ flag, help                  └ print            └ keys, members, auth: requests and responses
 //! ```
 //!
-//! Nothing but the streams, Go's text forms and the reading of passwords is shared with the third
-//! API: flags follow the rules of Go's own library here, and the exit codes mean other things.
+//! Only the streams, Go's text formats and password prompts are shared with the v3 client: here flags follow the rules
+//! of Go's `flag` package, and the exit codes have other meanings.
 
 mod cli;
 mod client;

@@ -1,5 +1,5 @@
-//! Words of a line that is typed into `txn` or `watch -i`: bare, in `'…'` (as is), or in `"…"` (a
-//! Go literal).
+//! Splits an input line of `txn` or `watch -i` into words: bare, single-quoted (verbatim) or double-quoted (a Go string
+//! literal).
 
 use gocompat::quote::unquote;
 

@@ -1,5 +1,5 @@
-//! Dialling all endpoints at once. The first one decides for all whether TLS is spoken, as in etcd's
-//! client.
+//! Dials all endpoints concurrently, with backoff. As in etcd's client, the first endpoint decides whether TLS is used
+//! for all.
 
 use std::time::Duration;
 

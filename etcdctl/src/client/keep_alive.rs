@@ -1,5 +1,4 @@
-//! Keeps a lease alive: one renewal each third of its time to live, over broken connections as long
-//! as it lasts.
+//! Lease keep-alive: renews a lease every third of its TTL, reconnecting as needed until the lease expires.
 
 use std::time::Duration;
 

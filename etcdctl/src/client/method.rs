@@ -1,4 +1,4 @@
-//! The RPCs in use: path, message types, and whether a failed call may be repeated.
+//! The gRPC methods that etcdctl calls: path, message types, and whether a failed call is safe to retry.
 
 use std::marker::PhantomData;
 

@@ -1,4 +1,4 @@
-//! Failures of calls in the words of etcd's client and of gRPC's Go library.
+//! gRPC errors, formatted with the same messages as etcd's client and grpc-go.
 
 use std::error::Error;
 

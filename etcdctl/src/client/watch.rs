@@ -1,5 +1,4 @@
-//! One watch that outlives its connection: after a break it goes on behind the last event it gave
-//! out.
+//! A resumable watch: after a lost connection it continues from the last event it delivered.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! `alarm list`, `alarm disarm`.
+//! The `alarm list` and `alarm disarm` commands.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::alarm_request::AlarmAction;

@@ -1,4 +1,4 @@
-//! `auth enable`, `disable`, `status`.
+//! The `auth enable`, `auth disable` and `auth status` commands.
 
 use std::io::Write as _;
 

@@ -1,4 +1,4 @@
-//! `check`: measures a cluster under a load of writes.
+//! The `check` commands: load tests that write to a cluster, and the setup and cleanup they share.
 
 mod datascale;
 mod load;

@@ -1,4 +1,4 @@
-//! Commands that are run while a lock is held, or for each event of a watch.
+//! Runs a child process for `lock` (while the lock is held) and `watch` (once per event).
 
 use std::ffi::{OsStr, OsString};
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! `completion`: a script by which a shell completes command lines.
+//! The `completion` command: generates a shell completion script.
 
 use std::io::Write as _;
 

@@ -1,4 +1,4 @@
-//! `defrag`.
+//! The `defrag` command: defragments the storage of each endpoint.
 
 use std::io::Write;
 

@@ -1,4 +1,4 @@
-//! `del`.
+//! The `del` command: deletes a key or a range of keys.
 
 use std::io::Write;
 use std::time::Duration;

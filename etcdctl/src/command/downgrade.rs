@@ -1,4 +1,4 @@
-//! `downgrade validate`, `enable`, `cancel`.
+//! The `downgrade validate`, `enable` and `cancel` commands.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::downgrade_request::DowngradeAction;

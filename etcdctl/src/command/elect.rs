@@ -1,4 +1,4 @@
-//! `elect`: stands for an election until a signal comes, or follows its leaders.
+//! The `elect` command: campaigns in a leader election until interrupted, or observes its leaders.
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;

@@ -1,4 +1,4 @@
-//! `endpoint health`, `status`, `hashkv`.
+//! The `endpoint health`, `status` and `hashkv` commands.
 
 use std::io::Write;
 

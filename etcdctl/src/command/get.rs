@@ -1,4 +1,4 @@
-//! `get`.
+//! The `get` command: reads a key or a range of keys.
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;

@@ -1,7 +1,7 @@
-//! `lock`: holds a named lock until a signal comes or a command ends.
+//! The `lock` command: holds a distributed lock until a signal arrives or a child command exits.
 //!
-//! The lock is a key `<name>/<lease>` of a lease that this process keeps alive: if the process
-//! dies, the lock goes `--ttl` seconds later.
+//! The lock is a key `<name>/<lease>` attached to a lease that this process keeps alive: if the process dies, the lock
+//! is released `--ttl` seconds later.
 
 use std::ffi::OsStr;
 use std::io::Write;

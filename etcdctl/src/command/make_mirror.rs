@@ -1,7 +1,7 @@
-//! `make-mirror`: copies keys to another cluster, and then every change of them, until it is stopped.
+//! The `make-mirror` command: copies keys to another cluster, then replicates every change until it is stopped.
 //!
-//! What is there at first is read in slices, all at one revision, and put one by one. Changes of one
-//! revision go into one transaction, as far as `--max-txn-ops` allows.
+//! The initial keys are read in pages, all at one revision, and put one by one. The changes of one revision go into one
+//! transaction, as far as `--max-txn-ops` allows.
 
 use std::io::Write as _;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `role add`, `delete`, `get`, `list`, `grant-permission`, `revoke-permission`.
+//! The `role add`, `delete`, `get`, `list`, `grant-permission` and `revoke-permission` commands.
 
 use proto::authpb::Permission;
 use proto::authpb::permission::Type;

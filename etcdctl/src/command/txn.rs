@@ -1,4 +1,5 @@
-//! `txn`: compares, then-requests and else-requests, one a line, each block ended by an empty line.
+//! The `txn` command: reads a transaction's comparisons, success requests and failure requests from stdin, one per
+//! line, each block ended by an empty line.
 
 use std::io::{BufRead, Write};
 

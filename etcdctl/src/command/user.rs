@@ -1,4 +1,4 @@
-//! `user add`, `delete`, `get`, `list`, `passwd`, `grant-role`, `revoke-role`.
+//! The `user add`, `delete`, `get`, `list`, `passwd`, `grant-role` and `revoke-role` commands.
 
 use std::io::Write as _;
 

@@ -1,4 +1,4 @@
-//! `version`.
+//! The `version` command: prints the etcdctl and API versions.
 
 use std::io::Write;
 

@@ -1,4 +1,4 @@
-//! `watch`: prints events as they come, and runs a command for each if one is given.
+//! The `watch` command: prints events as they arrive, and optionally runs a command for each.
 
 use std::io::{BufRead, Write};
 

@@ -1,4 +1,4 @@
-//! Flags as help texts show them.
+//! Formats the flag table of a help text.
 
 use std::fmt::Write;
 

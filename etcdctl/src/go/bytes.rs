@@ -1,4 +1,4 @@
-//! Sizes for people, in powers of 1000: `20 kB`, `2.1 GB`.
+//! Human-readable byte sizes in powers of 1000: `20 kB`, `2.1 GB`.
 
 /// One digit after the point below ten, none from there on; plain bytes below ten stay exact.
 pub(crate) fn human(size: u64) -> String {

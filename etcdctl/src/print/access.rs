@@ -1,4 +1,4 @@
-//! Replies about users, roles and authentication, in the formats that have a form for them.
+//! Prints user, role and authentication responses in the output formats that support them.
 
 use std::io;
 

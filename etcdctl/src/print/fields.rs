@@ -1,4 +1,4 @@
-//! One `"Name" : value` line per field.
+//! The `fields` output format: one `"Name" : value` line per field.
 
 use std::fmt::Display;
 use std::io;

@@ -1,5 +1,5 @@
-//! JSON with the field names of etcdctl, which come from its Go structs: not all replies follow one
-//! style.
+//! The `json` output format. Field names are etcdctl's, which come from its Go structs, so their style varies between
+//! responses.
 
 use std::io;
 

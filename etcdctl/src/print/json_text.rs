@@ -1,7 +1,7 @@
-//! JSON as Go's encoder writes it: no spaces, `<>&` escaped, bytes as base64, zero fields left out
-//! on request.
+//! A streaming JSON writer that matches Go's `encoding/json`: no spaces, `<>&` escaped, bytes as base64, and optional
+//! `omitempty`.
 //!
-//! Written straight to the stream: a reply of a gigabyte costs no second one.
+//! It writes straight to the stream, so a 1 GB response is not copied in memory.
 
 use std::fmt::Display;
 use std::io;

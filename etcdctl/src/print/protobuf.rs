@@ -1,4 +1,4 @@
-//! The reply as it was on the wire, without any frame around it.
+//! The `protobuf` output format: the response in its wire encoding, without framing.
 
 use prost::Message;
 use proto::etcdserverpb as pb;

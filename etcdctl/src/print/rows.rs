@@ -1,4 +1,4 @@
-//! What endpoints answered, and the columns that the simple and the table format share.
+//! Member and endpoint results, as the rows and columns that the `simple` and `table` output formats share.
 
 use proto::etcdserverpb as pb;
 

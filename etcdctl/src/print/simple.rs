@@ -1,4 +1,4 @@
-//! The format for people, and for most scripts: values as raw bytes, one line each.
+//! The default `simple` output format, for people and most scripts: values as raw bytes, one per line.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! Tables drawn with box characters: headings centred and in capitals, cells right-aligned.
+//! The `table` output format: box-drawn tables with centred upper-case headings and right-aligned cells.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The tree of commands, and the way through it.
+//! The etcdutl command tree, its global flags, and command lookup.
 
 use std::io::Write;
 

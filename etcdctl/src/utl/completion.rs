@@ -1,4 +1,4 @@
-//! `etcdutl completion`: a script by which a shell completes command lines.
+//! `etcdutl completion`: generates a shell completion script.
 
 use std::io::Write;
 

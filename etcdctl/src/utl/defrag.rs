@@ -1,7 +1,7 @@
-//! `etcdutl defrag`: gives back the space of a data directory that nobody uses.
+//! `etcdutl defrag`: releases the unused disk space of a data directory that is not in use.
 //!
-//! A directory of ours gives space back as it becomes free, so there is nothing to do but to see that it
-//! is one. The database of a Go etcd is written anew, without its free pages.
+//! A Pintle data directory releases space as it becomes free, so it is only checked to be one. The bbolt database of a
+//! Go etcd is rewritten without its free pages.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};

@@ -1,4 +1,5 @@
-//! `etcdutl hashkv`: the hash that members compare, of a backup. Unlike etcd's it only reads the file.
+//! `etcdutl hashkv`: computes a snapshot's key-value hash, the one that members compare. Unlike etcd's, it only reads
+//! the file.
 
 use std::ffi::OsStr;
 use std::io::Write;

@@ -1,7 +1,7 @@
-//! `etcdutl migrate`: makes a data directory fit for another version of etcd.
+//! `etcdutl migrate`: checks a data directory's storage version against a target etcd version.
 //!
-//! Directories of ours have one form, which is that of the present version: for another one there is the
-//! way by a backup.
+//! Pintle data directories have only the current version's format; moving to another version takes a snapshot and a
+//! restore.
 
 use std::ffi::OsStr;
 use std::io::Write;

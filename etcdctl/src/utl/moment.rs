@@ -1,6 +1,5 @@
-//! `etcdutl restore`: makes a data directory of the state that a cluster had at some moment, from the
-//! archive of a member (`--archive-dir` of the server), and a backup to begin with if there is one. etcd
-//! has nothing like it.
+//! `etcdutl restore`: point-in-time recovery. Builds a data directory with the cluster's state at a revision or time,
+//! from a member's archive (the server's `--archive-dir`) and optionally a base snapshot. etcd has no equivalent.
 
 use std::ffi::OsStr;
 use std::io::Write;

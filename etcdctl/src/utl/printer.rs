@@ -1,4 +1,4 @@
-//! The forms in which a result is printed.
+//! The output formats of `etcdutl snapshot status` and `etcdutl hashkv`.
 
 use std::io::{self, Write};
 

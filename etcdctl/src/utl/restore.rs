@@ -1,4 +1,4 @@
-//! `etcdutl snapshot restore`: makes a data directory from a backup, or from the data directory of a dead member.
+//! `etcdutl snapshot restore`: creates a data directory from a snapshot, or from the data directory of a dead member.
 
 use std::ffi::OsStr;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! `etcdutl snapshot status`: checks a backup and sums it up.
+//! `etcdutl snapshot status`: verifies a snapshot and prints its hash, revision, key count and size.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, TryLockError};

@@ -1,4 +1,4 @@
-//! The text of `--help`, laid out as etcd's tools lay it out.
+//! The `--help` text of etcdutl, in the layout of etcd's tools.
 
 use std::fmt::Write;
 

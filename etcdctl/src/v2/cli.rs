@@ -1,7 +1,6 @@
-//! Finding the command that a command line means, and running it.
+//! Command dispatch for the v2 client: resolves a command line to a command and runs it.
 //!
-//! Flags of `etcdctl` itself stand before the command, those of a command behind it; arguments may
-//! stand before the command's first flag.
+//! Global flags precede the command and a command's flags follow it; arguments may come before the command's first flag.
 
 use std::io::Write as _;
 

@@ -1,13 +1,12 @@
-//! Requests to the members of a cluster, one endpoint after the other until one answers.
+//! The HTTP client for the etcd v2 API, with failover across endpoints.
 //!
-//! - [`url`]: endpoints, as Go reads and writes them.
-//! - [`action`]: one request, before it is known where it goes.
-//! - [`wire`]: one request and its answer over HTTP/1.
-//! - [`keys`], [`members`], [`auth`]: what is asked and what the answers hold.
+//! - [`url`]: endpoint URLs, parsed and formatted as in Go.
+//! - [`action`]: a request that is not yet tied to an endpoint.
+//! - [`wire`]: one request and its response over HTTP/1.
+//! - [`keys`], [`members`], [`auth`]: the requests and responses of each API.
 //!
-//! An endpoint that cannot be reached, or answers with a status of 500 and above, is passed over; a
-//! request that must not be sent twice fails with the first. The endpoint that answered is asked first
-//! from then on.
+//! An endpoint that is unreachable or returns a status of 500 or above is skipped; a request that is not idempotent
+//! fails with the first such endpoint. The endpoint that responded is tried first from then on.
 
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::Write;

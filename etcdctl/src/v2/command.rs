@@ -1,4 +1,4 @@
-//! The commands: one file each, or one for a group.
+//! The table of etcdctl v2 commands, with one module per command or group.
 
 use super::cli::Command;
 

@@ -1,4 +1,4 @@
-//! Exit codes of the second API, and the ways in which a command says why it failed.
+//! Exit codes and error reporting of the v2 commands.
 
 use std::io::Write as _;
 

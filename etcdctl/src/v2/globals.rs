@@ -1,4 +1,4 @@
-//! The flags of `etcdctl` itself and the `ETCDCTL_*` variables that stand in for some of them.
+//! The global flags of the v2 client, and the `ETCDCTL_*` variables that can replace some of them.
 
 use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt as _;

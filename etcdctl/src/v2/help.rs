@@ -1,4 +1,4 @@
-//! Help texts, drawn from the tables of commands and flags.
+//! Help texts of the v2 client, generated from the command and flag tables.
 
 use std::io::{self, Write};
 

@@ -1,4 +1,4 @@
-//! The three output formats of an answer about keys.
+//! The `simple`, `extended` and `json` output formats of v2 key responses.
 
 use std::io::{self, Write};
 

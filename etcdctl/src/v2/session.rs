@@ -1,4 +1,4 @@
-//! One run: the streams, the flags, and the way to a client.
+//! The state of one v2 invocation (streams and flags), and the setup of its client.
 
 use std::io::{Read as _, Write as _};
 

@@ -1,4 +1,4 @@
-//! `check datascale`: how much memory a server takes for so many keys.
+//! The `check datascale` command: measures a server's memory usage for a given number of keys.
 
 use std::io::Write;
 

@@ -1,4 +1,4 @@
-//! Many clients that put random keys, each over a connection of its own.
+//! Load generator for `check`: concurrent clients that put random keys, each on its own connection.
 
 use std::io;
 use std::sync::Arc;

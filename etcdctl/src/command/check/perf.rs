@@ -1,4 +1,4 @@
-//! `check perf`: whether a cluster keeps up with a load, and how long its writes take.
+//! The `check perf` command: measures a cluster's write throughput and latency against fixed targets.
 
 use std::io::Write;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What came of many requests.
+//! Throughput, latency and error statistics of a load test.
 
 #[cfg(test)]
 mod tests;

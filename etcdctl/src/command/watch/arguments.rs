@@ -1,5 +1,5 @@
-//! What is watched and what is run: from the command line or an interactive line, and the two
-//! variables.
+//! Arguments of `watch`: the key range and the command to run, taken from the command line or an interactive line, and
+//! from `ETCDCTL_WATCH_KEY` and `ETCDCTL_WATCH_RANGE_END`.
 
 use std::os::unix::ffi::OsStrExt;
 

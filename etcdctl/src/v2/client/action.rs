@@ -1,4 +1,4 @@
-//! One request, before it is known where it goes, and its answer.
+//! An HTTP request of the v2 API, independent of the endpoint it is sent to, and its response.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Users, roles, and whether they count.
+//! Requests and responses of the v2 auth API: users, roles, and enabling authentication.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! Why a request failed, in the words of etcd's client.
+//! Errors of v2 requests, with the same messages as etcd's client.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Reading JSON as leniently as Go does: `null` is as good as nothing.
+//! JSON decoding as lenient as Go's: `null` is treated as a missing value.
 
 use gocompat::quote::quote;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, IgnoredAny};

@@ -1,4 +1,4 @@
-//! The members of the cluster.
+//! Requests and responses of the v2 members API.
 
 use http::{Method, StatusCode};
 use serde::Deserialize;

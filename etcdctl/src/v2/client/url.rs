@@ -1,4 +1,4 @@
-//! URLs as Go's library reads and writes them (package `net/url`), paths as its package `path` does.
+//! URL parsing and formatting as in Go's `net/url`, and path cleaning as in its `path` package.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! One request and its answer over HTTP/1, each on a connection of its own.
+//! HTTP/1 transport of the v2 client: one connection per request, with optional TLS.
 
 use std::error::Error as _;
 use std::io;

@@ -1,4 +1,4 @@
-//! `auth enable` and `auth disable`: whether users and roles count.
+//! The v2 `auth enable` and `auth disable` commands.
 
 use std::io::Write as _;
 

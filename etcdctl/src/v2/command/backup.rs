@@ -1,4 +1,4 @@
-//! `backup`: copies a member's data directory into one that `etcd --force-new-cluster` starts from.
+//! The v2 `backup` command: copies a member's data directory into one that `etcd --force-new-cluster` can start from.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

@@ -1,4 +1,4 @@
-//! `cluster-health`: asks every member how it is.
+//! The v2 `cluster-health` command: checks the health of every member.
 
 use std::io::Write as _;
 use std::time::Duration;

@@ -1,7 +1,6 @@
-//! `exec-watch`: a program is run for each change of a key.
+//! The v2 `exec-watch` command: runs a program for each change to a key.
 //!
-//! Programs run beside each other: one that takes its time holds up neither the watch nor those that
-//! come after it.
+//! Programs run concurrently, so a slow one delays neither the watch nor later programs.
 
 use std::ffi::OsString;
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! `get`: the value of a key.
+//! The v2 `get` command: prints the value of a key.
 
 use std::io::Write as _;
 

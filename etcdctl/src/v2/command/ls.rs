@@ -1,4 +1,4 @@
-//! `ls`: the keys in a directory.
+//! The v2 `ls` command: lists the keys in a directory.
 
 use std::io::{self, Write};
 

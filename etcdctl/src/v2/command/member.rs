@@ -1,4 +1,4 @@
-//! `member …`: who belongs to the cluster.
+//! The v2 `member list`, `add`, `remove` and `update` commands.
 
 use std::io::Write as _;
 

@@ -1,4 +1,4 @@
-//! `mk`: a key that was not there before.
+//! The v2 `mk` command: creates a key that must not exist yet.
 
 use crate::exit::Done;
 use crate::v2::cli::Command;

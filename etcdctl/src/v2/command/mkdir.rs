@@ -1,4 +1,4 @@
-//! `mkdir`, `setdir` and `updatedir`: a directory that must be new, may be there, or has to be there.
+//! The v2 `mkdir`, `setdir` and `updatedir` commands, for a directory that must not, may, or must already exist.
 
 use crate::exit::Done;
 use crate::v2::cli::Command;

@@ -1,4 +1,4 @@
-//! `rm` and `rmdir`: a key or a directory goes.
+//! The v2 `rm` and `rmdir` commands: delete a key or a directory.
 
 use crate::exit::Done;
 use crate::v2::cli::Command;

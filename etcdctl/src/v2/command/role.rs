@@ -1,4 +1,4 @@
-//! `role …`: which keys the users of a role may read and write.
+//! The v2 `role` commands: manage roles and their read and write permissions on keys.
 
 use std::io::Write as _;
 

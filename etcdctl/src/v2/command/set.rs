@@ -1,4 +1,4 @@
-//! `set`: a key gets a value, whether it was there or not.
+//! The v2 `set` command: creates or overwrites a key, optionally by compare-and-swap.
 
 use crate::exit::Done;
 use crate::v2::cli::Command;

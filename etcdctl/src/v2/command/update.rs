@@ -1,4 +1,4 @@
-//! `update`: a key that is there gets another value.
+//! The v2 `update` command: changes the value of an existing key.
 
 use crate::exit::Done;
 use crate::v2::cli::Command;

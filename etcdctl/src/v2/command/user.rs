@@ -1,4 +1,4 @@
-//! `user …`: who may log in, and by which roles.
+//! The v2 `user` commands: manage users, their passwords and their roles.
 
 use std::io::Write as _;
 

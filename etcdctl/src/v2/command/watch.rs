@@ -1,4 +1,4 @@
-//! `watch`: the next change of a key, or all from now on.
+//! The v2 `watch` command: prints the next change to a key, or all changes with `--forever`.
 
 use std::io::Write as _;
 
