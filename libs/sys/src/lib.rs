@@ -3,6 +3,7 @@
 
 pub mod device_filter;
 pub mod fs;
+pub mod jemalloc;
 pub mod mount;
 pub mod process;
 

@@ -1,0 +1,18 @@
+//! jemalloc's built-in options (docs/adr/0016), given through its `malloc_conf` symbol.
+//!
+//! A symbol is part of the source, so it applies to every way of building. A variable in `.cargo/config.toml` would
+//! not: `cargo install --git` does not read that file.
+
+#![expect(unsafe_code, reason = "the symbol must have jemalloc's name")]
+
+/// One arena for each CPU. Memory that has been free for a second is returned to the kernel.
+const OPTIONS: &[u8] =
+    c"percpu_arena:percpu,dirty_decay_ms:1000,muzzy_decay_ms:0".to_bytes_with_nul();
+
+/// The options as a `const char *`. jemalloc reads them before its first allocation; `_RJEM_MALLOC_CONF` in the
+/// environment overrides them.
+// SAFETY: jemalloc defines this symbol as weak so that a program can replace it. A `&u8` has the layout of the
+// pointer that it expects, and points to an immutable, NUL-terminated string.
+#[unsafe(export_name = "_rjem_malloc_conf")]
+#[used]
+pub static MALLOC_CONF: &u8 = &OPTIONS[0];

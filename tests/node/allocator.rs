@@ -1,0 +1,24 @@
+//! The allocator's options are part of the binary, however it was built.
+
+use std::process::Command;
+
+use crate::up::LIMIT;
+
+#[test]
+fn jemalloc_has_our_options() {
+    let mut pintle = Command::new(harness::binary("pintle").unwrap());
+    // jemalloc then prints each option that it applies.
+    pintle
+        .arg("--version")
+        .env("_RJEM_MALLOC_CONF", "confirm_conf:true");
+    let output = harness::output(&mut pintle, LIMIT).unwrap();
+    let printed = String::from_utf8_lossy(&output.stderr);
+    for option in [
+        "percpu_arena:percpu",
+        "dirty_decay_ms:1000",
+        "muzzy_decay_ms:0",
+    ] {
+        let line = format!("Set conf value: {option}");
+        assert!(printed.contains(&line), "{printed}");
+    }
+}
