@@ -1,5 +1,8 @@
 //! raft's own types, and ours.
 
+#[cfg(test)]
+mod tests;
+
 use bytes::Bytes;
 use protobuf::Message as _;
 use raft::eraftpb::{
