@@ -13,7 +13,11 @@ pub(crate) fn own() -> PathBuf {
 
 #[test]
 fn kubectl_of_every_version_does_what_it_does() {
-    let versions = harness::peers::kubectls().unwrap();
+    let mut versions = harness::peers::kubectls().unwrap();
+    // The gate runs the current version and the oldest; `cargo xtask test kubectl` runs all.
+    if std::env::var_os("PINTLE_EVERY_KUBECTL").is_none() {
+        versions.truncate(2);
+    }
     let failed: Vec<String> = std::thread::scope(|scope| {
         // Two at a time are as many as a small machine can run.
         let (left, right) = versions.split_at(versions.len() / 2);

@@ -1,47 +1,81 @@
-//! `cargo xtask codegen`: files in the tree that are made from the code.
+//! `cargo xtask codegen`: the pages under `docs` that are generated from the flags.
 
+use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context as _, ensure};
 
-/// A file, and the example of the store that prints it.
-const MADE: [(&str, &str); 1] = [("docs/flags.md", "flags")];
+use crate::{cargo, run_quietly, test_binaries};
 
-/// Writes them, or only sees whether they are as they should be.
+const INTRODUCTION: &str = "# Configuration reference
+
+The commands of `pintle` and their flags, as `--help` prints them. `cargo xtask codegen` generates this page.
+The flags of `pintle etcd` are in [flags.md](flags.md). [unenforced.md](unenforced.md) lists the flags and
+config file fields that are accepted without effect.
+";
+
+/// The commands in the configuration reference.
+const COMMANDS: [&str; 15] = [
+    "up",
+    "join",
+    "down",
+    "image",
+    "image import",
+    "install",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+    "kube-proxy",
+    "runtime",
+    "hollow-nodes",
+    "etcd gateway",
+    "etcd grpc-proxy",
+];
+
+/// Writes the pages, or with `check` fails if one is out of date.
 pub(crate) fn run(workspace: &Path, check: bool) -> anyhow::Result<()> {
-    for (file, example) in MADE {
-        let output = Command::new(build(workspace, example)?)
-            .output()
-            .with_context(|| format!("start the example {example}"))?;
-        let error = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "example {example} failed: {error}");
+    let mut build = cargo();
+    build
+        .args(test_binaries::programs())
+        .args(["--example", "flags"]);
+    run_quietly(build.current_dir(workspace))?;
+    let xtask = std::env::current_exe().context("failed to find this program")?;
+    let flags = run_quietly(&mut Command::new(xtask.with_file_name("examples/flags")))?;
+    let configuration = configuration(&xtask.with_file_name("pintle"))?;
+    for (file, text) in [
+        ("docs/flags.md", flags),
+        ("docs/configuration.md", configuration),
+    ] {
         let path = workspace.join(file);
         if check {
-            let found = fs::read(&path).with_context(|| format!("read {}", path.display()))?;
+            let is_current = fs::read_to_string(path).is_ok_and(|found| found == text);
             ensure!(
-                found == output.stdout,
+                is_current,
                 "{file} is out of date: run `cargo xtask codegen`"
             );
         } else {
-            fs::write(&path, output.stdout).with_context(|| format!("write {}", path.display()))?;
+            fs::write(path, text).with_context(|| format!("failed to write {file}"))?;
         }
     }
     Ok(())
 }
 
-/// Builds an example with the features of the whole workspace, so that what the tests have built serves again.
-fn build(workspace: &Path, example: &str) -> anyhow::Result<PathBuf> {
-    let status = crate::cargo()
-        .args(["build", "--quiet", "--workspace", "--example", example])
-        .current_dir(workspace)
-        .status()
-        .context("start cargo")?;
-    ensure!(
-        status.success(),
-        "example {example} was not built ({status})"
-    );
-    let own = std::env::current_exe().context("find this program")?;
-    Ok(own.with_file_name("examples").join(example))
+fn configuration(pintle: &Path) -> anyhow::Result<String> {
+    let mut page = INTRODUCTION.to_owned();
+    for command in COMMANDS {
+        let mut help = Command::new(pintle);
+        // Help shows the values of environment variables.
+        help.args(command.split(' ')).arg("--help").env_clear();
+        write!(page, "\n## pintle {command}\n\n```text\n")?;
+        for line in run_quietly(&mut help)?.trim().lines() {
+            if !line.trim().is_empty() {
+                writeln!(page, "{}", line.trim_end())?;
+            }
+        }
+        page += "```\n";
+    }
+    Ok(page)
 }

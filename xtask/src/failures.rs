@@ -1,4 +1,4 @@
-//! What failed tests have said, kept to be said again at the end: of a long log, often only that is kept or read.
+//! Collects the output of failed tests, to repeat it at the end of a log: often only the end is kept or read.
 
 #[cfg(test)]
 mod tests;
@@ -11,20 +11,20 @@ const LINES_MAX: usize = 60;
 pub(crate) struct Failures {
     /// What has been kept so far.
     pub(crate) report: String,
-    /// How many more lines are kept of the test that is being told of.
-    room: usize,
+    /// How many more lines are kept of the test whose output is being read.
+    remaining: usize,
 }
 
 impl Failures {
     /// Takes the next line, without its end.
     pub(crate) fn read(&mut self, line: &str) {
         if line.starts_with("---- ") && line.ends_with(" stdout ----") {
-            self.room = LINES_MAX;
+            self.remaining = LINES_MAX;
         } else if line.starts_with("test result: ") {
-            self.room = 0;
+            self.remaining = 0;
         }
-        if self.room > 0 && !line.is_empty() && !is_frame(line) {
-            self.room -= 1;
+        if self.remaining > 0 && !line.is_empty() && !is_frame(line) {
+            self.remaining -= 1;
             self.report.extend([line, "\n"]);
         }
     }

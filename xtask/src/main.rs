@@ -1,12 +1,19 @@
-//! The project's own tasks, started as `cargo xtask <task>`: one file per task.
+//! Development tasks, run as `cargo xtask <task>`.
 
+mod audit;
 mod bench;
 mod checkout;
 mod ci;
 mod codegen;
+mod command;
 mod failures;
+mod install;
 mod kinds;
+mod lint;
+mod package;
 mod peers;
+mod suite;
+mod test_binaries;
 mod upgrade;
 
 use std::io::Write;
@@ -15,28 +22,42 @@ use std::process::Command;
 
 use clap::Parser;
 
-/// The project's own tasks.
+use command::{at_low_priority, run_quietly, run_visibly};
+
+/// Development tasks of Pintle.
 #[derive(Parser)]
 enum Task {
-    /// Check, build and test everything; installs what that needs
+    /// Run the gate: install what it needs, then build, lint and test
     Ci,
-    /// Mend what a machine can mend: formatting, and what clippy proposes
+    /// Run a test suite that is too slow for the gate
+    Test { suite: suite::Suite },
+    /// Run the linters for Rust, Go, Python and shell
+    Lint,
+    /// Apply clippy's suggestions, and format
     Fix,
-    /// Write the files that are made from the code
+    /// Check the dependencies against the RustSec advisory database
+    Audit {
+        /// Arguments for `cargo audit`, such as `--db DIR --no-fetch`
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+    /// Build a tarball and a .deb, with checksums
+    Package(package::Package),
+    /// Generate the flag references under docs/
     Codegen {
-        /// Only see whether they are as they should be
+        /// Fail if they are out of date, instead of writing them
         #[arg(long)]
         check: bool,
     },
-    /// Distil the tables of built-in kinds from the modules of Kubernetes
+    /// Generate the tables of built-in kinds from Kubernetes' Go modules
     Kinds,
-    /// Measure our server beside the real etcd; arguments go to the load generator
+    /// Benchmark Pintle against the real programs; arguments go to the load generator
     Bench {
         /// For example `quick`; the whole table by default
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Install the real etcd's programs, which the tests compare ours with
+    /// Install the real etcd and kubectl, and the Debian packages that tests need
     Peers,
     /// Build the last release, and upgrade a cluster with running pods from it to this build (as root)
     Upgrade,
@@ -46,7 +67,15 @@ fn main() -> anyhow::Result<()> {
     let workspace = workspace();
     match Task::parse() {
         Task::Ci => ci::run(&workspace),
-        Task::Fix => ci::fix(&workspace),
+        Task::Test { suite } => suite::run(&workspace, suite),
+        Task::Lint => {
+            lint::format(&workspace)?;
+            peers::install_packages()?;
+            lint::run(&workspace)
+        }
+        Task::Fix => lint::fix(&workspace),
+        Task::Audit { arguments } => audit::run(&workspace, &arguments),
+        Task::Package(package) => package::run(&workspace, package),
         Task::Codegen { check } => codegen::run(&workspace, check),
         Task::Kinds => kinds::run(&workspace),
         Task::Bench { arguments } => bench::run(&workspace, &arguments),
@@ -55,16 +84,16 @@ fn main() -> anyhow::Result<()> {
     }
 }
 
-/// The workspace's root: the folder above this package.
+/// The root of the workspace: the parent of this package's directory.
 fn workspace() -> PathBuf {
     let package = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
     package.parent().map_or(package.clone(), PathBuf::from)
 }
 
-/// Cargo, as all steps have to run it: with other settings it would build everything again.
+/// A cargo command with the environment that all steps share; a different one would cause a rebuild.
 fn cargo() -> Command {
     let mut cargo = Command::new(env!("CARGO"));
-    // What cargo told of this package, build scripts of dependencies (ring's) would take for a change.
+    // `cargo run` sets these for xtask. Build scripts of dependencies (ring's) would see them as a change.
     for (name, _) in std::env::vars_os() {
         let is_ours = name.to_str().is_some_and(|name| {
             name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")
@@ -73,8 +102,8 @@ fn cargo() -> Command {
             cargo.env_remove(name);
         }
     }
-    // Where nobody builds a second time, what would make that faster only takes time and room. So do the tables
-    // of lines: a panic says its own, and a backtrace still has the functions.
+    // CI builds once, so incremental state only costs time. So do line tables: a panic reports its own line, and a
+    // backtrace still has function names.
     if std::env::var_os("CI").is_some() {
         cargo.env("CARGO_INCREMENTAL", "0");
         cargo.env("CARGO_PROFILE_DEV_DEBUG", "0");
@@ -82,7 +111,7 @@ fn cargo() -> Command {
     cargo
 }
 
-/// Tells the person at the terminal what takes the time.
+/// Prints a progress message.
 fn say(text: &str) -> anyhow::Result<()> {
     Ok(writeln!(std::io::stderr(), "{text}")?)
 }

@@ -1,21 +1,20 @@
-//! `cargo xtask peers`: the real etcd's programs, for tests that compare ours with them.
+//! `cargo xtask peers`: installs the real programs that tests compare ours with.
 //!
 //! - etcd, etcdctl and etcdutl of the release that Pintle follows, built from the Go module in
 //!   `tests/peers` into `target/peers/bin`;
-//! - kubectl of the Kubernetes whose API is served, from the Go module in `tests/peers/kube`;
-//! - Debian packages: the distribution's own etcd and etcdctl (3.4), which speak API version 2 as well; the protobuf
-//!   compiler that building the Rust client needs; containerd, and busybox for images; a DNS server and its client;
-//!   what looks at networks and processes.
+//! - kubectl of the Kubernetes version whose API is served, from the Go module in `tests/peers/kube`;
+//! - Debian packages: etcd and etcdctl 3.4, which also speak the v2 API; the protobuf compiler, which the Rust client's
+//!   build needs; containerd, and busybox for images; a DNS server and client; network and process tools; shellcheck.
 //!
-//! A second run finds everything in place and costs nothing: the build is stamped with the
-//! module's two files.
+//! A build is stamped with its module's `go.mod` and `go.sum`, so a second run does nothing.
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
+
+use crate::say;
 
 /// What Go builds, and the name that the tests look for.
 const BINARIES: [(&str, &str); 3] = [
@@ -35,7 +34,7 @@ const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensio
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 19] = [
+const PACKAGES: [(&str, &str); 21] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -50,6 +49,8 @@ const PACKAGES: [(&str, &str); 19] = [
     ("/usr/bin/strace", "strace"),
     ("/usr/bin/xz", "xz-utils"),
     ("/usr/bin/jq", "jq"),
+    ("/usr/bin/shellcheck", "shellcheck"),
+    ("/usr/bin/dpkg-shlibdeps", "dpkg-dev"),
     ("/usr/bin/pgrep", "procps"),
     // Other packages have a busybox that needs libraries.
     ("/usr/share/doc/busybox-static", "busybox-static"),
@@ -59,7 +60,7 @@ const PACKAGES: [(&str, &str); 19] = [
 ];
 
 /// What is said where Go is missing.
-const NO_GO: &str = "start `go`: install Go 1.26 or newer";
+const NO_GO: &str = "failed to start `go`: install Go 1.26 or newer";
 
 /// Builds what the API server is measured beside; tests do without it.
 pub(crate) fn reference(workspace: &Path) -> anyhow::Result<()> {
@@ -83,9 +84,20 @@ pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
     build(&modules.join("kube"), &out, &KUBERNETES, &UNMEASURED)
 }
 
-/// `GOFLAGS` for tests that build Go programs: those of this machine, and those of kubectl, whose packages then
-/// serve again.
-pub(crate) fn flags_for_tests() -> anyhow::Result<String> {
+/// The environment variables of tests.
+pub(crate) fn test_environment(workspace: &Path) -> anyhow::Result<Vec<(&'static str, String)>> {
+    let mut environment = vec![("GOFLAGS", flags_for_tests()?)];
+    // The peers are in this directory wherever cargo builds to.
+    if std::env::var_os("PINTLE_PEERS_DIR").is_none() {
+        let peers = workspace.join("target/peers/bin");
+        environment.push(("PINTLE_PEERS_DIR", peers.display().to_string()));
+    }
+    Ok(environment)
+}
+
+/// `GOFLAGS` for tests that build Go programs: the user's own plus those that kubectl is built with, so that its
+/// compiled packages are reused.
+fn flags_for_tests() -> anyhow::Result<String> {
     let told = Command::new("go").args(["env", "GOFLAGS"]).output();
     let told = told.context(NO_GO)?;
     ensure!(told.status.success(), "go env failed ({})", told.status);
@@ -165,11 +177,6 @@ fn is_root() -> anyhow::Result<bool> {
         .output()
         .context("start `id`")?;
     Ok(id.stdout.trim_ascii() == b"0")
-}
-
-/// Tells the person at the terminal what takes the time.
-fn say(text: &str) -> anyhow::Result<()> {
-    Ok(writeln!(io::stderr(), "{text}")?)
 }
 
 #[test]

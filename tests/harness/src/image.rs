@@ -40,6 +40,17 @@ pub(crate) fn write_idle(folder: &Path, name: &str) -> Result<PathBuf, Error> {
     Ok(folder.join("image.tar"))
 }
 
+/// Writes an image that serves `page` over HTTP on port 80, as a stand-in for a web server.
+///
+/// # Errors
+/// [`Error::Script`] with the shell's output.
+pub fn write_web_server(folder: &Path, name: &str, page: &str) -> Result<PathBuf, Error> {
+    let command =
+        format!(r#"["sh", "-c", "echo {page} > /tmp/index.html; exec httpd -f -h /tmp"]"#);
+    run(SCRIPT, folder, &[name, &command])?;
+    Ok(folder.join("image.tar"))
+}
+
 /// Runs a script in a folder.
 pub(crate) fn run(script: &str, folder: &Path, arguments: &[&str]) -> Result<(), Error> {
     let mut shell = Command::new("sh");

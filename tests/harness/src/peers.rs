@@ -3,6 +3,7 @@
 //! `cargo xtask peers` builds them into `target/peers/bin`; the environment variable
 //! `PINTLE_PEERS_DIR` names another directory.
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use crate::{Error, target_dir};
@@ -39,8 +40,11 @@ pub fn kubectl() -> Result<PathBuf, Error> {
     find("kubectl")
 }
 
-/// kubectl of the version whose API is served, and of other versions if they lie beside the machine's own under the
-/// names `kubectl.1.27` and so on.
+/// Older versions of kubectl that tests use if they are installed.
+const OLDER_KUBECTLS: std::ops::RangeInclusive<u32> = 27..=33;
+
+/// kubectl of the version whose API is served, then the older versions that are installed beside the `kubectl` on
+/// `PATH` as `kubectl.1.27` and so on. Missing versions are reported on stderr as skipped.
 ///
 /// # Errors
 /// As [`kubectl`].
@@ -60,7 +64,17 @@ pub fn kubectls() -> Result<Vec<PathBuf>, Error> {
             found.push(entry.path());
         }
     }
-    found.sort();
+    found[1..].sort();
+    let names = OLDER_KUBECTLS.map(|minor| format!("kubectl.1.{minor}"));
+    let missing: Vec<String> = names
+        .filter(|name| !found.iter().any(|path| path.ends_with(name)))
+        .collect();
+    if !missing.is_empty() {
+        // Not `eprintln!`, whose output is hidden for a test that passes.
+        let missing = missing.join(", ");
+        writeln!(std::io::stderr(), "SKIPPED, not installed: {missing}")
+            .map_err(Error::io("write to", "stderr"))?;
+    }
     Ok(found)
 }
 

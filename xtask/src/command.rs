@@ -1,0 +1,52 @@
+//! Runs the child processes of tasks.
+
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+
+/// Runs a command with this process's stdout and stderr.
+pub(crate) fn run_visibly(command: &mut Command) -> anyhow::Result<()> {
+    let line = describe(command);
+    crate::say(&format!("== {line}"))?;
+    let status = command.status();
+    let status = status.with_context(|| format!("failed to start `{line}`"))?;
+    ensure!(status.success(), "`{line}` failed ({status})");
+    Ok(())
+}
+
+/// Runs a command and returns its stdout. If it fails, the error holds all its output.
+pub(crate) fn run_quietly(command: &mut Command) -> anyhow::Result<String> {
+    let line = describe(command);
+    let output = command.output();
+    let output = output.with_context(|| format!("failed to start `{line}`"))?;
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|all| String::from_utf8_lossy(all));
+    let status = output.status;
+    ensure!(
+        status.success(),
+        "`{line}` failed ({status})\n{stdout}{stderr}"
+    );
+    Ok(stdout.into_owned())
+}
+
+/// The same command under `nice`, so that it gets only the CPU time that other processes leave.
+pub(crate) fn at_low_priority(command: &Command) -> Command {
+    let mut nice = Command::new("nice");
+    nice.args(["-n", "19"]).arg(command.get_program());
+    nice.args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => nice.env(name, value),
+            None => nice.env_remove(name),
+        };
+    }
+    if let Some(directory) = command.get_current_dir() {
+        nice.current_dir(directory);
+    }
+    nice
+}
+
+fn describe(command: &Command) -> String {
+    let words = std::iter::once(command.get_program()).chain(command.get_args());
+    let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
+    words.join(" ")
+}

@@ -1,0 +1,41 @@
+//! `cargo xtask test install`: installs the checked-out commit as a user would, and runs the README with it.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::checkout::git;
+use crate::{cargo, package, run_visibly, suite};
+
+/// Installs from the repository's git URL, packages that binary, and tests both.
+pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    let directory = workspace.join("target/install");
+    let commit = git(workspace, &["rev-parse", "HEAD"])?;
+    let mut install = cargo();
+    install
+        .args(["install", "--locked", "--force", "pintle", "--rev", &commit])
+        .arg(format!("--git=file://{}", workspace.display()))
+        .arg("--root")
+        .arg(directory.join("git"))
+        .arg("--target-dir")
+        .arg(directory.join("build"))
+        // Outside the checkout, so that its `.cargo/config.toml` does not apply.
+        .current_dir("/");
+    run_visibly(&mut install)?;
+    let from_git = directory.join("git/bin/pintle");
+
+    let deb = package::write(workspace, &from_git, &directory.join("package"))?;
+    let root = directory.join("deb");
+    run_visibly(
+        Command::new("dpkg-deb")
+            .arg("--extract")
+            .arg(deb)
+            .arg(&root),
+    )?;
+
+    for binary in [from_git, root.join("usr/bin/pintle")] {
+        let mut test = suite::cargo_test(workspace, "node")?;
+        test.args(["--", "readme::", "allocator::"]);
+        run_visibly(test.env("PINTLE_TEST_PINTLE", binary))?;
+    }
+    Ok(())
+}

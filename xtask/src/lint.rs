@@ -1,0 +1,56 @@
+//! `cargo xtask lint`: clippy, rustdoc, and the linters for Go, Python and shell. `cargo xtask fix` applies what
+//! clippy and rustfmt can fix.
+
+mod scripts;
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+
+use crate::{at_low_priority, cargo, run_quietly, run_visibly};
+
+/// `--all-targets` leaves out the test targets that are not part of the gate; `--test *` adds them.
+const CLIPPY: [&str; 5] = ["clippy", "--workspace", "--all-targets", "--test", "*"];
+
+/// Checks the formatting of all Rust code.
+pub(crate) fn format(workspace: &Path) -> anyhow::Result<()> {
+    let arguments = ["fmt", "--all", "--check"];
+    run_visibly(cargo().args(arguments).current_dir(workspace))
+}
+
+/// Runs all linters and the doctests, at low priority. Their output is shown only if they fail.
+pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    let run = |command: &mut Command| {
+        run_quietly(&mut at_low_priority(command.current_dir(workspace))).map(drop)
+    };
+    run(cargo().args(CLIPPY).args(["--", "-D", "warnings"]))?;
+    let mut doc = cargo();
+    doc.args(["doc", "--workspace", "--no-deps"]);
+    reuse_clippy_metadata(&mut doc)?;
+    run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    run(cargo().args(["test", "--workspace", "--doc"]))?;
+    scripts::run(workspace)
+}
+
+/// Applies clippy's suggestions, and formats.
+pub(crate) fn fix(workspace: &Path) -> anyhow::Result<()> {
+    let fix = ["--fix", "--allow-dirty", "--allow-staged"];
+    run_visibly(cargo().args(CLIPPY).args(fix).current_dir(workspace))?;
+    run_visibly(cargo().args(["fmt", "--all"]).current_dir(workspace))
+}
+
+/// Gives a cargo command the settings of `cargo clippy`. Without them it would check every crate of the workspace again.
+fn reuse_clippy_metadata(cargo: &mut Command) -> anyhow::Result<()> {
+    let rustc = Command::new("rustc").args(["--print", "sysroot"]).output();
+    let rustc = rustc.context("failed to start rustc")?;
+    ensure!(rustc.status.success(), "rustc --print sysroot failed");
+    let sysroot = String::from_utf8(rustc.stdout).context("the sysroot is not UTF-8")?;
+    let driver = Path::new(sysroot.trim_end()).join("bin/clippy-driver");
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", driver);
+    cargo.env(
+        "CLIPPY_ARGS",
+        "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__",
+    );
+    Ok(())
+}

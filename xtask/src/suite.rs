@@ -1,0 +1,52 @@
+//! `cargo xtask test <suite>`: the test suites that are too slow for the gate.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::{cargo, install, peers, run_visibly, test_binaries};
+
+/// A suite outside the gate.
+#[derive(Clone, Copy, clap::ValueEnum)]
+pub(crate) enum Suite {
+    /// etcd's official clients for Go, Java, Python, Node and Rust, and Kubernetes' API server library, on our store
+    Interop,
+    /// Random objects of every kind, validated by us and by Kubernetes' own code
+    Validation,
+    /// The kubectl scripts with every version of kubectl that is installed
+    Kubectl,
+    /// The store's load generator, in its shortest form
+    Benches,
+    /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
+    Install,
+}
+
+/// Builds what the suite needs, and runs it.
+pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
+    peers::run(workspace)?;
+    run_visibly(
+        cargo()
+            .args(test_binaries::programs())
+            .current_dir(workspace),
+    )?;
+    let test = |target: &str| cargo_test(workspace, target);
+    match suite {
+        Suite::Interop => run_visibly(&mut test("interop")?),
+        Suite::Validation => run_visibly(&mut test("validation")?),
+        Suite::Kubectl => {
+            let mut kube = test("kube")?;
+            run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
+        }
+        Suite::Benches => run_visibly(&mut test("quick")?),
+        Suite::Install => install::run(workspace),
+    }
+}
+
+/// `cargo test` for one test target, with the environment of the gate.
+pub(crate) fn cargo_test(workspace: &Path, target: &str) -> anyhow::Result<Command> {
+    let mut command = cargo();
+    command
+        .args(["test", "--workspace", "--test", target])
+        .envs(peers::test_environment(workspace)?)
+        .current_dir(workspace);
+    Ok(command)
+}
