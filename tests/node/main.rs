@@ -5,11 +5,13 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
+mod allocator;
 mod daily;
 mod heal;
 mod host;
 mod leaks;
 mod lesson;
+mod readme;
 mod rejoin;
 mod security;
 mod up;

@@ -1,0 +1,145 @@
+//! Runs the README's commands as they are written, in an empty directory.
+//!
+//! A script named `cargo` maps `cargo run … -p pintle` to the binary under test. Images that would come from Docker Hub
+//! are imported first, with busybox standing in for them. `cargo xtask test install` covers `cargo install` and
+//! `cargo xtask package`.
+
+use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Child, Command, Stdio};
+
+use harness::{eventually, netns};
+
+use crate::up::{LIMIT, tail};
+
+const README: &str = include_str!("../../README.md");
+const PINTLE: &str = "cargo run --release -q -p pintle --";
+const CARGO: &str = r#"#!/bin/sh
+case "$*" in
+"run --release -p pintle") exec "$PINTLE" ;;
+"run --release -q -p pintle -- "*) shift 6 && exec "$PINTLE" "$@" ;;
+*) echo "unexpected: cargo $*" >&2 && exit 2 ;;
+esac
+"#;
+
+/// The shell blocks of a section.
+fn blocks(heading: &str) -> Vec<&'static str> {
+    let (_, section) = README.split_once(&format!("\n## {heading}\n")).unwrap();
+    let section = section.split("\n## ").next().unwrap();
+    let starts = section.split("```sh\n").skip(1);
+    starts
+        .map(|rest| rest.split_once("```").unwrap().0)
+        .collect()
+}
+
+/// Two terminals in one directory: one for a server, one for everything else.
+struct Terminals {
+    folder: tempfile::TempDir,
+    server: Option<Child>,
+}
+
+impl Terminals {
+    fn new() -> Self {
+        netns::machine().unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let bin = folder.path().join("bin");
+        fs::create_dir(&bin).unwrap();
+        fs::write(bin.join("cargo"), CARGO).unwrap();
+        fs::set_permissions(bin.join("cargo"), fs::Permissions::from_mode(0o755)).unwrap();
+        let kubectl = harness::peers::kubectl().unwrap();
+        std::os::unix::fs::symlink(kubectl, bin.join("kubectl")).unwrap();
+        let server = None;
+        Self { folder, server }
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let home = self.folder.path();
+        let path = format!("{}/bin:{}", home.display(), std::env::var("PATH").unwrap());
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", script]).current_dir(home);
+        shell.env("PATH", path).env("HOME", home);
+        shell.env("PINTLE", harness::binary("pintle").unwrap());
+        shell
+    }
+
+    fn log(&self) -> String {
+        fs::read_to_string(self.folder.path().join("log")).unwrap()
+    }
+
+    /// Starts a server and waits until it has printed `ready`.
+    fn serve(&mut self, command: &str, ready: &str) {
+        let log = File::create(self.folder.path().join("log")).unwrap();
+        let mut server = self.shell(&format!("exec {command}"));
+        server.stdin(Stdio::null()).stdout(log.try_clone().unwrap());
+        self.server = Some(server.stderr(log).spawn().unwrap());
+        assert!(
+            eventually(LIMIT, || self.log().contains(ready)),
+            "{}",
+            self.log()
+        );
+    }
+
+    /// Runs commands, all of which must succeed, and returns their stdout.
+    fn run(&self, script: &str) -> String {
+        let output = harness::output(&mut self.shell(script), 2 * LIMIT).unwrap();
+        let [stdout, stderr] =
+            [output.stdout, output.stderr].map(|all| String::from_utf8(all).unwrap());
+        let log = self.log();
+        assert!(output.status.success(), "{stdout}{stderr}\n{}", tail(&log));
+        stdout
+    }
+}
+
+impl Drop for Terminals {
+    fn drop(&mut self) {
+        // After a failure there may still be pods, whose cgroups are shared with the host.
+        let _ = harness::output(&mut self.shell(&format!("{PINTLE} down")), LIMIT);
+        if let Some(server) = &mut self.server {
+            let _ = server.kill();
+            let _ = server.wait();
+        }
+    }
+}
+
+#[test]
+fn the_quick_start_works() {
+    if !netns::alone("readme::the_quick_start_works").unwrap() {
+        return;
+    }
+    let [up, commands] = blocks("Run it")[..] else {
+        panic!("expected two blocks");
+    };
+    let mut terminals = Terminals::new();
+    terminals.serve(up, " is ready after ");
+    let words = commands.split_whitespace();
+    for image in words.filter_map(|word| word.strip_prefix("--image=")) {
+        harness::image::write_web_server(terminals.folder.path(), image, "Welcome").unwrap();
+        terminals.run(&format!("{PINTLE} image import image.tar"));
+    }
+    let printed = terminals.run(commands);
+    assert!(printed.contains("Welcome"), "{printed}");
+    assert!(!terminals.folder.path().join("pintle-data").exists());
+}
+
+#[test]
+fn the_store_runs_alone() {
+    if !netns::alone("readme::the_store_runs_alone").unwrap() {
+        return;
+    }
+    let [etcd, commands] = blocks("Run only the store")[..] else {
+        panic!("expected two blocks");
+    };
+    let mut terminals = Terminals::new();
+    terminals.serve(etcd, "ready to serve client requests");
+    assert_eq!(terminals.run(commands), "OK\nfoo\nbar\n");
+}
+
+#[test]
+fn the_readme_is_short_and_has_no_untested_block() {
+    assert!(README.lines().count() <= 120);
+    assert_eq!(blocks("Test it"), ["cargo xtask ci\n"]);
+    assert!(include_str!("../../.ci/run").contains("cargo xtask ci\n"));
+    let sections = ["Run it", "Run only the store", "Test it", "Install it"];
+    let tested: usize = sections.map(|heading| blocks(heading).len()).iter().sum();
+    assert_eq!(README.matches("```").count(), 2 * tested);
+}
