@@ -17,7 +17,7 @@ use crate::pod::Member;
 pub use grpc::check as grpc;
 pub use http::get as http;
 
-/// What came of it: well or not, and what was said.
+/// The result of a probe or hook: success or failure, with its output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// Whether it went well.
@@ -46,7 +46,7 @@ impl Outcome {
     }
 }
 
-/// The longest text that is kept of what a command says, in bytes.
+/// The limit on a command's captured output, in bytes.
 const LONGEST: usize = 10 << 10;
 
 /// Runs a command in a container.
@@ -99,7 +99,7 @@ pub fn port(port: &IntOrString, member: &Member<'_>) -> Option<u16> {
     u16::try_from(number).ok().filter(|port| *port > 0)
 }
 
-/// Where an HTTP request goes: to the pod, unless it names somebody else.
+/// The host of an HTTP request: the pod's IP, unless the action sets `host`.
 #[must_use]
 pub fn host<'a>(action: &'a HTTPGetAction, ip: &'a str) -> &'a str {
     let own = action.host.as_deref().filter(|host| !host.is_empty());

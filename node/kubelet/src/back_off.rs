@@ -11,7 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 /// The initial backoff.
 pub const FIRST: Duration = Duration::from_secs(10);
 
-/// The pauses of what fails, by any key.
+/// Exponential backoff state, by key.
 #[derive(Clone, Debug)]
 pub struct BackOffs {
     entries: HashMap<String, Entry>,
@@ -25,7 +25,7 @@ struct Entry {
 }
 
 impl BackOffs {
-    /// Pauses from 10 s up to `longest`.
+    /// Backs off from 10 s up to `longest`.
     #[must_use]
     pub fn new(longest: Duration) -> Self {
         Self {
@@ -34,7 +34,7 @@ impl BackOffs {
         }
     }
 
-    /// The pause that `key` is in after what happened at `event`, and when that is over; none if it may go on.
+    /// Returns the backoff that `key` is in after the failure at `event`, and when it ends; `None` if it may proceed.
     #[must_use]
     pub fn waits(
         &self,
@@ -72,7 +72,7 @@ impl BackOffs {
         self.entries.remove(key);
     }
 
-    /// Whoever did well for twice the longest pause begins anew.
+    /// The backoff resets after twice the maximum has passed without a failure.
     fn is_over(&self, entry: &Entry, event: Timestamp) -> bool {
         let longest = SignedDuration::try_from(self.longest * 2).unwrap_or(SignedDuration::MAX);
         event.duration_since(entry.since) > longest

@@ -123,7 +123,7 @@ fn trees() -> io::Result<Vec<PathBuf>> {
     Ok(trees)
 }
 
-/// A new cgroup of the first version has no processors until it is told which.
+/// A new v1 cpuset cgroup has no CPUs until they are copied from its parent.
 fn inherit(tree: &Path, path: &Path) {
     let mut place = tree.to_owned();
     for part in path {

@@ -10,11 +10,11 @@ use tonic::{Code, Status};
 use crate::cri::Cri;
 use crate::sandbox::UID;
 
-/// How often containers are looked at where the runtime does not tell.
+/// The relist interval for runtimes without container events.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Calls `wake` with the ids of pods in which something has changed, for as long as it is polled. Nothing is
-/// asked while there are no pods.
+/// Calls `wake` with the UID of each pod that has changed, for as long as it is polled. Does not relist while there are
+/// no pods.
 pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -> bool) {
     const ACTION: &str = "watch container events";
     const RUNTIME: &str = "container runtime";

@@ -13,7 +13,7 @@ use crate::sandbox::UID;
 use crate::settings::Settings;
 use crate::{cgroup, container, volume};
 
-/// What containers have to end that do not say, in seconds.
+/// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
 
 /// Removes all that belongs to no known pod; pods that come meanwhile are known before anything is made for

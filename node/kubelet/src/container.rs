@@ -16,7 +16,7 @@ use crate::{resources, sandbox};
 pub const NAME: &str = "io.kubernetes.container.name";
 /// The annotation with the place of the last message.
 pub const MESSAGE_PATH: &str = "io.kubernetes.container.terminationMessagePath";
-/// The annotation that says whether its log may stand for it.
+/// The annotation that holds the container's `terminationMessagePolicy`.
 pub const MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePolicy";
 /// The annotation with the number of earlier runs.
 const RESTART_COUNT: &str = "io.kubernetes.container.restartCount";
@@ -40,7 +40,7 @@ pub struct Parts<'a> {
     pub target: Option<&'a str>,
     /// The memory of the node in bytes.
     pub memory: i64,
-    /// Whether system calls are filtered if nothing is said of them.
+    /// Whether the `RuntimeDefault` seccomp profile applies if none is specified.
     pub filtered: bool,
 }
 

@@ -10,7 +10,7 @@ use proto::cri::runtime_service_client::RuntimeServiceClient;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-/// The largest answer that is taken, in bytes; upstream's is the same.
+/// The maximum size of a CRI response, in bytes, as in Kubernetes.
 const LARGEST: usize = 16 << 20;
 /// How long a call may take that does not wait for a container.
 const LIMIT: Duration = Duration::from_secs(120);
@@ -45,7 +45,7 @@ impl Cri {
         })
     }
 
-    /// The connection, for those who speak to the runtime themselves.
+    /// The gRPC channel, for callers that use the CRI clients directly.
     #[must_use]
     pub fn channel(&self) -> Channel {
         self.channel.clone()
@@ -63,7 +63,7 @@ impl Cri {
         self.images.clone()
     }
 
-    /// Who the runtime is.
+    /// Returns the runtime's name and version.
     ///
     /// # Errors
     ///
@@ -96,7 +96,7 @@ impl Cri {
         Ok(answer.pod_sandbox_id)
     }
 
-    /// Ends a pod and all of its containers at once. One that is gone is no error.
+    /// Stops a sandbox and all its containers at once. A missing sandbox is not an error.
     pub async fn stop_sandbox(&self, id: &str) -> Result<(), Status> {
         let request = cri::StopPodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
@@ -137,7 +137,7 @@ impl Cri {
         Ok(())
     }
 
-    /// Asks a container to end, and makes it after `grace` seconds.
+    /// Stops a container, killing it after `grace` seconds.
     pub async fn stop_container(&self, id: &str, grace: i64) -> Result<(), Status> {
         let request = cri::StopContainerRequest {
             container_id: id.to_owned(),

@@ -10,7 +10,7 @@ use proto::cri::DnsConfig;
 
 use crate::pod::PodExt;
 
-/// Name servers that are asked; the C library knows no more.
+/// The maximum number of name servers, which is the C library's limit.
 const MOST_SERVERS: usize = 3;
 
 /// What the node itself has.

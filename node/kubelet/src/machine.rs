@@ -35,7 +35,7 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// Looks at this machine. `runtime` is the container runtime with its version.
+    /// Detects this machine's resources. `runtime` is the container runtime's name and version.
     #[must_use]
     pub fn look(settings: &Settings, runtime: &str) -> Self {
         let memory = memory();

@@ -9,7 +9,7 @@ use crate::back_off::BackOffs;
 /// The state that a pod worker keeps between syncs.
 #[derive(Clone, Debug)]
 pub struct Memory {
-    /// The pauses of containers.
+    /// The restart backoffs of containers.
     pub back_offs: BackOffs,
     /// Why containers could not be started, by name.
     pub failures: BTreeMap<String, Failure>,
@@ -20,7 +20,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Nothing, with the longest pause that there may be.
+    /// Creates an empty state with this maximum backoff.
     #[must_use]
     pub fn new(longest: Duration) -> Self {
         Self {
@@ -31,7 +31,7 @@ impl Memory {
         }
     }
 
-    /// What the probes say of a container.
+    /// The probe results of a container.
     #[must_use]
     pub fn verdicts(&self, id: &str) -> Verdicts {
         self.verdicts.get(id).copied().unwrap_or_default()

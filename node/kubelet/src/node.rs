@@ -26,7 +26,7 @@ pub(crate) use lease::renew;
 const IMAGES: usize = 50;
 /// The maximum number of names reported per image.
 const NAMES: usize = 5;
-/// The pause before a node that is not ready is looked at again.
+/// The status update interval while the node is not ready.
 const SOON: Duration = Duration::from_millis(500);
 
 /// Makes the node's object, or brings its labels up to date, again and again until the server takes it.
@@ -97,7 +97,7 @@ fn labels(shared: &Shared) -> BTreeMap<String, String> {
     labels
 }
 
-/// Looks at the node again and again, and tells what has changed, for as long as it is polled.
+/// Periodically computes the node status and reports changes, for as long as it is polled.
 pub(crate) async fn report(shared: &Arc<Shared>) {
     let settings = &shared.settings;
     let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
@@ -152,7 +152,7 @@ fn is_same(one: &NodeStatus, other: &NodeStatus) -> bool {
     plain(one) == plain(other)
 }
 
-/// Addresses are merged by their kind: those that are gone must be named.
+/// Builds the status patch. Addresses are merged by type, so removed ones must be named explicitly.
 fn patch(status: &NodeStatus) -> Value {
     let mut patch = serde_json::to_value(status).unwrap_or_default();
     if let Some(Value::Array(addresses)) = patch.get_mut("addresses") {

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-/// How long a pod waits to hear whether an object is there.
+/// How long a pod waits for an object's watch to sync.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// All objects of one kind that are followed.
@@ -29,7 +29,7 @@ pub struct Objects<K> {
 pub struct Followed<K> {
     key: Key,
     store: Store<K>,
-    /// Those who want to know of changes.
+    /// Notified when the object changes.
     listeners: Arc<Mutex<Vec<Weak<Notify>>>>,
     task: JoinHandle<()>,
 }
@@ -111,7 +111,7 @@ impl<K> Followed<K> {
     }
 }
 
-/// The server has not told what an object is.
+/// The object's watch did not sync in time.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("failed to sync cache: timed out waiting for the condition")]
 pub struct Late;

@@ -19,7 +19,7 @@ pub struct Observed {
 pub struct Found {
     /// The id of the sandbox that it is in.
     pub sandbox: String,
-    /// What the runtime says of it, with the message that it left.
+    /// The CRI status, with the termination message filled in.
     pub status: ContainerStatus,
 }
 
@@ -122,7 +122,7 @@ pub fn attempt(sandbox: &PodSandboxStatus) -> u32 {
     metadata.map_or(0, |metadata| metadata.attempt)
 }
 
-/// Whether a sandbox has the network of the node, if the runtime tells.
+/// Whether a sandbox uses the host network, if the runtime reports it.
 #[must_use]
 pub fn has_host_network(sandbox: &PodSandboxStatus) -> Option<bool> {
     let namespaces = sandbox.linux.as_ref().and_then(|it| it.namespaces.as_ref());

@@ -48,7 +48,7 @@ pub enum Step {
         id: String,
         /// The container name.
         name: String,
-        /// Why, as events say it.
+        /// The reason, as the event message.
         message: String,
         /// What it may take to end, by the reason.
         cause: Cause,
@@ -69,7 +69,7 @@ pub enum Step {
         /// The container name.
         name: String,
     },
-    /// Tells that a container waits before it starts again.
+    /// Reports that a container is in restart backoff.
     Wait {
         /// The container name.
         name: String,
@@ -78,7 +78,7 @@ pub enum Step {
     },
 }
 
-/// Why a container is ended while its pod goes on.
+/// Why a container is stopped while its pod keeps running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// Its startup probe has failed.
@@ -277,7 +277,7 @@ impl Draft<'_> {
         }))
     }
 
-    /// Starts a container, now or when its pause is over.
+    /// Starts a container, now or when its backoff ends.
     fn start(&mut self, member: &Member<'_>) {
         let name = &member.container.name;
         let latest = self.observed.latest(name);
@@ -330,14 +330,14 @@ impl Draft<'_> {
     }
 }
 
-/// By what a container's pauses are remembered: another image begins anew.
+/// A container's backoff key. It includes the image, so that a new image resets the backoff.
 #[must_use]
 pub fn back_off_key(member: &Member<'_>) -> String {
     let image = member.container.image.as_deref().unwrap_or_default();
     format!("{} {image}", member.container.name)
 }
 
-/// The annotation that tells with what a container was made.
+/// The annotation that holds the hash of the spec that a container was created from.
 pub const HASH: &str = "io.kubernetes.container.hash";
 
 /// What of a container cannot be changed while it runs, as a number in hexadecimal (FNV-1a).
@@ -352,7 +352,7 @@ pub fn hash(member: &Member<'_>) -> String {
     format!("{hash:x}")
 }
 
-/// The annotation that tells with what resources a container was made.
+/// The annotation that holds the resources that a container was created with.
 pub const RESOURCES: &str = "io.kubernetes.container.resources";
 
 /// What of a container's resources can be changed while it runs.

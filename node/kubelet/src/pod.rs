@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{Container, EphemeralContainer, Pod, PodSpec, Po
 pub enum Kind {
     /// Runs to its end before the next one starts.
     Init,
-    /// Starts among those and goes on beside the pod's containers: an init container that always restarts.
+    /// A sidecar: an init container with `restartPolicy: Always`, which keeps running beside the regular ones.
     Sidecar,
     /// What the pod is for.
     Regular,
@@ -29,7 +29,7 @@ pub struct Member<'a> {
 }
 
 impl Member<'_> {
-    /// Where it stands in the pod, as events say it.
+    /// The container's `fieldPath` in events.
     #[must_use]
     pub fn field_path(&self) -> String {
         let list = match self.kind {
@@ -41,7 +41,7 @@ impl Member<'_> {
     }
 }
 
-/// What is asked of pods again and again.
+/// Convenience accessors for pods.
 pub trait PodExt {
     /// The pod's UID.
     fn uid(&self) -> &str;
@@ -53,7 +53,7 @@ pub trait PodExt {
     fn spec(&self) -> &PodSpec;
     /// The pod's status.
     fn status(&self) -> &PodStatus;
-    /// `name_namespace(uid)`, as upstream's texts name pods.
+    /// `name_namespace(uid)`, as Kubernetes names pods in messages.
     fn full_name(&self) -> String;
     /// How often its specification has changed.
     fn generation(&self) -> Option<i64>;

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::thresholds::{Least, Thresholds};
 
-/// A shortage is told for so long after it was seen last, so that it does not come and go.
+/// How long a pressure condition stays true after it was last observed, so that it does not flap.
 const LASTS: SignedDuration = SignedDuration::from_mins(5);
 
 /// Something that there may be too little of.
@@ -41,7 +41,7 @@ pub struct Free {
 }
 
 impl Free {
-    /// Looks at this machine; `root` is a folder on the disk that counts.
+    /// Measures this machine; `root` is a directory on the node's file system (`nodefs`).
     #[must_use]
     pub fn look(root: &Path) -> Self {
         let number = |text: &str| text.trim().parse::<i64>().unwrap_or(0);

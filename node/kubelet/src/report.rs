@@ -16,9 +16,9 @@ use crate::statics::is_static;
 use crate::status::OWN;
 use crate::table::Table;
 
-/// Pods that are told of at the same time.
+/// The maximum number of concurrent status updates.
 const WRITERS: usize = 10;
-/// Fields that go away when the kubelet has nothing to say there.
+/// Status fields that are cleared when the kubelet has no value for them.
 const CLEARED: [&str; 8] = [
     "reason",
     "message",
@@ -29,7 +29,7 @@ const CLEARED: [&str; 8] = [
     "containerStatuses",
     "ephemeralContainerStatuses",
 ];
-/// Fields that are somebody else's.
+/// Status fields owned by other components.
 const OTHERS: [&str; 5] = [
     "nominatedNodeName",
     "resourceClaimStatuses",
@@ -99,7 +99,7 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
     }
 }
 
-/// A status as a strategic merge patch that leaves alone what others tell.
+/// Converts a status to a strategic merge patch that leaves other components' fields alone.
 fn patch(status: &PodStatus) -> Value {
     let mut patch = match serde_json::to_value(status) {
         Ok(Value::Object(patch)) => patch,

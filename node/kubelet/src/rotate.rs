@@ -19,7 +19,7 @@ use crate::pods::Pods as _;
 use crate::sandbox;
 use crate::shared::Shared;
 
-/// How often the files are looked at.
+/// The interval between checks of log file sizes.
 const PERIOD: Duration = Duration::from_secs(10);
 /// The longest file in bytes.
 const LONGEST: u64 = 10 << 20;

@@ -79,7 +79,7 @@ async fn until_told(settings: Settings, kubeconfig: &Path) -> Result<(), String>
     serving.await.map_err(|error| error.to_string())
 }
 
-/// Says what this machine lacks to be a node.
+/// Checks the host's prerequisites for running a kubelet.
 ///
 /// # Errors
 ///
@@ -97,7 +97,7 @@ pub fn check(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
-/// Tells on stderr what happens; the more the higher `v` is.
+/// Sets up logging to stderr at verbosity `v`.
 fn log(v: u8) {
     let level = match v {
         0 => tracing::Level::WARN,

@@ -19,7 +19,7 @@ pub const NAMESPACE: &str = "io.kubernetes.pod.namespace";
 /// The CRI label that holds the pod's UID.
 pub const UID: &str = "io.kubernetes.pod.uid";
 
-/// The labels that say which pod something belongs to.
+/// The CRI labels that identify the pod of a sandbox or container.
 #[must_use]
 pub fn labels(pod: &Pod) -> HashMap<String, String> {
     [

@@ -91,8 +91,8 @@ pub struct ImageUser {
     pub name: String,
 }
 
-/// The context of a container. If nothing is said of system calls, they are `filtered` by the runtime's profile or not;
-/// those of privileged containers are not.
+/// Builds a container's CRI security context. Without a seccomp profile, `filtered` selects `RuntimeDefault`;
+/// privileged containers are not filtered.
 #[must_use]
 pub fn of_container(
     pod: &Pod,

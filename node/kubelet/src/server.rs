@@ -49,15 +49,15 @@ pub struct Settings {
     pub node: String,
     /// Where it listens; port 10250 as a rule.
     pub listener: TcpListener,
-    /// Where it says without TLS, and to everybody, that it is well; `127.0.0.1:10248` as a rule.
+    /// The listener for unauthenticated `/healthz` over plain HTTP; usually `127.0.0.1:10248`.
     pub health: Option<TcpListener>,
     /// Its certificate and key.
     pub tls: tls::Settings,
-    /// The authorities of clients that show a certificate, PEM. Nobody is known by one if it is empty.
+    /// The PEM CA bundle for client certificates. If empty, certificate authentication is off.
     pub client_authorities: String,
-    /// Whether those who show nothing may ask as `system:anonymous`.
+    /// Whether requests without credentials are treated as user `system:anonymous`.
     pub anonymous: bool,
-    /// Where the logs of pods lie, for containers whose runtime does not say; `/var/log/pods` as a rule.
+    /// The pod log directory, for containers whose runtime reports no log path; usually `/var/log/pods`.
     pub pod_logs: PathBuf,
     /// What `/logs/` shows; `/var/log` as a rule.
     pub system_logs: PathBuf,
@@ -81,7 +81,7 @@ struct Server {
     figures: stats::Figures,
 }
 
-/// Serves until `stop`. `runtime` is the runtime's socket, `client` asks the API server as this node.
+/// Serves until `stop`. `runtime` is the CRI channel, and `client` calls the API server as this node.
 ///
 /// # Errors
 /// The certificate, its key or the authorities cannot be read.
@@ -115,7 +115,7 @@ pub async fn serve(
 }
 
 impl Server {
-    /// Answers a request of somebody who has shown `certificates`.
+    /// Handles a request from a client that presented `certificates`.
     async fn answer(
         self: &Arc<Self>,
         request: Request<Incoming>,

@@ -40,7 +40,7 @@ pub struct Settings {
     pub labels: BTreeMap<String, String>,
     /// Pods that may run at the same time.
     pub max_pods: u32,
-    /// Addresses that the runtime gives to pods, if the API server does not say.
+    /// The pod CIDR to use if the Node has none.
     pub pod_cidr: String,
     /// Whether pods have cgroups of their own, by their class of service.
     pub cgroups_per_qos: bool,
@@ -48,29 +48,29 @@ pub struct Settings {
     pub cgroup_root: String,
     /// The address that the kubelet's own server listens on.
     pub address: IpAddr,
-    /// Its port, which the API server is told; 0 for one that the kernel gives.
+    /// The HTTPS port, which is reported in the Node's status; 0 lets the kernel choose.
     pub port: u16,
-    /// The port on the loopback where it says that it is well; 0 for none.
+    /// The loopback port for `/healthz`; 0 disables it.
     pub healthz_port: u16,
     /// Its certificate and key; one is made if there is none.
     pub certificate: Option<(PathBuf, PathBuf)>,
     /// The authorities of clients that show a certificate.
     pub client_ca_file: Option<PathBuf>,
-    /// Whether those who show nothing may ask as `system:anonymous`.
+    /// Whether requests without credentials are treated as user `system:anonymous`.
     pub anonymous: bool,
-    /// How often the state of the node is looked at.
+    /// How often the node status is computed.
     pub node_status_update_frequency: Duration,
-    /// How often it is told though nothing has changed.
+    /// How often the node status is reported if it has not changed.
     pub node_status_report_frequency: Duration,
     /// How long the node's lease holds; it is renewed four times in that.
     pub node_lease_duration: Duration,
     /// Resources that pods do not get, by name.
     pub reserved: BTreeMap<String, String>,
-    /// Whether system calls of containers are filtered by the runtime's profile if nothing is said of them.
+    /// Whether the `RuntimeDefault` seccomp profile applies to containers that specify none.
     pub seccomp_default: bool,
     /// What has to stay free.
     pub eviction_hard: Thresholds,
-    /// The longest pause before a failing container is started again.
+    /// The maximum container restart backoff.
     pub longest_back_off: Duration,
 }
 

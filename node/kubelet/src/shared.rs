@@ -20,7 +20,7 @@ use crate::table::Table;
 
 /// The clients, caches and settings shared by all pod workers.
 pub(crate) struct Shared {
-    /// What the kubelet was told.
+    /// The kubelet's configuration.
     pub(crate) settings: Settings,
     /// The API server.
     pub(crate) client: Client,
@@ -53,7 +53,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Notes the status of a pod and has the server told.
+    /// Records a pod's status and queues it for the status manager.
     pub(crate) fn tell(&self, uid: &str, status: PodStatus) {
         if self.table.set(uid, status) {
             self.reports.add(uid.to_owned());

@@ -25,11 +25,11 @@ use crate::shared::Shared;
 use crate::workers::Workers;
 pub(crate) use manifest::{MIRROR, is_mirror, is_static};
 
-/// How often the folder is read though nothing is heard of it; upstream does so, too.
+/// The interval at which the directory is reread without an inotify event, as in Kubernetes.
 const PERIOD: Duration = Duration::from_secs(20);
 
-/// Runs the pods of the folder, if there is one, for as long as it is polled. `known` are the pods that the
-/// server has for this node; `changed` is told when mirrors among them change.
+/// Runs the static pods, if a directory is configured, for as long as it is polled. `known` are this node's pods on the
+/// API server; `changed` is notified when mirror pods among them change.
 pub(crate) async fn follow(
     shared: &Shared,
     workers: &Workers,
@@ -66,7 +66,7 @@ pub(crate) async fn follow(
     }
 }
 
-/// The pods of all manifests by their ids; what is none is passed over and told.
+/// Reads all manifests into pods by UID. Invalid ones are logged and skipped.
 fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
     let mut pods = BTreeMap::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
@@ -158,7 +158,7 @@ async fn remove(shared: &Shared, key: &Key, copy: &Pod) {
         .track("delete the mirror pod", key, &deleted);
 }
 
-/// Lets the kernel tell of changes in a folder.
+/// Sets up an inotify watch on a directory.
 #[allow(
     deprecated,
     reason = "the replacement is unsafe; this descriptor is owned, so it stays valid"

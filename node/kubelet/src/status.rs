@@ -23,9 +23,9 @@ use crate::resources;
 pub struct Facts<'a> {
     /// The pod, with the status that the server has.
     pub pod: &'a Pod,
-    /// What was told last.
+    /// The previously reported status.
     pub previous: &'a PodStatus,
-    /// What the runtime says.
+    /// The runtime's status of the pod.
     pub observed: &'a Observed,
     /// The pod worker's state.
     pub memory: &'a Memory,

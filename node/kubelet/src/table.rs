@@ -28,7 +28,7 @@ struct Entry {
 }
 
 impl Table {
-    /// Puts the pod as the server has it; its status is the kubelet's if that has told one.
+    /// Stores the API server's pod, keeping the kubelet's own status if it has computed one.
     pub(crate) fn put(&self, pod: &Arc<Pod>) {
         let mut entries = self.entries.write();
         match entries.get_mut(pod.uid()) {

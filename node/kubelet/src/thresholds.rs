@@ -61,8 +61,8 @@ impl Default for Thresholds {
 }
 
 impl Thresholds {
-    /// Of signals and what they may not fall below. What is not named has no bound, as upstream has it. Images are on
-    /// the node's own disk here, so that what is said of theirs (`imagefs`, `containerfs`) goes without saying.
+    /// Parses a map from eviction signal to threshold. An omitted signal has no threshold, as in Kubernetes. Images are
+    /// on the node's own disk, so `imagefs` and `containerfs` signals are ignored.
     ///
     /// # Errors
     ///

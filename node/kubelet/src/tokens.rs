@@ -11,12 +11,12 @@ use serde_json::json;
 
 use crate::pod::PodExt;
 
-/// How long a token holds where nothing else is said, in seconds.
+/// The default token lifetime, in seconds.
 const SECONDS: i64 = 3600;
 /// No token is kept longer.
 const LONGEST: SignedDuration = SignedDuration::from_hours(24);
 
-/// What tells tokens apart: who is to take it, and its seconds.
+/// The cache key of a token: its audience and its lifetime in seconds.
 type Key = (String, i64);
 
 /// The tokens of one pod.

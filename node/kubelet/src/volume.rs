@@ -45,7 +45,7 @@ pub type Places = BTreeMap<String, Place>;
 pub struct Unmounted {
     /// The name of the volume.
     pub volume: String,
-    /// As events say it.
+    /// The message for the event.
     pub message: String,
 }
 
@@ -186,7 +186,7 @@ fn empty_dir(
     Ok(())
 }
 
-/// Checks what a path of the node is said to be, or makes it.
+/// Checks a `hostPath` against its `type`, or creates it.
 fn host_path(source: &HostPathVolumeSource) -> Result<(), String> {
     let path = Path::new(&source.path);
     let kind = source.type_.as_deref().unwrap_or_default();

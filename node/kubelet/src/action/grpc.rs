@@ -10,7 +10,7 @@ use tonic::transport::Endpoint;
 
 use super::{Outcome, address};
 
-/// Asks for a service; an empty name means the whole server.
+/// Checks the health of a service; an empty name means the whole server.
 pub async fn check(host: &str, port: u16, service: &str, limit: Duration) -> Outcome {
     let place = address(host, port);
     let Ok(endpoint) = Endpoint::from_shared(format!("http://{place}")) else {

@@ -17,7 +17,7 @@ const AGENT: &str = "kube-probe/1.37";
 /// Redirects that are followed, on the same host only.
 const REDIRECTS: usize = 10;
 
-/// Asks; answers from 200 to 399 are good.
+/// Sends the request. A status from 200 to 399 is a success.
 pub async fn get(action: &HTTPGetAction, host: &str, port: u16, limit: Duration) -> Outcome {
     let scheme = action.scheme.as_deref().unwrap_or("HTTP").to_lowercase();
     let path = action.path.as_deref().unwrap_or("/");

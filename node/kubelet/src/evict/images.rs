@@ -23,7 +23,7 @@ pub(super) struct Images {
 }
 
 impl Images {
-    /// Looks at all images, and removes some if the disk is full; all that are unused if it is `urgent`.
+    /// Removes unused images if the disk is full, and all of them if `urgent`.
     pub(super) async fn clean(
         &mut self,
         cri: &Cri,

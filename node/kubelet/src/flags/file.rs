@@ -160,7 +160,7 @@ impl File {
         warnings
     }
 
-    /// Puts what it says into settings.
+    /// Applies the file's fields to `settings`.
     pub(super) fn apply(&self, settings: &mut Settings) {
         fn set<T: Clone>(place: &mut T, value: Option<&T>) {
             if let Some(value) = value {

@@ -9,7 +9,7 @@ use tonic::Status;
 use crate::pressure::{Kind, Pressures};
 use crate::status::seconds;
 
-/// All of them, by what the runtime says. Times of changes are taken from those before.
+/// Computes all node conditions. Transition times are carried over from the previous ones.
 pub(super) fn conditions(
     pressures: &Pressures,
     runtime: Result<&RuntimeStatus, &Status>,
@@ -68,7 +68,7 @@ pub(super) fn conditions(
     others.cloned().chain(own).collect()
 }
 
-/// What keeps the node from running pods, in upstream's words; empty if nothing does.
+/// Why the node is not ready, with the same messages as Kubernetes; empty if it is ready.
 fn trouble(runtime: Result<&RuntimeStatus, &Status>) -> String {
     let status = match runtime {
         Ok(status) => status,
@@ -91,7 +91,7 @@ fn trouble(runtime: Result<&RuntimeStatus, &Status>) -> String {
     texts.collect::<Vec<_>>().join(", ")
 }
 
-/// Whether the node says that it can run pods.
+/// Whether the `Ready` condition is true.
 pub(super) fn is_ready(status: &NodeStatus) -> bool {
     let conditions = status.conditions.iter().flatten();
     conditions

@@ -14,7 +14,7 @@ use crate::shared::Shared;
 
 /// Where the leases of nodes are.
 const NAMESPACE: &str = "kube-node-lease";
-/// The pause after a failure.
+/// The delay before retrying a failed renewal.
 const SOON: Duration = Duration::from_millis(500);
 /// The time limit of one renewal, so that a dead connection is replaced well before the lease expires.
 const TIMEOUT: Duration = Duration::from_secs(10);

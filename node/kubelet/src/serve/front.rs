@@ -17,9 +17,9 @@ use crate::shared::Shared;
 
 /// Years that a certificate holds which is made here.
 const YEARS: u64 = 1;
-/// How long a port that somebody else has is waited for.
+/// How long to wait for a port that is in use.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// The pause between two tries.
+/// The interval between attempts to bind.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Where requests come in.
@@ -28,7 +28,7 @@ pub(super) struct Doors {
     health: Option<TcpListener>,
 }
 
-/// Opens the ports; the settings tell then which one it is, if the kernel has chosen.
+/// Binds the ports, and writes a kernel-chosen port back to `settings`.
 pub(super) async fn open(settings: &mut Settings) -> Result<Doors, Error> {
     let main = bind(settings.address, settings.port).await?;
     if let Ok(address) = main.local_addr() {

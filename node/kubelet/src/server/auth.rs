@@ -25,7 +25,7 @@ use attributes::{subresources, verb};
 use cache::Cache;
 use certificate::Authorities;
 
-/// How long the API server's word holds for who shows a token.
+/// How long a TokenReview result is cached.
 const TOKEN: Duration = Duration::from_secs(120);
 /// How long a leave holds.
 const ALLOWED: Duration = Duration::from_secs(300);
@@ -41,7 +41,7 @@ pub(super) struct User {
     extra: BTreeMap<String, Vec<String>>,
 }
 
-/// Somebody who wants to do something.
+/// The user and action to authorize.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Wish {
     user: User,
@@ -81,7 +81,7 @@ impl Auth {
         })
     }
 
-    /// Refuses whoever is not known, or may not.
+    /// Rejects requests that are unauthenticated or unauthorized.
     pub(super) async fn check(
         &self,
         parts: &Parts,
@@ -166,7 +166,7 @@ impl Auth {
         user
     }
 
-    /// Whether somebody may do something with this node.
+    /// Whether the request is authorized for this node.
     async fn may(&self, wish: Wish) -> Result<bool, Reply> {
         if let Some(known) = self.leaves.get(&wish, Instant::now()) {
             return Ok(known);

@@ -8,7 +8,7 @@ use super::Server;
 use super::reply::Reply;
 use super::route::Target;
 
-/// What a pod says of all its containers: those that run first, the others, those that were added.
+/// All container statuses of a pod: init, regular and ephemeral.
 pub(super) fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
     let status = pod.status.iter();
     status.flat_map(|status| {
@@ -34,7 +34,7 @@ pub(super) fn has_terminal(pod: &Pod, name: &str) -> Option<bool> {
     Some(container.tty == Some(true))
 }
 
-/// An id as the runtime knows it: pods say `containerd://…`.
+/// Strips the runtime prefix, such as `containerd://`, from a container ID.
 pub(super) fn bare(id: &str) -> &str {
     id.split_once("://").map_or(id, |(_, id)| id)
 }

@@ -89,7 +89,7 @@ pub(super) async fn serve(
     .await;
 }
 
-/// Says at `/healthz` that this process is well.
+/// Serves `/healthz` over plain HTTP.
 pub(super) async fn health(listener: TcpListener, stop: CancellationToken) {
     accept(listener, &stop, |socket| async move {
         let service = service_fn(|request: Request<Incoming>| async move {

@@ -20,7 +20,7 @@ pub(super) fn pods(server: &Server) -> Response {
     list(&pods.iter().map(AsRef::as_ref).collect::<Vec<&Pod>>())
 }
 
-/// The pods of which something runs, as the runtime tells them.
+/// Handles `/runningpods`: the pods that are running according to the runtime.
 pub(super) async fn running(server: &Server) -> Result<Response, Reply> {
     let state = ContainerState::ContainerRunning.into();
     let request = ListContainersRequest {

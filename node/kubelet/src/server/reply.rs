@@ -111,7 +111,7 @@ pub(super) fn json(value: &impl serde::Serialize) -> Response {
     typed("application/json", full(bytes))
 }
 
-/// Figures in Prometheus' text form.
+/// A response in the Prometheus text format.
 pub(super) fn metrics(text: String) -> Response {
     typed("text/plain; version=0.0.4; charset=utf-8", full(text))
 }

@@ -29,7 +29,7 @@ use node::Node;
 #[derive(Debug)]
 pub(super) struct Figures {
     started: Timestamp,
-    /// When the processors were last looked at, and what they had done, in nanoseconds.
+    /// The previous CPU sample: its time, and the cumulative usage in nanoseconds.
     last: Mutex<Option<(Instant, u64)>>,
 }
 

@@ -7,7 +7,7 @@ use super::{Facts, has_started, seconds};
 use crate::plan::needs_sandbox;
 use crate::pod::{Kind, PodExt};
 
-/// The conditions that the kubelet tells; all others are somebody else's.
+/// The condition types that the kubelet owns; all others are left alone.
 pub const OWN: [&str; 5] = [
     "PodReadyToStartContainers",
     "Initialized",
@@ -16,7 +16,7 @@ pub const OWN: [&str; 5] = [
     "PodScheduled",
 ];
 
-/// What a condition says.
+/// The status, reason and message of a condition.
 #[derive(Clone, Default)]
 struct Said {
     holds: bool,

@@ -13,7 +13,7 @@ use crate::observed::{Found, time};
 use crate::pod::{Kind, Member, PodExt};
 use crate::restart;
 
-/// The exit code that stands for one that nobody knows.
+/// The exit code reported when the real one is unknown.
 const UNKNOWN: i32 = 137;
 
 /// The statuses of some containers of a pod, in the order of the specification.
@@ -126,7 +126,7 @@ fn unknown(
     status
 }
 
-/// A container that will not start any more and has not told how it ended, has failed.
+/// Marks a container as failed if it will not be restarted and has no termination state.
 pub(super) fn close(status: &mut ContainerStatus) {
     if status
         .state

@@ -26,8 +26,8 @@ pub(super) fn memory(path: &Path, size: Option<i64>) -> io::Result<()> {
     Ok(())
 }
 
-/// Shows `source`, which lies in `root`, at `target` as well. It is opened first and looked at then, so that
-/// nobody can put a link in its place in between.
+/// Bind mounts `source`, which must be inside `root`, at `target`. It is opened first and checked afterwards, so that
+/// it cannot be swapped for a symlink in between.
 pub(super) fn bind(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
     let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let opened = rustix::fs::open(source, flags, Mode::empty())?;

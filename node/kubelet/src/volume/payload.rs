@@ -18,7 +18,7 @@ use crate::references::Values;
 use crate::resources::List;
 use crate::tokens::Tokens;
 
-/// The mode of files where nothing else is said.
+/// The default file mode.
 const MODE: i32 = 0o644;
 /// The mode of a token's file that others may read only through a group.
 const PRIVATE: u32 = 0o600;

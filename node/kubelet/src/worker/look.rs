@@ -74,7 +74,7 @@ impl Worker {
         Ok(observed)
     }
 
-    /// Lets the probes follow, and forgets why those did not start who run now.
+    /// Updates the probes, and clears the start failures of containers that are now running.
     fn follow(&mut self, pod: &Arc<Pod>, observed: &Observed) {
         let ips = if pod.is_host_network() {
             self.shared.machine.ips.clone()
@@ -120,7 +120,7 @@ impl Worker {
     }
 }
 
-/// What a container has left to say, or the end of its log if it failed without a word and its pod wants that.
+/// A container's termination message or, with `FallbackToLogsOnError`, the end of its log.
 fn message(status: &cri::ContainerStatus) -> String {
     let annotation = |key: &str| status.annotations.get(key).map_or("", String::as_str);
     let place = annotation(MESSAGE_PATH);

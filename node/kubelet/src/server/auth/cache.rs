@@ -31,7 +31,7 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
         (now < *until).then(|| value.clone())
     }
 
-    /// Keeps an answer that holds from `now` on.
+    /// Caches a value, with its TTL counted from `now`.
     pub(super) fn put(&self, key: K, value: V, now: Instant, holds: Duration) {
         self.0.lock().put(key, (now + holds, value));
     }

@@ -40,7 +40,7 @@ impl Authorities {
         })
     }
 
-    /// Who has shown a chain, their own certificate first: its common name, and its organisations as groups.
+    /// Authenticates a chain, leaf first: the common name is the user, and the organizations are the groups.
     pub(super) fn user(&self, shown: &[CertificateDer<'static>]) -> io::Result<User> {
         let Some((own, between)) = shown.split_first() else {
             return Err(invalid("no client certificate presented"));

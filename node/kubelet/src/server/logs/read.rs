@@ -20,12 +20,12 @@ use super::watch::Watch;
 const PIECE: usize = 32 * 1024;
 /// The longest line that is read as one, in bytes. Runtimes write parts of 16 KiB.
 const LINE_MAX: u64 = 1024 * 1024;
-/// A runtime closes a log, then says that the container has ended. It is asked again after so long, and twice as
-/// long each time, until it says so or writes again.
+/// A runtime closes a log before it reports the container's exit. Its status is polled with exponential backoff from
+/// this delay, until it reports the exit or writes again.
 const ASK_AGAIN: Duration = Duration::from_millis(20);
 const ASK_AGAIN_MAX: Duration = Duration::from_secs(5);
 
-/// Shows a log. What fails is told at its end, since the answer has begun.
+/// Streams a log. Errors are appended to the body, since the response has already started.
 pub(super) async fn show<F: Future<Output = bool> + Send>(
     path: PathBuf,
     options: Options,

@@ -48,7 +48,7 @@ pub(super) fn number(value: &Option<UInt64Value>) -> Option<u64> {
     value.as_ref().map(|value| value.value)
 }
 
-/// The figures of all pods that run, as the runtime tells them.
+/// Fetches the CRI stats of all running pods.
 async fn ask(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
     let mut runtime = server.runtime.clone();
     let all = ListPodSandboxStatsRequest::default();
@@ -79,7 +79,7 @@ async fn ask(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
     Ok(stats)
 }
 
-/// The figures of all pods that run.
+/// Returns the stats of all running pods.
 pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, String> {
     let stats = ask(server).await.map_err(|why| told(&why))?;
     let mut pods = Vec::new();
@@ -126,7 +126,7 @@ pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, String> {
     Ok(pods)
 }
 
-/// The file system of images, and what they take of it; nothing if the runtime does not say.
+/// The image file system and its usage; `None` if the runtime does not report it.
 pub(super) async fn images(server: &Server) -> Option<(Disk, u64)> {
     let mut client = server.images.clone();
     let answer = client.image_fs_info(ImageFsInfoRequest::default());
