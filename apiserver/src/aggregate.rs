@@ -45,7 +45,7 @@ use crate::verb::deletion::time;
 
 /// The group of APIServices.
 const GROUP: &str = "apiregistration.k8s.io";
-/// Where they lie.
+/// The storage key prefix of APIServices.
 const FOLDER: &str = "apiregistration.k8s.io/apiservices";
 /// How requests name them: group, version, resource.
 const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
@@ -53,18 +53,18 @@ const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
 /// A group version that others answer for.
 #[derive(Debug, PartialEq)]
 pub struct Route {
-    /// What discovery tells of it.
+    /// The group version's discovery information.
     pub api: Extension,
-    /// What the index of OpenAPI documents tells of it, if it has one.
+    /// Its entry in the OpenAPI index, if it has one.
     pub open_api: Option<Value>,
-    /// Who answers.
+    /// The backend that serves it.
     pub to: To,
 }
 
 /// Who answers for a group version.
 #[derive(Clone, Debug)]
 pub enum To {
-    /// Somebody in this process.
+    /// An in-process component.
     Inner(Inner),
     /// The service that the APIService names, if it is available.
     Service(Arc<Remote>, bool),

@@ -21,7 +21,7 @@ use crate::serve::Body;
 use crate::storage::encoding::seal;
 use crate::verb::list::Listed;
 
-/// The media types that objects are told in.
+/// The media types that objects can be returned in.
 pub const MEDIA: [&str; 3] = [
     "application/json",
     "application/yaml",
@@ -55,7 +55,7 @@ pub fn stream(encoding: Encoding, body: Body) -> Response<Body> {
     with(200, media, body)
 }
 
-/// A refusal.
+/// Builds the error response for a `Status`.
 #[must_use]
 pub fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
     let value = status.to_value();
@@ -90,7 +90,7 @@ fn json_of(code: u16, value: &Value) -> Response<Body> {
     bytes(code, "application/json", text)
 }
 
-/// One object.
+/// Builds the response for one object, in the form and encoding that the request accepts.
 ///
 /// # Errors
 /// It has no such form.

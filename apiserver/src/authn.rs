@@ -27,9 +27,9 @@ pub use front_proxy::{FrontProxy, tell};
 pub use token_file::TokenFile;
 pub use x509::{ClientRoots, user_of};
 
-/// The name of whom nobody knows.
+/// The user name of an unauthenticated request.
 pub const ANONYMOUS: &str = "system:anonymous";
-/// The group of whom nobody knows.
+/// The group of unauthenticated users.
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 /// The group of everybody who is known.
 pub const AUTHENTICATED: &str = "system:authenticated";
@@ -37,7 +37,7 @@ pub const AUTHENTICATED: &str = "system:authenticated";
 pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 /// The group of every service account; with a colon and a namespace that of those in the namespace.
 pub const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
-/// The extra that tells by which credential a user came.
+/// The extra attribute that identifies the credential a user presented.
 pub const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
 
 /// Who a request comes from, as authorisation, audit and admission see it (upstream's `user.Info`).
@@ -45,11 +45,11 @@ pub const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
 pub struct User {
     /// The unique name, for example `system:serviceaccount:default:builder`.
     pub name: String,
-    /// What stays the same when a name is given again; empty where nobody gives one.
+    /// An identifier that distinguishes users who reuse a name; empty if the authenticator sets none.
     pub uid: String,
     /// The groups the user is in.
     pub groups: Vec<String>,
-    /// Further facts of whoever authenticated, by key.
+    /// Extra attributes from the authenticator, by key.
     pub extra: std::collections::BTreeMap<String, Vec<String>>,
 }
 

@@ -22,7 +22,7 @@ pub use union::Union;
 /// What is asked for, as authorisation sees it (upstream's `authorizer.Attributes`).
 #[derive(Clone, Copy, Debug)]
 pub struct Attributes<'a> {
-    /// Who asks.
+    /// The authenticated user making the request.
     pub user: &'a crate::authn::User,
     /// `get`, `list`, `watch`, `create`, …; for paths that name no resource the method in lower case.
     pub verb: &'a str,
@@ -53,7 +53,7 @@ pub struct FieldRequirement<'a> {
     pub field: &'a str,
     /// Whether the field must have the value; otherwise it must not.
     pub is_equal: bool,
-    /// The value.
+    /// The value that the field is compared with.
     pub value: &'a str,
 }
 
@@ -107,7 +107,7 @@ impl<'a> Attributes<'a> {
 pub enum Decision {
     /// Yes; with the reason, for the audit log.
     Allow(String),
-    /// No, and nobody else is asked.
+    /// Denied; no further authorizer is consulted.
     Deny(String),
     /// Nothing to say: the next is asked; no, if there is none.
     NoOpinion(String),
@@ -141,7 +141,7 @@ pub struct UserRules {
 
 /// Decides whether a request may go on.
 pub trait Authorizer: Send + Sync {
-    /// The decision.
+    /// Decides whether a request is allowed.
     fn authorize(&self, attributes: &Attributes<'_>) -> Decision;
 
     /// What the user may do in a namespace; nothing, if that cannot be listed.

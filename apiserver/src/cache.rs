@@ -41,7 +41,7 @@ pub struct Cache {
     buckets: RwLock<HashMap<Box<str>, Arc<Bucket>>>,
     /// Everything up to this revision has been taken in; 0 until the first list.
     revision: watch::Sender<i64>,
-    /// The revision of the last list: of what was before it nobody knows.
+    /// The revision of the last list. No events are known from before it.
     listed: AtomicI64,
     fresh: fresh::Fresh,
     leases: Leases,
@@ -114,7 +114,7 @@ impl Cache {
         *self.revision.borrow()
     }
 
-    /// Tells whenever the cache has come further.
+    /// Returns a receiver that is notified whenever the cache's revision advances.
     #[must_use]
     pub fn progress(&self) -> watch::Receiver<i64> {
         self.revision.subscribe()

@@ -26,17 +26,17 @@ pub struct Call {
     pub info: Info,
     /// What the query says.
     pub query: Query,
-    /// Who asks.
+    /// The authenticated user making the request.
     pub user: User,
-    /// What of.
+    /// The resource that the request addresses.
     pub endpoint: Arc<Endpoint>,
     /// Which part of it, if not the whole.
     pub part: Option<Subresource>,
     /// In what form the answer is wanted.
     pub accepted: Accepted,
-    /// The headers.
+    /// The request's headers.
     pub headers: HeaderMap,
-    /// When it came.
+    /// The time at which the request arrived.
     pub now: Timestamp,
     /// What the client is warned of besides its answer.
     pub warnings: Mutex<Vec<String>>,
@@ -49,7 +49,7 @@ pub struct Call {
 pub enum FieldValidation {
     /// They are dropped in silence.
     Ignore,
-    /// They are dropped, and the client is told.
+    /// Unknown fields are dropped, with a warning to the client.
     Warn,
     /// The request is refused.
     Strict,
@@ -135,7 +135,7 @@ impl Call {
         }
     }
 
-    /// Tells the client something besides the answer, once.
+    /// Adds a `Warning` header to the response, ignoring duplicates.
     pub fn warn(&self, text: impl Into<String>) {
         let (text, mut all) = (text.into(), self.warnings.lock());
         if !all.contains(&text) {

@@ -41,7 +41,7 @@ pub fn warning(text: &str) -> String {
     format!("299 - \"{quoted}\"")
 }
 
-/// The refusal of somebody who may not.
+/// Builds the 403 status for a request that authorization denied.
 #[must_use]
 pub fn forbidden(what: &Attributes<'_>, reason: &str) -> Status {
     let message = forbidden_message(what, reason);

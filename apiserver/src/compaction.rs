@@ -40,7 +40,7 @@ struct Round {
     revision: i64,
 }
 
-/// If nobody else has compacted meanwhile, compacts up to what the revision was an interval ago.
+/// Compacts up to the revision of one interval ago, unless another server has compacted meanwhile.
 async fn step(store: &Store, last: &Round) -> Result<Round, StoreError> {
     let value = Bytes::from(last.revision.to_string());
     match store.update(KEY, last.key, value, 0).await? {

@@ -41,7 +41,7 @@ pub struct Request<'a> {
     pub info: &'a Info,
     /// What its query says.
     pub query: &'a Query,
-    /// The request itself.
+    /// The request's method, URI and headers.
     pub parts: Parts,
 }
 
@@ -61,10 +61,10 @@ pub fn is_stream(resource: &str, part: &str) -> bool {
     resource == "pods" && matches!(part, "exec" | "attach" | "portforward")
 }
 
-/// Answers it.
+/// Handles a request for a connect subresource.
 ///
 /// # Errors
-/// There is nobody who could; they cannot be reached; they refuse.
+/// There is no backend for the request, it is unreachable, or it rejects the request.
 pub async fn answer<B>(
     cache: &Cache,
     kubelets: &Arc<Kubelets>,
@@ -99,7 +99,7 @@ where
     }
 }
 
-/// A failure below HTTP, as upstream tells it: without a reason.
+/// Builds the status of a transport failure. As in Kubernetes, it has no reason.
 fn broken(why: impl Into<String>) -> Status {
     Status {
         code: 500,

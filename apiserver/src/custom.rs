@@ -31,7 +31,7 @@ use crate::registry::Endpoint;
 pub const GROUP: &str = "apiextensions.k8s.io";
 /// Their name in paths.
 pub const PLURAL: &str = "customresourcedefinitions";
-/// Where they lie.
+/// The storage key prefix of CRDs.
 pub const FOLDER: &str = "apiextensions.k8s.io/customresourcedefinitions";
 
 /// Whether an endpoint is that of the definitions.

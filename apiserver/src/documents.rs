@@ -100,7 +100,8 @@ fn aggregated(accept: &str) -> Option<Aggregated> {
     })
 }
 
-/// A document of aggregated discovery, which every client asks for first; its tag tells those who have it.
+/// Serves an aggregated discovery document, which every client requests first. Its ETag lets clients that have it skip
+/// the download.
 fn document_of(
     parts: &Parts,
     served: &Served,
@@ -150,7 +151,7 @@ fn address(parts: &Parts) -> String {
         .unwrap_or_default()
 }
 
-/// The version, as `/version` tells it.
+/// Returns the body of `/version`.
 #[must_use]
 pub fn version() -> Value {
     json!({

@@ -54,11 +54,11 @@ const NODES: [(&str, &str, &str); 5] = [
 /// Events that are taken in at once.
 const BATCH: usize = 256;
 
-/// See the module.
+/// The configured authenticators and authorizers.
 pub struct Gate {
-    /// Who asks.
+    /// The authenticator chain.
     pub authenticators: Authenticators,
-    /// May they.
+    /// The authorizers, in order.
     pub authorizer: Union,
     /// Issues tokens, if there is a key.
     pub issuer: Option<Issuer>,
@@ -67,7 +67,7 @@ pub struct Gate {
     rules: Arc<RwLock<Rules>>,
     authorizer_without_rules: Union,
     nodes: Option<Arc<RwLock<NodeAuthorizer>>>,
-    /// Whether roles decide.
+    /// Whether RBAC is among the authorization modes.
     has_rbac: bool,
 }
 
@@ -189,7 +189,7 @@ impl Gate {
         })
     }
 
-    /// Who asks.
+    /// Authenticates a request.
     ///
     /// # Errors
     /// What they show is not good, or they show nothing and that is not let in.
@@ -210,22 +210,22 @@ impl Gate {
         }
     }
 
-    /// Whether they may.
+    /// Authorizes a request.
     #[must_use]
     pub fn may(&self, what: &Attributes<'_>) -> Decision {
         self.authorizer.authorize(what)
     }
 
-    /// Whether roles decide.
+    /// Whether RBAC is among the authorization modes.
     #[must_use]
     pub fn has_rbac(&self) -> bool {
         self.has_rbac
     }
 
-    /// Whether a user may write a role or a binding: nobody gives away what they do not have.
+    /// Checks that writing a role or binding grants no permission that the user does not hold.
     ///
     /// # Errors
-    /// They would.
+    /// The write would escalate the user's privileges.
     pub fn may_grant(
         &self,
         user: &User,
@@ -297,7 +297,7 @@ impl Gate {
     }
 }
 
-/// Tells of each object of a folder: as it is, and when it is gone.
+/// Calls `on_change` for each object of a resource: with its current state, and again when it changes or is deleted.
 async fn follow_kind(cache: Arc<Cache>, folder: String, tell: impl Fn(&str, &str, Option<Value>)) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
     // What has been told of, so that what goes while nobody looks is told of, too.

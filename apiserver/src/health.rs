@@ -23,7 +23,7 @@ const TEXT: &str = "text/plain; charset=utf-8";
 /// What a server has made that every cluster has.
 #[derive(Debug, Default)]
 pub struct Made {
-    /// The namespaces.
+    /// Whether the system namespaces exist.
     pub namespaces: AtomicBool,
     /// The roles, where there are such.
     pub roles: AtomicBool,
@@ -32,7 +32,7 @@ pub struct Made {
 /// Something that has to hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Check {
-    /// The process answers.
+    /// Passes whenever the process responds.
     Alive,
     /// So does the store.
     Store,

@@ -11,7 +11,7 @@ use crate::flags::Flags;
 use crate::serve::Body;
 use crate::tokens::{PublicKey, discovery};
 
-/// See the module.
+/// The OIDC discovery documents that the server publishes.
 pub struct Published {
     issuer: String,
     /// Where the keys are, if not here (`--service-account-jwks-uri`).
@@ -23,7 +23,7 @@ impl Published {
     /// As the flags say; nothing where there are no keys, or the issuer is none that could be asked.
     ///
     /// # Errors
-    /// The keys are said to be where nobody could trust them.
+    /// The JWKS URI is not an https URL.
     pub fn new(flags: &Flags, keys: &[PublicKey]) -> Result<Option<Self>, String> {
         let elsewhere = flags.service_account_jwks_uri.clone();
         if let Some(uri) = &elsewhere

@@ -17,12 +17,12 @@ use crate::server::Server;
 #[derive(Clone, Debug)]
 pub(crate) struct Own(pub(crate) User);
 
-/// See the module.
+/// An in-process client that makes requests as a fixed user.
 #[derive(Clone)]
 pub struct Local {
     server: Arc<Server>,
     user: User,
-    /// Who reads, if that is somebody else.
+    /// The user for read requests, if different.
     reader: Option<User>,
 }
 
@@ -35,7 +35,7 @@ impl std::fmt::Debug for Local {
 }
 
 impl Local {
-    /// For this user.
+    /// Creates a client that acts as this user.
     #[must_use]
     pub fn new(server: Arc<Server>, user: User) -> Self {
         Self {
@@ -45,8 +45,8 @@ impl Local {
         }
     }
 
-    /// The same, where somebody else reads: controllers share what they know of the cluster, and each may
-    /// itself only what it has to do.
+    /// Makes read requests as another user: controllers share their informers, while each writes with only its own
+    /// permissions.
     #[must_use]
     pub fn with_reader(mut self, reader: User) -> Self {
         self.reader = Some(reader);

@@ -18,7 +18,7 @@ pub use store::{Operation, Timings};
 use crate::documents::VERSION;
 use crate::server::Server;
 
-/// The media type.
+/// The content type of `/metrics`.
 pub const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 
 /// The bounds of times, in seconds.
@@ -27,11 +27,11 @@ const SECONDS: [f64; 23] = [
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0,
 ];
 
-/// See the module.
+/// The server's metrics and their registry.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
-    /// Requests.
+    /// The request metrics.
     pub requests: Requests,
     /// Calls of the store.
     pub store: Arc<Timings>,
@@ -59,7 +59,7 @@ impl Register {
 }
 
 impl Metrics {
-    /// Registers all.
+    /// Creates and registers all metrics.
     ///
     /// # Errors
     /// Two have the same name, which no test lets pass.
@@ -111,7 +111,7 @@ impl Metrics {
     }
 }
 
-/// What was built.
+/// Registers `kubernetes_build_info`.
 fn build(register: &Register) -> prometheus::Result<()> {
     let labels = [
         "build_date",

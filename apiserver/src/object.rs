@@ -35,7 +35,7 @@ pub fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
 /// The metadata, made if there is none.
 ///
 /// # Panics
-/// If the object is none; whoever decodes requests has made sure that it is.
+/// If the value is not a JSON object. Request decoding guarantees that it is.
 pub fn metadata(object: &mut Value) -> &mut Map<String, Value> {
     let object = object
         .as_object_mut()

@@ -24,7 +24,7 @@ use crate::verb::decode;
 /// A resource in one of its versions.
 #[derive(Debug)]
 pub struct Endpoint {
-    /// What it is.
+    /// The resource's group, version, names and verbs.
     pub resource: Arc<Resource>,
     /// Where its objects are stored.
     pub folder: String,
@@ -178,11 +178,11 @@ impl Endpoint {
 /// All that is served at one time. It never changes: when a definition comes or goes another takes its place.
 #[derive(Debug)]
 pub struct Served {
-    /// For discovery.
+    /// The resources as discovery lists them.
     pub registry: Registry,
     /// The OpenAPI documents of these resources that have been asked for.
     pub documents: Arc<Documents>,
-    /// The documents that have been asked for and tell of what others answer for, too.
+    /// Cached documents that also cover aggregated APIs.
     pub merged: Documents,
     /// The definitions of custom resources have been read.
     pub is_whole: bool,
@@ -231,7 +231,7 @@ impl Served {
         made
     }
 
-    /// The same resources beside what others answer for.
+    /// Returns these resources together with the routes to aggregated APIs.
     #[must_use]
     pub fn beside(&self, routes: Vec<Arc<Route>>) -> Self {
         Self {
@@ -260,7 +260,7 @@ impl Served {
         routes.find(|route| route.api.group == group && route.api.version == version)
     }
 
-    /// What discovery tells of what others answer for.
+    /// Returns the discovery information of the aggregated APIs.
     #[must_use]
     pub fn extensions(&self) -> Vec<&Extension> {
         self.routes.iter().map(|route| &route.api).collect()

@@ -30,7 +30,7 @@ use crate::{aggregate, compaction, custom, go, start};
 
 /// A server that is there with all that every cluster has.
 pub struct Ready {
-    /// Where it listens.
+    /// The address that the server listens on.
     pub address: SocketAddr,
     /// The server itself, for those in its process.
     pub server: Arc<Server>,
@@ -81,7 +81,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
 }
 
-/// Tells on stderr what happens; the more the higher `v` is.
+/// Sets up logging to stderr at verbosity `v`.
 pub fn log(v: u8) {
     let level = match v {
         0 => tracing::Level::WARN,
@@ -127,8 +127,7 @@ pub async fn serve(
     serve_on(options, route, stop, oneshot::channel().0).await
 }
 
-/// The same on a store that is there already. `ready` is told once everything that every cluster has is
-/// there.
+/// Serves on an existing store connection. `ready` is notified once the bootstrap objects exist.
 ///
 /// # Errors
 /// A flag asks for what is not there, a file cannot be read, the address is taken.

@@ -22,14 +22,14 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// What answers hold.
+/// The type of response bodies.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// How long an accept that failed (no files left) waits for better times.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// How long a client may take to send a request's headers.
 const HEADERS_WITHIN: Duration = Duration::from_secs(32);
-/// How long requests under way may take after a stop was asked for.
+/// How long requests in flight may take after shutdown begins.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
 /// Streams of one connection (upstream's `--http2-max-streams-per-connection`, its default).
 const STREAMS_MAX: u32 = 1000;
@@ -40,7 +40,7 @@ const CONNECTION_WINDOW: u32 = 4 * 1024 * 1024;
 /// Who is at the other end of a connection.
 #[derive(Clone, Debug, Default)]
 pub struct Peer {
-    /// The certificates it has shown, its own first; nobody has checked who signed them.
+    /// The client's certificate chain, leaf first. It has not been verified.
     pub certificates: Arc<Vec<CertificateDer<'static>>>,
     /// Where it calls from; nothing within the process.
     pub address: Option<SocketAddr>,
@@ -48,15 +48,14 @@ pub struct Peer {
 
 /// Answers requests. The request has a [`Peer`] among its extensions.
 pub trait Answer: Send + Sync + 'static {
-    /// Answers one.
+    /// Handles one request.
     fn answer(
         self: Arc<Self>,
         request: Request<Incoming>,
     ) -> impl Future<Output = Response<Body>> + Send;
 }
 
-/// Serves on a listener until `stop` turns true, and then until what is under way has ended, for a few
-/// seconds at most.
+/// Serves on a listener until `stop` becomes true, then waits a few seconds at most for requests in flight.
 pub async fn serve<A: Answer>(
     listener: TcpListener,
     tls: Option<tls::Server>,
@@ -155,7 +154,7 @@ where
     serving.await
 }
 
-/// Opens a listener.
+/// Binds a TCP listener.
 ///
 /// # Errors
 /// The address is taken or is none of this machine's.

@@ -45,12 +45,12 @@ use crate::{aggregate, chain, connect, documents, health, metrics};
 pub use own::Gvr;
 use request::{error_encoding, info, is_apply, is_in_place, is_long};
 
-/// The most that a request may take if nobody says (upstream's `--request-timeout`).
+/// The default request timeout (`--request-timeout`).
 const LONGEST: Duration = Duration::from_secs(60);
 
-/// See the module.
+/// The API server's request handler.
 pub struct Server {
-    /// The objects.
+    /// The watch cache.
     pub cache: Arc<Cache>,
     shared: Arc<Shared>,
     /// The least that a watch lasts.
@@ -81,7 +81,7 @@ impl Server {
         }
     }
 
-    /// The same, where a request may take so long (`--request-timeout`).
+    /// Sets the request timeout (`--request-timeout`).
     #[must_use]
     pub fn with_longest(mut self, longest: Duration) -> Self {
         self.longest = longest;

@@ -16,7 +16,7 @@ use crate::kind::service::Ranges;
 use crate::metrics::Metrics;
 use crate::registry::Served;
 
-/// See the module.
+/// The state and settings that all requests share.
 pub struct Shared {
     /// Who asks, and may they.
     pub gate: Arc<Gate>,
@@ -30,7 +30,7 @@ pub struct Shared {
     pub aggregation: Aggregation,
     /// How much is done at once.
     pub limits: Limits,
-    /// What is counted.
+    /// The server's Prometheus metrics.
     pub metrics: Metrics,
     /// What was made at the start.
     pub made: Made,
@@ -77,7 +77,7 @@ impl Shared {
         self.served.borrow().clone()
     }
 
-    /// Tells whenever something else is served.
+    /// Returns a receiver that is notified whenever the set of served resources changes.
     #[must_use]
     pub fn subscribe(&self) -> watch::Receiver<Arc<Served>> {
         self.served.subscribe()
@@ -112,7 +112,7 @@ impl Shared {
             .await;
     }
 
-    /// The server itself.
+    /// Returns the user as which the server makes its own writes.
     #[must_use]
     pub fn own_user() -> User {
         User {

@@ -32,7 +32,7 @@ pub enum TokenError {
     /// A token cannot be signed.
     #[error("failed to generate token: {0}")]
     Sign(String),
-    /// A token does not count; in upstream's words.
+    /// The token is invalid. The message matches Kubernetes.
     #[error("{0}")]
     Invalid(String),
 }

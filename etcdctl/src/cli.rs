@@ -29,16 +29,16 @@ pub(crate) enum Action {
     Run(fn(&mut Session<'_>, Parsed) -> Done),
     /// Only holds subcommands: prints its help.
     Subcommands,
-    /// `help [command]`.
+    /// The built-in `help [command]`.
     Help,
-    /// `options`.
+    /// The built-in `options`, which lists the global flags.
     Options,
 }
 
 /// One command and all that is said about it.
 #[derive(Debug)]
 pub(crate) struct Command {
-    /// What is typed.
+    /// The command's name on the command line.
     pub(crate) name: &'static str,
     /// The arguments after the name, for the usage line.
     pub(crate) usage: &'static str,
@@ -52,9 +52,9 @@ pub(crate) struct Command {
     pub(crate) flags: &'static [Flag],
     /// Flags of this command and its subcommands.
     pub(crate) shared: &'static [Flag],
-    /// Subcommands.
+    /// The command's subcommands.
     pub(crate) commands: &'static [Command],
-    /// What it does.
+    /// What running the command does.
     pub(crate) action: Action,
 }
 
@@ -65,12 +65,12 @@ pub(crate) struct Found {
 }
 
 impl Found {
-    /// The command itself.
+    /// Returns the resolved command.
     pub(crate) fn command(&self) -> &'static Command {
         self.path.last().copied().unwrap_or(&command::ROOT)
     }
 
-    /// `etcdctl lease grant`.
+    /// Returns the full command name, such as `etcdctl lease grant`.
     pub(crate) fn full_name(&self) -> String {
         let names: Vec<_> = self.path.iter().map(|c| c.name).collect();
         names.join(" ")
@@ -83,7 +83,7 @@ impl Found {
         shared.collect()
     }
 
-    /// Its own flags.
+    /// Returns the flags that the command itself declares.
     pub(crate) fn own(&self) -> Vec<&'static Flag> {
         let command = self.command();
         command.flags.iter().chain(command.shared).collect()

@@ -32,7 +32,7 @@ pub(crate) mod watch;
 const ATTEMPTS_MAX: u32 = 100;
 /// What a learner says to all but a few calls.
 const LEARNER: &str = "etcdserver: rpc not supported for learner";
-/// Pause between attempts.
+/// The delay between retries.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 
 /// A client of one cluster; clones share the connection.
@@ -41,7 +41,7 @@ pub(crate) struct Client {
     globals: Globals,
     clock: Clock,
     live: Option<Connection>,
-    /// Whoever said that it is a learner is asked last.
+    /// Endpoints known to be learners, which are tried last.
     learners: Vec<Target>,
     token: Option<AsciiMetadataValue>,
     /// The `logger` of warning lines.
@@ -61,7 +61,7 @@ impl Client {
         }
     }
 
-    /// The same settings for one endpoint.
+    /// Returns a client with the same settings for a single endpoint.
     pub(crate) fn at(&self, endpoint: &str) -> Self {
         let mut globals = self.globals.clone();
         globals.endpoints = vec![endpoint.to_owned()];
@@ -75,7 +75,7 @@ impl Client {
         }
     }
 
-    /// The same client over a connection of its own.
+    /// Returns a copy of the client with its own connection.
     pub(crate) fn apart(&self) -> Self {
         Self {
             live: None,

@@ -36,7 +36,7 @@ pub(crate) mod watch;
 
 pub(crate) use self::del::prefix_end;
 
-/// `etcdctl` itself.
+/// The root command, `etcdctl`.
 pub(crate) static ROOT: Command = Command {
     name: "etcdctl",
     usage: "<command> [flags]",

@@ -6,7 +6,7 @@ use std::io;
 
 use thiserror::Error;
 
-/// All went well.
+/// The command succeeded.
 pub const SUCCESS: u8 = 0;
 /// The server refused, or any error without a code of its own.
 pub const ERROR: u8 = 1;
@@ -18,7 +18,7 @@ pub const INVALID_INPUT: u8 = 3;
 pub const BAD_FEATURE: u8 = 4;
 /// A stream ended before its time.
 pub const INTERRUPTED: u8 = 5;
-/// Wrong arguments.
+/// The arguments are invalid.
 pub const BAD_ARGS: u8 = 128;
 /// stdout was closed by its reader: what a shell reports for a death by SIGPIPE.
 pub const PIPE: u8 = 141;
@@ -51,7 +51,7 @@ impl Failure {
         }
     }
 
-    /// Wrong arguments.
+    /// Creates a failure for invalid arguments.
     pub(crate) fn args(text: impl Into<String>) -> Self {
         Self::new(BAD_ARGS, text)
     }

@@ -38,9 +38,9 @@ pub struct Io {
     pub stdout: Box<dyn Write + Send>,
     /// Errors, warnings and log lines.
     pub stderr: Box<dyn Write + Send>,
-    /// Where children write.
+    /// Where the output of child processes goes.
     pub child_output: ChildOutput,
-    /// The clocks.
+    /// The time sources.
     pub clock: Clock,
 }
 

@@ -63,13 +63,13 @@ impl Env {
             .map(|(_, value)| value)
     }
 
-    /// The same without one variable.
+    /// Returns the environment without one variable.
     fn without(&self, name: &str) -> Self {
         let others = self.iter().filter(|(known, _)| *known != name);
         others.collect()
     }
 
-    /// All variables.
+    /// Iterates over all variables.
     pub fn iter(&self) -> impl Iterator<Item = (&OsStr, &OsStr)> {
         self.0
             .iter()
@@ -107,8 +107,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>, env: &Env, io: &mut Io) -> 
     }
 }
 
-/// Says what failed. Output before the failure is written first; when nobody reads any more,
-/// nothing is said.
+/// Prints the error, if any, after flushing earlier output, and returns the exit code. A broken pipe is not reported.
 fn finish(failure: Failure, io: &mut Io) -> u8 {
     let (code, text) = match failure {
         Failure::Said { code, text } => (code, Some(text)),

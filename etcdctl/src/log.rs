@@ -24,7 +24,7 @@ impl Level {
     }
 }
 
-/// A field's value.
+/// The value of a log field.
 pub(crate) type Value = serde_json::Value;
 
 /// Writes one line; an empty `logger` leaves its key out.

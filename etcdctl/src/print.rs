@@ -23,7 +23,7 @@ pub(crate) use self::rows::{Hash, Health, Status};
 #[cfg(test)]
 mod tests;
 
-/// Where output goes.
+/// The stream that a printer writes to.
 pub(crate) type Out<'a> = &'a mut dyn Write;
 
 /// One output format. A reply that a format has no form for ends the command with exit code 4.

@@ -13,7 +13,7 @@ pub(crate) fn of_bytes(total: u64) -> ProgressBar {
     styled(ProgressBar::new(total), template)
 }
 
-/// A spinner for work of which nobody knows how long it takes; `what` says what it is.
+/// Creates a spinner, labelled `what`, for an operation of unknown duration.
 pub(crate) fn of_unknown(what: String) -> ProgressBar {
     let spinner =
         styled(ProgressBar::new_spinner(), "{spinner} {msg} {elapsed}").with_message(what);

@@ -91,7 +91,7 @@ impl Context<'_> {
         i64::try_from(passed.as_nanos()).unwrap_or(i64::MAX)
     }
 
-    /// `--command-timeout`.
+    /// Returns the value of `--command-timeout`.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         Some(self.globals.command_timeout)
     }
@@ -151,7 +151,7 @@ impl Context<'_> {
         self.runtime.block_on(call).map_err(refused)
     }
 
-    /// Prints a reply.
+    /// Prints a response in the selected output format.
     pub(crate) fn print(&mut self, how: impl FnOnce(&dyn Printer, &mut dyn Write) -> Done) -> Done {
         how(&*self.printer, &mut self.io.stdout)
     }

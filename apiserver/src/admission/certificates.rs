@@ -39,7 +39,7 @@ pub(super) fn may(request: &Request<'_>, verb: &str, signer: &str) -> bool {
 pub struct Subject {
     /// Its common name, the last one of several; empty if there is none.
     pub common_name: String,
-    /// Its organisations.
+    /// The subject's organizations (O), which become groups.
     pub organizations: Vec<String>,
 }
 

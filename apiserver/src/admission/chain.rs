@@ -203,13 +203,13 @@ impl Chain {
         Ok(chain)
     }
 
-    /// The names of plugins that were enabled and are not there, of which an operator should be told.
+    /// Returns the enabled plugins that are not implemented, so that the operator can be warned.
     #[must_use]
     pub fn absent(&self) -> &[&'static str] {
         &self.absent
     }
 
-    /// The same, with other times for which pods stay on nodes that are not well.
+    /// Sets the default `tolerationSeconds` for the not-ready and unreachable taints.
     #[must_use]
     pub fn with_tolerations(mut self, times: tolerations::DefaultTolerationSeconds) -> Self {
         for plugin in &mut self.plugins {
@@ -220,7 +220,7 @@ impl Chain {
         self
     }
 
-    /// The same, rejecting privileged containers unless they are allowed (`--allow-privileged`).
+    /// Rejects privileged containers unless they are allowed (`--allow-privileged`).
     #[must_use]
     pub fn with_privileged(mut self, is_allowed: bool) -> Self {
         if !is_allowed {

@@ -12,7 +12,7 @@ use crate::object;
 /// The plugin's name.
 pub const NAME: &str = "DefaultIngressClass";
 
-/// See the module.
+/// The `DefaultIngressClass` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DefaultIngressClass;
 

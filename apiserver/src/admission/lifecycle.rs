@@ -14,9 +14,9 @@ pub const NAME: &str = "NamespaceLifecycle";
 /// Namespaces that cannot be deleted.
 const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
 
-/// See the module. A namespace that has just been made or has just begun to go may not be known to the
-/// lookup yet: upstream waits 50 ms and asks the store where its cache knows none, and asks the store for
-/// 30 s after it has seen a DELETE. A lookup that reads as new as the store needs neither.
+/// The `NamespaceLifecycle` admission plugin. The lookup may not yet know of a namespace that was just created or just
+/// began terminating: Kubernetes waits 50 ms and reads from etcd on a cache miss, and reads from etcd for 30 s after it
+/// has seen a DELETE. A lookup that is consistent with the store needs neither.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NamespaceLifecycle;
 

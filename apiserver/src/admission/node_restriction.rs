@@ -24,7 +24,7 @@ pub const NAME: &str = "NodeRestriction";
 const PREFIX: &str = "system:node:";
 const LEASE_NAMESPACE: &str = "kube-node-lease";
 
-/// See the module.
+/// The `NodeRestriction` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NodeRestriction;
 

@@ -12,7 +12,7 @@ pub const NAME: &str = "TaintNodesByCondition";
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
-/// See the module.
+/// The `TaintNodesByCondition` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TaintNodesByCondition;
 

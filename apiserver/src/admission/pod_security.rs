@@ -35,7 +35,7 @@ const IGNORED: [&str; 8] = [
     "status",
 ];
 
-/// See the module.
+/// The `PodSecurity` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PodSecurity;
 
@@ -128,7 +128,7 @@ fn validate_pod(request: &Request<'_>, object: &Value, look: &dyn Lookup) -> Res
     Ok(())
 }
 
-/// What makes pods is not refused, but the client is told what its pods will be.
+/// Warns the client that a workload's pods would violate the policy. The workload itself is not rejected.
 fn warn_of(request: &Request<'_>, template: &Value, look: &dyn Lookup) {
     let Some(namespace) = look.get("", "namespaces", "", request.namespace) else {
         let name = request.namespace;

@@ -15,7 +15,7 @@ const LABELS: [&str; 2] = [
     "topology.kubernetes.io/region",
 ];
 
-/// See the module. Those of a `pods/binding` become the pod's when it is bound.
+/// The `PodTopologyLabels` admission plugin. Labels added to a `pods/binding` are copied to the pod when it is bound.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PodTopologyLabels;
 

@@ -14,8 +14,8 @@ pub const NAME: &str = "Priority";
 const GROUP: &str = "scheduling.k8s.io";
 const CLASSES: &str = "priorityclasses";
 
-/// See the module. The classes `system-node-critical` and `system-cluster-critical` are objects, which the
-/// server makes when it starts.
+/// The `Priority` admission plugin. The classes `system-node-critical` and `system-cluster-critical` are ordinary
+/// objects, which the server creates at startup.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Priority;
 

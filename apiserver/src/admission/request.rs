@@ -69,7 +69,7 @@ pub struct Notes {
 /// A request, without the object that it brings (upstream's `admission.Attributes`).
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
-    /// What is done.
+    /// The operation being admitted.
     pub operation: Operation,
     /// The API group of the resource, empty for the core group.
     pub group: &'a str,
@@ -86,7 +86,7 @@ pub struct Request<'a> {
     /// The name of the path; on CREATE that in the object. Empty while it is not made yet, of
     /// `generateName`.
     pub name: &'a str,
-    /// Who asks.
+    /// The authenticated user making the request.
     pub user: &'a User,
     /// Whether nothing is stored.
     pub is_dry: bool,
@@ -96,7 +96,7 @@ pub struct Request<'a> {
     pub old: Option<&'a Value>,
     /// Whether the user has a further permission.
     pub may: &'a dyn Fn(&Ask<'_>) -> bool,
-    /// Where warnings go.
+    /// Collects warnings and audit annotations.
     pub notes: &'a Notes,
 }
 
@@ -146,7 +146,7 @@ impl<'a> Request<'a> {
         Status::forbidden(self.group, self.resource, name.unwrap_or("Unknown"), why)
     }
 
-    /// Warns the client.
+    /// Adds a `Warning` header to the response.
     pub fn warn(&self, text: impl Into<String>) {
         self.notes.warnings.lock().push(text.into());
     }

@@ -22,13 +22,13 @@ const VOLUME: &str = "kube-api-access-";
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const MIRROR: &str = "kubernetes.io/config.mirror";
 const ENFORCE: &str = "kubernetes.io/enforce-mountable-secrets";
-/// How long a token lives, in seconds: an hour, and seven more to tell tokens apart that may be extended.
+/// Token lifetime in seconds: one hour, plus seven seconds that mark the token as eligible for extension.
 const TOKEN_SECONDS: i64 = 3607;
 /// The mode of the files of projected volumes: `0644`.
 const FILE_MODE: i64 = 0o644;
 
-/// See the module. A new namespace's account may not be there yet: upstream asks the store for the
-/// `default` one up to ten times, every 100 to 200 ms; here the lookup may.
+/// The `ServiceAccount` admission plugin. A new namespace's account may not exist yet: Kubernetes reads `default` from
+/// etcd up to ten times, every 100 to 200 ms; here any such retry is up to the lookup.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceAccount {
     /// Makes the name of the token's volume, of how it begins.

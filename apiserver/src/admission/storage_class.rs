@@ -17,7 +17,7 @@ const IS_DEFAULT: [&str; 2] = [
     "storageclass.beta.kubernetes.io/is-default-class",
 ];
 
-/// See the module.
+/// The `DefaultStorageClass` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DefaultStorageClass;
 

@@ -11,7 +11,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "StorageObjectInUseProtection";
 
-/// See the module.
+/// The `StorageObjectInUseProtection` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StorageObjectInUseProtection;
 

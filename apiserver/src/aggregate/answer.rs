@@ -14,8 +14,8 @@ use crate::chain::query::Query;
 use crate::fault::Result;
 use crate::serve::Body;
 
-/// Has whoever serves the group version answer. That a service cannot be asked is told as upstream does: in plain
-/// text.
+/// Dispatches a request to the backend of its group version. As in Kubernetes, an unreachable Service is reported in
+/// plain text.
 ///
 /// # Errors
 /// A part of this process refuses.
@@ -47,7 +47,7 @@ where
     }))
 }
 
-/// As Go's `http.Error` tells what is wrong.
+/// Builds a plain-text error response, like Go's `http.Error`.
 fn plain(code: u16, text: &str) -> Response<Body> {
     let mut response = crate::answer::bytes(code, "text/plain; charset=utf-8", format!("{text}\n"));
     let value = HeaderValue::from_static("nosniff");

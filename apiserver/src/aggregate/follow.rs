@@ -27,7 +27,7 @@ use crate::verb::deletion::time;
 /// How long it waits when the store does not take something.
 const RESTS: Duration = Duration::from_secs(1);
 
-/// An extension API server that is looked after.
+/// An extension API server that is being probed.
 struct Watched {
     registration: Registration,
     remote: Arc<Remote>,
@@ -98,7 +98,7 @@ fn wanted_of(inner: &Inner) -> Wanted {
     Wanted::new(group, version, priorities, Kept::Missing)
 }
 
-/// Whether the store has taken something; if not, that is told.
+/// Returns whether a write succeeded, and logs it if not.
 fn is_taken(written: Result<()>, failures: &FailureLog) -> bool {
     let failed = written.err().filter(|error| {
         // Somebody else was faster.

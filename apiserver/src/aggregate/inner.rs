@@ -38,12 +38,12 @@ pub struct Asked {
 /// Finds an object, or a list.
 pub type Answerer = Arc<dyn Fn(Asked) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
-/// See the module.
+/// A read-only group version that is served in process.
 #[derive(Clone)]
 pub struct Inner {
-    /// What discovery tells of it; its resources can be read and no more.
+    /// The group version's discovery information.
     pub api: Extension,
-    /// Who answers.
+    /// The function that handles reads.
     pub answer: Answerer,
 }
 

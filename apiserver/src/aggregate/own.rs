@@ -10,7 +10,7 @@ use crate::object;
 /// By this label a server knows those that it looks after.
 const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 
-/// When an APIService is looked after.
+/// When an auto-registered APIService is reconciled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kept {
     /// When a server starts: those of built-in groups.

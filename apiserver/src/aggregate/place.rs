@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::object;
 
-/// Host and port.
+/// A resolved host and port.
 pub(super) type Place = (String, u16);
 
 fn items(value: &Value) -> &[Value] {
@@ -53,7 +53,7 @@ pub(super) fn of_service(service: &Value, asked: u16) -> Result<Place, String> {
 /// Any of the endpoints that are ready.
 ///
 /// # Errors
-/// There is none.
+/// The Service has no usable endpoint for the port.
 pub(super) fn of_endpoint(service: &Value, slices: &[Value], asked: u16) -> Result<Place, String> {
     let kind = service["spec"]["type"].as_str().unwrap_or_default();
     if !matches!(kind, "ClusterIP" | "LoadBalancer" | "NodePort") {

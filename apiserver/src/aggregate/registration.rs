@@ -6,14 +6,14 @@ use serde_json::Value;
 
 use crate::object;
 
-/// See the module.
+/// The fields of an APIService that routing needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Registration {
-    /// `<version>.<group>`.
+    /// The APIService's name, `<version>.<group>`.
     pub(super) name: String,
-    /// The group.
+    /// The API group.
     pub(super) group: String,
-    /// The version.
+    /// The API version.
     pub(super) version: String,
     /// `groupPriorityMinimum` and `versionPriority`.
     pub(super) priorities: (i64, i64),
@@ -29,12 +29,12 @@ pub(super) struct Reference {
     pub(super) port: u16,
     /// Who vouches for its certificate (PEM); if it is empty, those whom this machine trusts.
     pub(super) authorities: Vec<u8>,
-    /// Nobody has to.
+    /// Whether the server's certificate goes unverified (`insecureSkipTLSVerify`).
     pub(super) is_unchecked: bool,
 }
 
 impl Registration {
-    /// Of an object.
+    /// Reads the registration from an APIService object.
     pub(super) fn of(object: &Value) -> Self {
         let spec = &object["spec"];
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

@@ -22,7 +22,7 @@ use crate::serve::Body;
 /// The most that is read of its documents, in bytes.
 const DOCUMENT_MAX: usize = 8 * 1024 * 1024;
 
-/// See the module.
+/// A client for one extension API server.
 #[derive(Debug)]
 pub struct Remote {
     pub(super) reference: Reference,
@@ -38,7 +38,7 @@ pub(super) enum Unreached {
     Setup(String),
     /// The service leads nowhere.
     NoPlace(String),
-    /// There was nobody, or they hung up.
+    /// The connection could not be established, or was closed.
     Broken(String),
 }
 
@@ -104,7 +104,7 @@ impl Remote {
         })
     }
 
-    /// Passes a request on in the name of a user, whoever the request says to be.
+    /// Proxies a request as the given user, replacing any identity headers it carries.
     ///
     /// # Errors
     /// There is no answer.
@@ -165,9 +165,9 @@ impl Remote {
     }
 }
 
-/// Where services lie.
+/// The storage key prefix of Services.
 pub(super) const SERVICES: &str = "services/specs";
-/// Where EndpointSlices lie.
+/// The storage key prefix of EndpointSlices.
 pub(super) const SLICES: &str = "endpointslices";
 /// The label by which they name their service.
 pub(super) const SERVICE: &str = "kubernetes.io/service-name";

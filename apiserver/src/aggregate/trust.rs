@@ -25,7 +25,7 @@ const NAMESPACE: &str = "kube-system";
 const NAME: &str = "extension-apiserver-authentication";
 const KEY: &str = "kube-system/extension-apiserver-authentication";
 const CONFIG_MAPS: Gvr<'_> = Gvr::new("", "v1", "configmaps");
-/// How long a certificate is still told of after its end, in seconds.
+/// How long a certificate stays published after it expires, in seconds.
 const GRACE: i64 = 5 * 60;
 
 /// What is published: texts by their keys.
@@ -34,7 +34,7 @@ type Data = BTreeMap<String, String>;
 /// What this server knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trust {
-    /// Certificates, PEM.
+    /// CA bundles in PEM, by ConfigMap key.
     authorities: BTreeMap<&'static str, String>,
     /// Names of headers and of proxies.
     lists: BTreeMap<&'static str, Vec<String>>,
@@ -120,7 +120,7 @@ fn blocks(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Publishes it, and again whenever somebody changes it, for as long as it is polled.
+/// Publishes the ConfigMap, and again whenever it is changed, for as long as the future is polled.
 pub(super) async fn keep(server: &Server, trust: &Trust) {
     let cache = &server.cache;
     cache.filled().await;

@@ -26,7 +26,7 @@ pub(super) fn json_around(empty: &Value, key: &str) -> Around {
     }
 }
 
-/// The same in YAML, where an empty sequence is written in another way than one with items.
+/// Returns the text around the items in YAML, where an empty sequence is written differently from a non-empty one.
 pub(super) fn yaml_around(empty: &Value, key: &str, has_items: bool) -> Around {
     let text = yaml::write(empty);
     // Only the list's own fields begin at the start of a line, and `apiVersion` is the first.

@@ -26,14 +26,14 @@ pub struct Credentials<'a> {
     pub chain: &'a [CertificateDer<'a>],
     /// The request's path.
     pub path: &'a str,
-    /// When it came.
+    /// The time at which the request arrived.
     pub now: SystemTime,
 }
 
 /// Who it is, and for whom the credentials are meant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authenticated {
-    /// Who.
+    /// The authenticated user.
     pub user: User,
     /// The audiences that were asked for and that the credentials are meant for; none if they are
     /// meant for everybody.
@@ -43,9 +43,9 @@ pub struct Authenticated {
 /// All ways to authenticate; those that are not set up are passed over.
 #[derive(Clone, Debug, Default)]
 pub struct Authenticators {
-    /// Proxies.
+    /// The front-proxy authenticator, if configured.
     pub front_proxy: Option<FrontProxy>,
-    /// Client certificates.
+    /// The CA bundle for client certificate authentication, if configured.
     pub client_roots: Option<ClientRoots>,
     /// Tokens from a file.
     pub token_file: Option<TokenFile>,
@@ -58,11 +58,11 @@ pub struct Authenticators {
 }
 
 impl Authenticators {
-    /// Who makes a request; nobody, if nothing is shown and anonymous requests are not let in. That
+    /// Authenticates a request. Returns `None` if it has no credentials and anonymous requests are disabled; both that
     /// and an error are a 401 `Unauthorized`.
     ///
     /// # Errors
-    /// [`AuthnError::Rejected`]: credentials were shown that nobody accepts.
+    /// [`AuthnError::Rejected`]: no authenticator accepts the credentials.
     pub fn authenticate(&self, request: &Credentials<'_>) -> Result<Option<User>, AuthnError> {
         let authorization = request.headers.get(header::AUTHORIZATION);
         // Bytes that are no text are shown, too: nobody accepts them.
@@ -75,7 +75,7 @@ impl Authenticators {
     /// what a TokenReview asks.
     ///
     /// # Errors
-    /// [`AuthnError::Rejected`]: nobody accepts it.
+    /// [`AuthnError::Rejected`]: no authenticator accepts the token.
     pub fn authenticate_token(
         &self,
         token: &str,
@@ -96,7 +96,7 @@ impl Authenticators {
         self.decide(&request, Some(&format!("Bearer {token}")), audiences)
     }
 
-    /// Takes what authenticates out of a request's headers, so that nobody behind sees it.
+    /// Removes credentials from a request's headers, so that later handlers and backends do not see them.
     pub fn clear(&self, headers: &mut HeaderMap) {
         headers.remove(header::AUTHORIZATION);
         if let Some(proxy) = &self.front_proxy {
@@ -216,7 +216,7 @@ pub(crate) fn common(first: &[String], second: &[String]) -> Vec<String> {
     both.cloned().collect()
 }
 
-/// Puts whoever is known into the group of those who are.
+/// Adds an authenticated user to the group `system:authenticated`.
 fn known(mut found: Authenticated) -> Authenticated {
     let user = &mut found.user;
     let is_placed =
@@ -241,7 +241,7 @@ pub fn bearer(authorization: &str) -> Option<&str> {
 /// it, and only that may be answered.
 ///
 /// # Errors
-/// There are several, one cannot be decoded, or it is the only protocol; in upstream's words.
+/// There are several tokens, one cannot be decoded, or it is the only subprotocol. The messages match Kubernetes.
 pub fn websocket_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
     let has = |name: &str, wanted: &str| {
         let value = headers.get(name).and_then(|value| value.to_str().ok());

@@ -13,7 +13,7 @@ use super::{AuthnError, User, extra_key};
 /// Believes headers of those who show a certificate of a certain authority.
 #[derive(Clone, Debug)]
 pub struct FrontProxy {
-    /// Whose certificates count.
+    /// The CA bundle that signs front proxies' client certificates.
     pub roots: ClientRoots,
     /// The common names that count; none is all.
     pub allowed: Vec<String>,
@@ -42,7 +42,7 @@ impl FrontProxy {
         }
     }
 
-    /// The user that a proxy names; nobody if there is no certificate, or no name.
+    /// Returns the user that a front proxy names, or `None` if there is no client certificate or no user name.
     ///
     /// # Errors
     /// [`AuthnError::Rejected`]: the certificate does not count.
@@ -88,7 +88,7 @@ impl FrontProxy {
         Ok(Some(user))
     }
 
-    /// Takes the headers that are believed out of a request, so that nobody behind believes them.
+    /// Removes the front-proxy headers from a request, so that no backend trusts them.
     pub fn clear(&self, headers: &mut HeaderMap) {
         let plain = [&self.names, &self.uids, &self.groups];
         for name in plain.into_iter().flatten() {
@@ -109,7 +109,7 @@ impl FrontProxy {
     }
 }
 
-/// Drops what says who asks: whoever answers is not to be able to ask in their name.
+/// Removes credentials and identity headers, so that the backend cannot act as the user.
 pub(crate) fn strip_identity(headers: &mut HeaderMap) {
     let names: Vec<HeaderName> = headers
         .keys()
@@ -125,8 +125,8 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
     headers.remove(AUTHORIZATION);
 }
 
-/// Tells a server that believes this one who asks, with the headers of convention. What was said of that before is
-/// taken out.
+/// Sets the conventional front-proxy headers that pass `user` to a backend that trusts this server, replacing any
+/// already present.
 ///
 /// # Errors
 /// A name that no header can hold.

@@ -24,7 +24,7 @@ pub struct Impersonation {
     pub user: User,
 }
 
-/// One thing that whoever asks must be allowed to impersonate.
+/// One attribute that the requester must be authorized to impersonate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Check {
     group: &'static str,

@@ -14,8 +14,8 @@ const MOST: usize = 1024;
 /// A chain, by the digest of all that it holds.
 type Print = [u8; 32];
 
-/// See the module. What has been found to hold at one moment holds until the first of the chain's certificates
-/// ends; before that moment, and after that end, nothing is known.
+/// A cache of verified certificate chains. An entry is valid from the time of verification until the chain's first
+/// certificate expires.
 #[derive(Debug, Default)]
 pub(super) struct Verified(RwLock<HashMap<Print, Span>>);
 

@@ -89,8 +89,8 @@ impl ClientRoots {
     }
 }
 
-/// The user that a client certificate names: the common name with the organisations as groups;
-/// nobody if there is no common name. The certificate has to be verified before.
+/// Returns the user of an already verified client certificate: the common name, with the organizations as groups.
+/// Returns `None` if there is no common name.
 ///
 /// # Errors
 /// [`AuthnError::Rejected`]: it cannot be read, or has more than one UID, or an empty one.

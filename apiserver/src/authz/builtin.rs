@@ -42,7 +42,7 @@ pub struct Superusers {
 }
 
 impl Superusers {
-    /// With these groups.
+    /// Creates an authorizer that allows everything to members of these groups.
     #[must_use]
     pub fn new(groups: Vec<String>) -> Self {
         Self { groups }
@@ -50,7 +50,7 @@ impl Superusers {
 }
 
 impl Default for Superusers {
-    /// [`MASTERS`].
+    /// Allows everything to [`MASTERS`].
     fn default() -> Self {
         Self::new(vec![MASTERS.into()])
     }

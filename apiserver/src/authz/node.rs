@@ -18,8 +18,8 @@ pub const NODES: &str = "system:nodes";
 /// What the names of nodes' users begin with.
 pub const PREFIX: &str = "system:node:";
 
-/// The name of the node that a user is: of the group of nodes and with such a name. It may be empty,
-/// which is a node that nobody knows.
+/// Returns the node name of a user who is in the nodes group and has the node name prefix. It may be empty, which means
+/// an unidentified node.
 #[must_use]
 pub fn node_of(user: &User) -> Option<&str> {
     let name = user.name.strip_prefix(PREFIX)?;

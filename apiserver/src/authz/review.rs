@@ -17,13 +17,13 @@ use wrong::{wrong_metadata, wrong_spec};
 /// A review cannot be answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReviewError {
-    /// A 400.
+    /// The request is malformed (HTTP 400).
     #[error("{0}")]
     BadRequest(String),
     /// A 422 on the review, with all that is wrong.
     #[error("{}", shown(.0))]
     Invalid(Vec<Wrong>),
-    /// A 500.
+    /// An internal error (HTTP 500).
     #[error("{0}")]
     Internal(String),
 }
@@ -31,7 +31,7 @@ pub enum ReviewError {
 /// A field with a value that may not be (upstream's `field.Invalid`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wrong {
-    /// The field.
+    /// The path of the invalid field.
     pub field: &'static str,
     /// The value that was found there.
     pub value: Value,
@@ -56,7 +56,7 @@ fn shown(wrong: &[Wrong]) -> String {
 /// Answers a SubjectAccessReview: may the user that is named do what is named?
 ///
 /// # Errors
-/// [`ReviewError::Invalid`].
+/// [`ReviewError::Invalid`] if the review fails validation.
 pub fn subject_access(authorizer: &dyn Authorizer, review: &Value) -> Result<Value, ReviewError> {
     let mut wrong = wrong_spec(review, true);
     wrong.extend(wrong_metadata(review, false));
@@ -110,7 +110,7 @@ pub fn local_subject_access(
 /// Answers a SelfSubjectAccessReview: may the user who asks do what is named?
 ///
 /// # Errors
-/// [`ReviewError::Invalid`].
+/// [`ReviewError::Invalid`] if the review fails validation.
 pub fn self_subject_access(
     authorizer: &dyn Authorizer,
     user: &User,
@@ -125,7 +125,7 @@ pub fn self_subject_access(
 /// Answers a SelfSubjectRulesReview: what may the user who asks do in a namespace?
 ///
 /// # Errors
-/// [`ReviewError::BadRequest`]: no namespace.
+/// [`ReviewError::BadRequest`] if the spec has no namespace.
 pub fn self_subject_rules(
     authorizer: &dyn Authorizer,
     user: &User,
@@ -182,8 +182,8 @@ pub fn self_subject(user: &User, now: SystemTime) -> Value {
 /// Answers a TokenReview: whose token is it?
 ///
 /// # Errors
-/// [`ReviewError::BadRequest`]: no token. [`ReviewError::Internal`]: the token is meant for others,
-/// and nobody saw to it.
+/// [`ReviewError::BadRequest`] if the spec has no token. [`ReviewError::Internal`] if the token's audiences do not
+/// match and no authenticator rejected it for that.
 pub fn token(
     authenticators: &Authenticators,
     review: &Value,

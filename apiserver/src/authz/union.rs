@@ -18,7 +18,7 @@ pub struct Union {
 }
 
 impl Union {
-    /// Nobody to ask.
+    /// Creates a union with no authorizers.
     #[must_use]
     pub fn new() -> Self {
         Self::default()

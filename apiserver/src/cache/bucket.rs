@@ -28,11 +28,11 @@ pub const TAKEN_BYTES: usize = 256 * 1024;
 /// Events that [`Cursor::more_of`] looks at together.
 const PASSED_AT_ONCE: usize = 64;
 
-/// See the module.
+/// The cached objects and recent events of one resource.
 #[derive(Debug, Default)]
 pub struct Bucket {
     state: Mutex<State>,
-    /// Tells watchers how many events there have been.
+    /// Publishes the total number of events, to wake watchers.
     count: watch::Sender<u64>,
 }
 
@@ -56,18 +56,18 @@ struct State {
 pub enum EventKind {
     /// It is there for the first time.
     Added,
-    /// It has changed.
+    /// The object was modified.
     Modified,
-    /// It is gone.
+    /// The object was deleted.
     Deleted,
 }
 
 /// An event of one object.
 #[derive(Debug)]
 pub struct Event {
-    /// What happened.
+    /// The event type.
     pub kind: EventKind,
-    /// When.
+    /// The revision of the event.
     pub revision: i64,
     /// The object after it; of a deletion its last state with the revision of the deletion.
     pub object: Arc<Entry>,
@@ -114,8 +114,8 @@ pub struct Cursor {
 }
 
 impl Event {
-    /// The object before the event, with the event's revision: what a watcher is told to whom the object
-    /// is not meant any more.
+    /// Returns the previous object with the event's revision, which a watcher receives when the object stops matching
+    /// its selector.
     #[must_use]
     pub fn before_as_of(&self) -> Option<Arc<Entry>> {
         let before = self.before.as_ref()?;
@@ -146,9 +146,9 @@ impl Bucket {
         }
     }
 
-    /// Takes in the objects of a list of the whole store: what has changed since what the bucket has
-    /// becomes events, at their revisions; what is gone, at the list's. What came and went between the two
-    /// lists nobody knows, so a watch cannot begin before this one.
+    /// Replaces the contents with the result of a relist. Changed objects become events at their own revisions, and
+    /// missing ones become deletions at the list's. Objects created and deleted between the two lists are unknown, so
+    /// no watch can start before this one.
     pub(super) fn replace(&self, objects: Vec<Entry>, revision: i64) {
         let mut state = self.state.lock();
         let is_first = state.floor == 0 && state.objects.is_empty();
@@ -234,7 +234,7 @@ impl Bucket {
         self.count.send_replace(count);
     }
 
-    /// One object.
+    /// Returns the object with this key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<Arc<Entry>> {
         self.state.lock().objects.get(key).cloned()
@@ -355,7 +355,7 @@ impl State {
 }
 
 impl Snapshot {
-    /// The same objects as the state at a revision before this one; nothing if they may have been others then.
+    /// Returns this snapshot as of an earlier revision, or `None` if the objects may have differed then.
     #[must_use]
     pub fn as_of(mut self, revision: i64) -> Option<Self> {
         let is_same = self.since <= revision && revision <= self.revision;
@@ -375,7 +375,7 @@ impl Snapshot {
         self.objects.is_empty()
     }
 
-    /// One object.
+    /// Returns the object with this key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Arc<Entry>> {
         self.objects.get(key)

@@ -8,7 +8,7 @@ use super::Look;
 /// An object at one revision.
 #[derive(Debug)]
 pub struct Entry {
-    /// `<namespace>/<name>`, or `<name>`.
+    /// The key within the resource: `<namespace>/<name>`, or `<name>`.
     pub key: Box<str>,
     /// The revision of its last write; in `bare` as `metadata.resourceVersion`.
     pub revision: i64,
@@ -100,7 +100,7 @@ impl Entry {
         self.bare.as_ref().map_or(0, Bytes::len)
     }
 
-    /// The same object as of another revision.
+    /// Returns a copy of the entry with another revision.
     #[must_use]
     pub fn as_of(&self, revision: i64) -> Self {
         let bare = self.tree().and_then(|mut object| {
@@ -119,7 +119,7 @@ impl Entry {
         }
     }
 
-    /// The same object in a folder of this look.
+    /// Rebuilds the entry for another shape of its resource.
     #[must_use]
     pub fn remade(&self, look: &Look) -> Self {
         let object = self.tree().map(|mut object| {

@@ -100,7 +100,7 @@ async fn store_revision(cache: &Cache) -> Result<i64, StoreError> {
     answer
 }
 
-/// Takes a question away from those that can be joined, also when whoever was to ask is dropped.
+/// Closes an in-flight revision request to new joiners, even if the future that was to send it is dropped.
 struct Leave<'a> {
     cache: &'a Cache,
     shared: &'a Shared,

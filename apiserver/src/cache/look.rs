@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::custom::Shapes;
 
-/// See the module.
+/// How the cache indexes and normalizes the objects of one resource.
 #[derive(Clone, Debug)]
 pub struct Look {
     /// What they can be selected by.

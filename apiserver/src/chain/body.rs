@@ -15,7 +15,7 @@ use crate::serve::Body;
 /// The most that a request may hold (upstream's `MaxRequestBodyBytes`).
 pub const BYTES_MAX: usize = 3 * 1024 * 1024;
 
-/// How much of a body that nobody wants is taken in (as Go does), and for how long.
+/// How much of an unneeded request body is drained (as Go does), and for how long.
 const DRAINED_MAX: usize = 256 * 1024;
 const DRAINED_WITHIN: Duration = Duration::from_secs(1);
 
@@ -60,7 +60,7 @@ where
     Ok(all.map_or(first, BytesMut::freeze))
 }
 
-/// Takes in what a client still sends of a body that nobody wants, within bounds.
+/// Reads and discards the rest of an unneeded request body, within those limits.
 pub async fn drain<B>(body: &mut B)
 where
     B: http_body::Body<Data = Bytes> + Unpin,
@@ -85,7 +85,7 @@ pub fn full(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).boxed_unsync()
 }
 
-/// A body that goes on for as long as the stream does.
+/// Builds a streaming response body.
 #[must_use]
 pub fn stream(stream: impl Stream<Item = Bytes> + Send + 'static) -> Body {
     use futures::StreamExt as _;

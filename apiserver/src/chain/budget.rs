@@ -11,12 +11,12 @@ use crate::fault::{Result, Status};
 
 /// Bytes of large bodies at once: thirty-two of the largest. What is made of them is several times as much.
 const ALL: usize = 32 * super::body::BYTES_MAX;
-/// Bodies up to so many bytes do not count: whoever sends large ones does not keep others from writing.
+/// Bodies up to this many bytes are not counted, so that clients with large bodies cannot block other writes.
 const FREE: usize = 64 * 1024;
 /// When a client may try again, in seconds.
 const RETRY: u32 = 1;
 
-/// See the module. Cheap to clone.
+/// A shared memory budget in bytes. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Budget(Arc<AtomicUsize>);
 
@@ -47,14 +47,15 @@ impl Held {
         self.grow_if(bytes, |others| others.saturating_add(bytes) <= ALL)
     }
 
-    /// The same for what is only kept to save work, which may use half of the budget. Returns whether there was room.
+    /// Reserves memory for data that is kept only to save work, which may use half of the budget. Returns whether it
+    /// fit.
     pub(crate) fn grow_optional(&mut self, bytes: usize) -> bool {
         let fits = |others: usize| others.saturating_add(bytes) <= ALL / 2;
         self.grow_if(bytes, fits).is_ok()
     }
 
-    /// The same for what may be larger than the whole budget and still has to succeed some time: it may exceed the
-    /// budget while all others together hold at most half, so only one does at a time.
+    /// Reserves memory for work that must eventually succeed even if it is larger than the whole budget. It may exceed
+    /// the budget while all others together hold at most half, so only one does at a time.
     pub(crate) fn grow_required(&mut self, bytes: usize) -> Result<()> {
         self.grow_if(bytes, |others| {
             others <= ALL / 2 || others.saturating_add(bytes) <= ALL

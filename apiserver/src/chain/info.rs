@@ -7,14 +7,14 @@ use http::Method;
 pub struct Info {
     /// Whether the path names a resource; if not, only `path` and `verb` are set.
     pub is_resource: bool,
-    /// The whole path.
+    /// The full URL path.
     pub path: String,
     /// `get`, `list`, `watch`, `create`, `update`, `patch`, `delete`, `deletecollection`, `proxy`; for
     /// paths that name no resource the method in lower case.
     pub verb: &'static str,
     /// The group, empty for the core group.
     pub group: String,
-    /// The version.
+    /// The API version.
     pub version: String,
     /// The namespace, empty for all and for what lies in none.
     pub namespace: String,
@@ -33,7 +33,7 @@ pub struct Info {
 /// What a collection's query has to say of its verb.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Asked<'a> {
-    /// `?watch=`.
+    /// Whether the query has `watch=true`.
     pub is_watch: bool,
     /// The name that a field selector asks for (`metadata.name=x`), if it does.
     pub name: Option<&'a str>,

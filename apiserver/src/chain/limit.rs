@@ -10,15 +10,15 @@ use crate::authn::User;
 use crate::flags::Flags;
 use crate::serve::Body;
 
-/// Who is let in even then, so that a server that is overrun can be looked after.
+/// The group that is exempt from the limits, so that an overloaded server can still be administered.
 const SUPERUSERS: &str = "system:masters";
 
-/// See the module.
+/// The limits on read-only and mutating requests in flight.
 #[derive(Debug)]
 pub struct Limits {
     /// Requests that only read; nothing if any number may.
     reading: Option<Semaphore>,
-    /// The others.
+    /// Permits for mutating requests.
     writing: Option<Semaphore>,
 }
 
@@ -41,7 +41,7 @@ impl Limits {
     /// A place for a request, which it holds while it is answered; nothing where it needs none.
     ///
     /// # Errors
-    /// There is none.
+    /// The limit is reached.
     pub fn enter(&self, method: &Method, user: &User) -> Result<Option<SemaphorePermit<'_>>, Full> {
         let is_reading = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
         let places = if is_reading {

@@ -37,7 +37,7 @@ impl Encoding {
 /// What an answer is turned into (`as=` in `Accept`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// The object itself.
+    /// The object itself, not converted to a Table or metadata.
     Plain,
     /// `Table` of `meta.k8s.io` in this version.
     Table(&'static str),
@@ -58,7 +58,7 @@ pub struct Accepted {
 struct Clause<'a> {
     media: &'a str,
     parameters: Vec<(&'a str, &'a str)>,
-    /// In thousandths.
+    /// The `q` parameter, in thousandths.
     quality: u32,
 }
 
@@ -94,7 +94,7 @@ fn clauses(header: &str) -> Vec<Clause<'_>> {
 
 /// What is chosen of an `Accept` header (several are one, joined by commas); nothing if nothing fits.
 ///
-/// `protobuf` tells whether the kind has a protobuf form, `tables` whether the answer can be a table.
+/// `protobuf` is whether the kind has a protobuf encoding, and `tables` whether the response can be a Table.
 #[must_use]
 pub fn accept(header: &str, protobuf: bool, transforms: bool) -> Option<Accepted> {
     let header = if header.trim().is_empty() {

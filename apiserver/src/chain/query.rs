@@ -68,7 +68,7 @@ impl Query {
         }
     }
 
-    /// A number.
+    /// Parses a parameter as an integer, if it is present.
     ///
     /// # Errors
     /// It is none: Go's words for it.

@@ -17,7 +17,7 @@ const WITHIN: Duration = Duration::from_secs(30);
 pub struct Kubelets {
     /// Shows this server's certificate; checks theirs if there is an authority.
     checked: tls::Client,
-    /// The same, and takes everybody's.
+    /// A TLS client that does not verify the server's certificate.
     unchecked: tls::Client,
     /// Shows nothing and takes everybody's.
     plain: tls::Client,
@@ -25,7 +25,7 @@ pub struct Kubelets {
     pub(super) preferred: Vec<String>,
 }
 
-/// A connection.
+/// A byte stream to a backend, plain or TLS.
 pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
@@ -55,7 +55,7 @@ impl Kubelets {
         })
     }
 
-    /// Connects; what goes wrong is told in Go's words.
+    /// Connects to a backend. Error messages match Go's.
     pub(super) async fn dial(&self, place: &Place) -> Result<Box<dyn Io>, String> {
         let socket = socket(&place.host, place.port).await?;
         let client = match place.secured {
@@ -76,7 +76,7 @@ pub(crate) fn authority(host: &str, port: u16) -> String {
     }
 }
 
-/// Connects without TLS; what goes wrong is told in Go's words.
+/// Opens a TCP connection. Error messages match Go's.
 pub(crate) async fn socket(host: &str, port: u16) -> Result<TcpStream, String> {
     let shown = format!("dial tcp {}", authority(host, port));
     let socket = match tokio::time::timeout(WITHIN, TcpStream::connect((host, port))).await {

@@ -156,7 +156,7 @@ pub(super) fn split(path: &str, is_namespaced: bool) -> (&str, &str) {
     path.split_at(end)
 }
 
-/// Who was asked for what, for whoever answers.
+/// Adds the `X-Forwarded-*` headers that describe the original request.
 fn forwarded(parts: &mut Parts, prepend: &str, rest: &str, own: &str) {
     let peer = parts.extensions.get::<Peer>().and_then(|peer| peer.address);
     let before = parts.headers.get("x-forwarded-for");

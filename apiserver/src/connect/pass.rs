@@ -23,7 +23,7 @@ use crate::serve::Body;
 
 /// Where a request goes.
 pub(crate) struct Way {
-    /// The connection.
+    /// The established connection to the backend.
     pub(crate) io: Box<dyn Io>,
     /// Host and port of the server, for the header `Host`.
     pub(crate) authority: String,

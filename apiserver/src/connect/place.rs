@@ -15,17 +15,17 @@ use crate::fault::{Result, Status};
 /// Whose certificate is expected at the other end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Secured {
-    /// Nobody's: no TLS.
+    /// No TLS.
     Plain,
     /// A kubelet's, which sees this server's.
     Kubelet,
     /// A kubelet's, whose own is not checked.
     Unchecked,
-    /// Anybody's.
+    /// TLS without verifying the certificate.
     Anybody,
 }
 
-/// See the module.
+/// The backend that a request is proxied to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) secured: Secured,
@@ -100,7 +100,7 @@ impl Place {
         }
     }
 
-    /// `http` or `https`.
+    /// Returns the URL scheme, `http` or `https`.
     pub(super) fn scheme(&self) -> &'static str {
         match self.secured {
             Secured::Plain => "http",
@@ -303,7 +303,8 @@ fn turned(items: &[Value]) -> impl Iterator<Item = &Value> {
     items[first..].iter().chain(&items[..first])
 }
 
-/// Whether an address is that of the pod that it says, so that nobody is made to ask others by endpoints.
+/// Returns whether an endpoint address belongs to the pod it names, so that forged endpoints cannot direct the proxy to
+/// other hosts.
 fn is_of_pod(cache: &Cache, address: &Value, ip: &str) -> bool {
     let target = &address["targetRef"];
     let text = |key: &str| target[key].as_str().unwrap_or_default();

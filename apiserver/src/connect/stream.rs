@@ -29,7 +29,7 @@ pub(super) async fn open(
     tunnel(kubelets, place, parts).await
 }
 
-/// A tunnel to whoever takes the upgrade; else their answer.
+/// Opens a tunnel if the backend accepts the upgrade, and otherwise returns its response.
 ///
 /// # Errors
 /// They cannot be reached.

@@ -165,7 +165,7 @@ fn serve(server: &Server, state: &mut State, judged: &[Judged]) {
 }
 
 impl Made {
-    /// Makes endpoints of a definition, and tells the cache what its objects look like.
+    /// Builds the served resources of a CRD, and sets the shape of its objects in the cache.
     fn of(server: &Server, definition: &Arc<Value>) -> Self {
         let endpoints = endpoints(server, definition).unwrap_or_else(|error| {
             let name = object::name(definition);

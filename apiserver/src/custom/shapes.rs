@@ -18,7 +18,7 @@ pub struct Shapes {
 }
 
 impl Shapes {
-    /// Of a definition.
+    /// Compiles the schemas of a CRD's versions.
     ///
     /// # Errors
     /// A schema nests too deeply.

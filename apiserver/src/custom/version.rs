@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Shapes;
 
-/// See the module.
+/// The CRD-specific part of a served resource.
 #[derive(Debug)]
 pub struct Custom {
     /// How its objects are read.
@@ -17,7 +17,7 @@ pub struct Custom {
     pub id: TypeId,
     /// What their values have to be.
     pub validator: Validator,
-    /// The definition.
+    /// The CRD that defines it.
     pub definition: Arc<Value>,
     /// This version within the definition.
     pub declared: Value,
@@ -25,7 +25,7 @@ pub struct Custom {
     pub list_kind: String,
     /// Where they keep how many replicas there shall be.
     pub scale: Option<ScalePaths>,
-    /// What is stored.
+    /// The pruning and defaulting rules of the CRD's versions.
     pub shapes: Arc<Shapes>,
     /// Objects of this version look as those that are stored, but for `apiVersion`.
     is_stored_form: bool,

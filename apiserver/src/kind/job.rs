@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 /// Labels of a job's pods that name the job; the first is the older form.
 const NAMES: [&str; 2] = ["job-name", "batch.kubernetes.io/job-name"];
-/// Labels of a job's pods that tell its uid; the second is what it selects by.
+/// The labels that hold a Job's UID on its pods. The Job selects by the second.
 const UIDS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
 
 /// Makes the selector of a new job, and the labels of its pods that it selects, unless the client wants to

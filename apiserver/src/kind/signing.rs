@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::authn::User;
 
-/// Conditions that approvers set, and nobody else.
+/// The conditions that only approvers may set.
 const APPROVALS: [&str; 2] = ["Approved", "Denied"];
 
 /// Writes into a new request who asks.

@@ -10,7 +10,7 @@ use prometheus::{
 use super::{Register, SECONDS};
 use crate::chain::info::Info;
 
-/// What all figures of requests are told apart by.
+/// The labels of the request metrics.
 const LABELS: [&str; 8] = [
     "component",
     "dry_run",
@@ -21,7 +21,7 @@ const LABELS: [&str; 8] = [
     "verb",
     "version",
 ];
-/// The same without `dry_run`.
+/// The labels of the long-running request metric, which has no `dry_run`.
 const LONG_LABELS: [&str; 7] = [
     "component",
     "group",
@@ -34,7 +34,7 @@ const LONG_LABELS: [&str; 7] = [
 
 const COMPONENT: &str = "apiserver";
 
-/// See the module.
+/// The request counters, gauges and latency histogram.
 #[derive(Debug)]
 pub struct Requests {
     count: IntCounterVec,
@@ -45,7 +45,7 @@ pub struct Requests {
     watched: IntCounterVec,
 }
 
-/// What a request is, for the figures.
+/// The metric labels of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Asked {
     verb: &'static str,
@@ -55,7 +55,7 @@ pub struct Asked {
     resource: String,
     subresource: String,
     is_dry: bool,
-    /// It goes on after its answer has begun: its time is none of an answer.
+    /// Whether the request is long-running, so that its duration is not recorded as latency.
     is_long: bool,
 }
 
@@ -81,7 +81,8 @@ impl Asked {
         }
     }
 
-    /// Of a path that names none. Only paths that are known are told apart, or anybody could make figures.
+    /// Returns the labels of a non-resource request. Only known paths get their own label, or any client could create
+    /// unbounded series.
     #[must_use]
     pub fn path(info: &Info) -> Self {
         let first = info.path.split('/').find(|step| !step.is_empty());
@@ -239,7 +240,7 @@ impl Requests {
         }
     }
 
-    /// A request that goes on, for as long as this is kept.
+    /// Counts a long-running request for as long as the returned guard is held.
     #[must_use]
     pub fn running(&self, asked: &Asked) -> Running {
         Running::new(self.long.with_label_values(&asked.long_labels()))

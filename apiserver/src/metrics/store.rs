@@ -33,7 +33,7 @@ impl Operation {
     }
 }
 
-/// See the module.
+/// The counters and latency histogram of etcd requests.
 #[derive(Debug)]
 pub struct Timings {
     seconds: HistogramVec,

@@ -19,9 +19,9 @@ use crate::verb::{create, decode, delete, store, update};
 pub struct Gvr<'a> {
     /// Empty for the core group.
     pub group: &'a str,
-    /// Such as `v1`.
+    /// The API version, such as `v1`.
     pub version: &'a str,
-    /// Such as `pods`.
+    /// The plural resource, such as `pods`.
     pub plural: &'a str,
 }
 

@@ -46,7 +46,7 @@ pub(super) fn info(parts: &Parts, query: &Query) -> Info {
     Info::read(&parts.method, parts.uri.path(), asked)
 }
 
-/// Whether a request goes on for as long as its client likes.
+/// Returns whether a request is long-running, and so exempt from the timeout.
 pub(super) fn is_long(info: &Info) -> bool {
     matches!(info.verb, "watch" | "proxy")
         || matches!(
@@ -67,7 +67,7 @@ fn is_step(name: &str) -> bool {
     !matches!(name, "." | "..") && !name.contains(['/', '%'])
 }
 
-/// The form in which a refusal is told.
+/// Returns the encoding for an error response.
 pub(super) fn error_encoding(parts: &Parts) -> Encoding {
     let accepted = media::accept(&joined(&parts.headers, ACCEPT), true, true);
     accepted.map_or(Encoding::Json, |accepted| accepted.encoding)

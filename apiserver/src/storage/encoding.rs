@@ -82,10 +82,11 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
     decode_with(bytes, |kind| stored::is_builtin(&kind.group, &kind.kind))
 }
 
-/// The same for a key in a folder (see [`keys::folder`]), which decides whether the object is of a built-in kind.
+/// Decodes a stored value under a resource prefix (see [`keys::folder`]), which decides whether the object is of a
+/// built-in kind.
 ///
 /// # Errors
-/// As [`decode`], or the object is not of the folder's kind. The message names the key.
+/// As [`decode`], or the object is not of the resource's kind. The message names the key.
 pub fn decode_stored(folder: &str, stored: &Stored) -> Result<Value, String> {
     decode_in(folder, &stored.value).map_err(|error| {
         let key = String::from_utf8_lossy(&stored.key);

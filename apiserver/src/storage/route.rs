@@ -13,7 +13,7 @@ use tower::util::BoxCloneSyncService;
 
 use super::{Lost, Route};
 
-/// Pings, so that a store that is gone without a word is found out.
+/// The interval of HTTP/2 keepalive pings, which detect a store that vanished without closing the connection.
 const PING_EVERY: Duration = Duration::from_secs(30);
 const PING_ANSWER: Duration = Duration::from_secs(10);
 /// The time limit for connecting to one server, including the TLS handshake.

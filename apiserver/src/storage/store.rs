@@ -55,7 +55,7 @@ impl std::fmt::Debug for Store {
 /// What goes wrong between the API server and its store.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
-    /// The revision asked for is gone.
+    /// The requested revision has been compacted.
     #[error("etcdserver: mvcc: required revision has been compacted")]
     Compacted,
     /// The revision asked for is not there yet.
@@ -67,7 +67,7 @@ pub enum StoreError {
     /// It cannot be reached, or does not answer in time.
     #[error("{0}")]
     Unavailable(String),
-    /// Anything else.
+    /// Any other error.
     #[error("{0}")]
     Other(String),
 }
@@ -87,10 +87,10 @@ impl From<tonic::Status> for StoreError {
     }
 }
 
-/// A key's value.
+/// A stored key with its value and revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stored {
-    /// The whole key.
+    /// The full key, including the prefix.
     pub key: Bytes,
     /// The object as it was encoded.
     pub value: Bytes,
@@ -103,7 +103,7 @@ pub struct Stored {
 /// Some keys in order.
 #[derive(Clone, Debug)]
 pub struct Page {
-    /// The keys.
+    /// The key-value pairs of this page.
     pub items: Vec<Stored>,
     /// The revision that the answer is of.
     pub revision: i64,
@@ -135,7 +135,7 @@ impl Store {
         }
     }
 
-    /// The same, with its calls measured.
+    /// Returns a client that records metrics of its requests.
     #[must_use]
     pub fn measured(route: Route, timings: Arc<Timings>) -> Self {
         Self {
@@ -187,7 +187,7 @@ impl Store {
     /// At most `limit` (0 for all) keys from `start` to before `end`, as of `revision` (0 for now).
     ///
     /// # Errors
-    /// The revision is gone or not there yet; the store cannot be read.
+    /// The revision is compacted or in the future, or the store cannot be read.
     pub async fn list(
         &self,
         start: &[u8],
@@ -205,7 +205,7 @@ impl Store {
         self.timed(Operation::List, start, page).await
     }
 
-    /// The same without the values.
+    /// Like [`Store::list`], but without the values.
     pub(crate) async fn list_keys(
         &self,
         start: &[u8],

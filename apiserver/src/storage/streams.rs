@@ -17,21 +17,21 @@ const REQUESTS_MAX: usize = 16;
 pub enum Change {
     /// It has this value now.
     Put(Stored),
-    /// It is gone, since that revision.
+    /// The key was deleted.
     Delete {
-        /// The whole key.
+        /// The full key, including the prefix.
         key: Bytes,
-        /// When.
+        /// The revision of the deletion.
         revision: i64,
     },
 }
 
-/// What a stream tells.
+/// One response of a watch stream.
 #[derive(Clone, Debug)]
 pub struct Told {
     /// The changes, in the order of their revisions.
     pub changes: Vec<Change>,
-    /// All changes up to this revision have been told.
+    /// All changes up to this revision have been delivered.
     pub revision: i64,
 }
 
@@ -46,7 +46,7 @@ pub struct Watching {
 pub struct Nudge(mpsc::Sender<WatchRequest>);
 
 impl Nudge {
-    /// Has the store tell its revision on the stream. More questions than it can take are one.
+    /// Requests a progress notification on the stream. Requests beyond the queue's capacity are coalesced.
     pub fn ask(&self) {
         let request = RequestUnion::ProgressRequest(WatchProgressRequest {});
         let _ = self.0.try_send(WatchRequest {
@@ -96,10 +96,10 @@ impl Watching {
         Nudge(self.requests.clone())
     }
 
-    /// What it tells next.
+    /// Returns the next batch of changes.
     ///
     /// # Errors
-    /// The stream has ended: the revision it was to begin at is gone, or the store.
+    /// The stream has ended: its start revision was compacted, or the store is unavailable.
     pub async fn next(&mut self) -> Result<Told, StoreError> {
         loop {
             let answer = self.answers.message().await?;
@@ -130,7 +130,7 @@ impl Watching {
 }
 
 impl Change {
-    /// When.
+    /// Returns the revision of the change.
     #[must_use]
     pub fn revision(&self) -> i64 {
         match self {

@@ -7,7 +7,7 @@ use crate::authn::SERVICE_ACCOUNT_PREFIX;
 /// An object that a token names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Named {
-    /// The name.
+    /// The object's name.
     pub name: String,
     /// The UID; may be empty for the node of a pod.
     pub uid: String,
@@ -16,21 +16,21 @@ pub struct Named {
 /// What a token is bound to besides the service account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Bound {
-    /// Nothing.
+    /// The token is not bound to an object.
     #[default]
     None,
     /// A pod, and the node it runs on if that is known.
     Pod(Named, Option<Named>),
-    /// A secret.
+    /// Bound to a Secret.
     Secret(Named),
-    /// A node.
+    /// Bound to a node.
     Node(Named),
 }
 
 /// The claims of a token. Times are seconds since 1970.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Claims {
-    /// Who issued it.
+    /// The issuer (`iss`).
     pub issuer: String,
     /// For whom it is.
     pub audiences: Vec<String>,
@@ -44,7 +44,7 @@ pub struct Claims {
     pub id: String,
     /// The namespace of the service account and what it is bound to.
     pub namespace: String,
-    /// The service account.
+    /// The service account that the token authenticates.
     pub account: Named,
     /// What it is bound to.
     pub bound: Bound,
@@ -55,7 +55,7 @@ pub struct Claims {
 }
 
 impl Claims {
-    /// The user's name.
+    /// Returns the subject (`sub`), which is the service account's user name.
     #[must_use]
     pub fn subject(&self) -> String {
         let (namespace, name) = (&self.namespace, &self.account.name);
@@ -109,7 +109,7 @@ impl Claims {
         claims
     }
 
-    /// Reads claims.
+    /// Parses the claims from a token's JSON payload.
     ///
     /// # Errors
     /// A claim has a value of the wrong kind.

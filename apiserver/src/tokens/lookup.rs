@@ -7,7 +7,7 @@ use serde_json::Value;
 /// An object that a token may be bound to, as far as tokens need it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Referent {
-    /// The UID.
+    /// The object's UID.
     pub uid: String,
     /// When it was or will be deleted, if it is to be.
     pub deletion: Option<SystemTime>,
@@ -39,12 +39,12 @@ impl Referent {
 /// Finds what tokens are bound to. Answers may lag behind, but should not for long: a token outlives
 /// its pod by as much.
 pub trait Lookup: Send + Sync {
-    /// A service account.
+    /// Looks up a service account.
     fn service_account(&self, namespace: &str, name: &str) -> Option<Referent>;
-    /// A pod.
+    /// Looks up a pod.
     fn pod(&self, namespace: &str, name: &str) -> Option<Referent>;
-    /// A secret.
+    /// Looks up a Secret.
     fn secret(&self, namespace: &str, name: &str) -> Option<Referent>;
-    /// A node.
+    /// Looks up a node.
     fn node(&self, name: &str) -> Option<Referent>;
 }

@@ -23,7 +23,7 @@ const EXTENDABLE: i64 = 3607;
 const EXTENDED: i64 = 365 * 24 * 3600;
 const GROUP: &str = "authentication.k8s.io";
 
-/// Issues tokens.
+/// Issues and signs service account tokens.
 #[derive(Clone)]
 pub struct Issuer {
     /// What this server is called (the first `--service-account-issuer`).
@@ -57,22 +57,22 @@ pub enum RequestError {
     /// A 422 on the TokenRequest: the field, the bad value as JSON, and what is wrong with it.
     #[error("{field}: Invalid value: {value}: {why}")]
     Invalid {
-        /// The field.
+        /// The path of the invalid field.
         field: &'static str,
-        /// The value.
+        /// The rejected value.
         value: Value,
-        /// What is wrong.
+        /// Why the value is invalid.
         why: &'static str,
     },
-    /// A 400.
+    /// The request is malformed (HTTP 400).
     #[error("{0}")]
     BadRequest(String),
-    /// A 404.
+    /// A referenced object does not exist (HTTP 404).
     #[error("{resource} {} not found", quoted(.name))]
     NotFound {
         /// The resource, of the core group.
         resource: &'static str,
-        /// The name.
+        /// The object's name.
         name: String,
     },
     /// A 409 on a kind (upstream has the kind where the resource belongs) and name.
@@ -80,12 +80,12 @@ pub enum RequestError {
     Conflict {
         /// The kind, with its group.
         kind: String,
-        /// The name.
+        /// The object's name.
         name: String,
-        /// Why.
+        /// The cause of the conflict.
         why: String,
     },
-    /// A 500.
+    /// Signing the token failed (HTTP 500).
     #[error(transparent)]
     Token(#[from] TokenError),
 }
@@ -95,7 +95,7 @@ impl Issuer {
     /// twice: a random UUID.
     ///
     /// # Errors
-    /// See [`RequestError`].
+    /// [`RequestError`] says why no token was issued.
     pub fn issue(
         &self,
         namespace: &str,

@@ -45,7 +45,7 @@ impl Verifier {
     /// it is of another issuer or no such token at all.
     ///
     /// # Errors
-    /// [`TokenError::Invalid`]: it does not count; in upstream's words.
+    /// [`TokenError::Invalid`] if the token is rejected. The messages match Kubernetes.
     pub fn verify(
         &self,
         token: &str,

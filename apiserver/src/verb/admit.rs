@@ -42,7 +42,7 @@ impl Lookup for Look<'_> {
     }
 }
 
-/// What is admitted.
+/// The admission chain, bound to one request.
 pub struct Admission<'a> {
     cache: &'a Cache,
     call: &'a Call,
@@ -119,7 +119,7 @@ impl<'a> Admission<'a> {
     /// Judges a deletion of what is there.
     ///
     /// # Errors
-    /// It is refused.
+    /// An admission plugin rejects the request.
     pub fn delete(&self, name: &str, old: &Value) -> Result<()> {
         let chain = &self.call.shared.admission;
         self.with(name, Some(old), |request, look| chain.delete(request, look))
@@ -128,7 +128,7 @@ impl<'a> Admission<'a> {
     /// Changes an object before the rules of its kind do.
     ///
     /// # Errors
-    /// It is refused.
+    /// An admission plugin rejects the request.
     pub fn admit(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
         let name = crate::object::name(object).to_owned();
         let chain = &self.call.shared.admission;
@@ -140,7 +140,7 @@ impl<'a> Admission<'a> {
     /// Judges what is created on an object that the path names, a token for example.
     ///
     /// # Errors
-    /// It is refused.
+    /// An admission plugin rejects the request.
     pub async fn admit_part(&self, object: &mut Value) -> Result<()> {
         let mut admitted = object.clone();
         if self.part(&mut admitted).is_ok() {
@@ -163,7 +163,7 @@ impl<'a> Admission<'a> {
     /// Judges an object after the rules of its kind have; nothing of one that is deleted.
     ///
     /// # Errors
-    /// It is refused.
+    /// An admission plugin rejects the request.
     pub fn validate(&self, object: Option<&Value>, old: Option<&Value>) -> Result<()> {
         let name = object
             .or(old)

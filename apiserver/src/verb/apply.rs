@@ -15,7 +15,7 @@ use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
 
-/// The media type.
+/// The content type of a server-side apply patch.
 pub const YAML: &str = "application/apply-patch+yaml";
 
 /// How often it is tried to change an object that comes and goes meanwhile.

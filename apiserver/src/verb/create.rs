@@ -57,10 +57,10 @@ pub async fn insert(cache: &Cache, call: &Call, mut object: Value) -> Result<Val
     tracked(cache, call, object).await
 }
 
-/// The same, of an object whose owners are known.
+/// Admits, validates and stores an object whose `managedFields` are already set.
 ///
 /// # Errors
-/// It is refused, or is there already.
+/// An admission or validation failure, or `AlreadyExists`.
 pub async fn tracked(cache: &Cache, call: &Call, mut object: Value) -> Result<Value> {
     let endpoint = &call.endpoint;
     match_namespace(call, &mut object)?;

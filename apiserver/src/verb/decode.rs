@@ -57,8 +57,8 @@ pub fn encoding(call: &Call) -> Result<Encoding> {
 /// The object of a body: canonical, with `apiVersion` and `kind`.
 ///
 /// # Errors
-/// It is none, or of another kind than `expected`; fields that it cannot have are refused or told, as the
-/// request says.
+/// The body is not an object, or is of another kind than `expected`. Unknown fields are an error or a warning, as
+/// `fieldValidation` selects.
 pub fn object(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let encoding = encoding(call)?;
     let kind = kind_of(encoding, bytes).map_err(|error| refuse(expected, &error))?;
@@ -106,7 +106,7 @@ pub fn object(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Val
     Ok(value)
 }
 
-/// Sets what nobody has set.
+/// Fills in default values.
 ///
 /// # Errors
 /// None that a tree that has just been read could give.
@@ -147,10 +147,10 @@ pub fn name(object: &mut Value, kind: &Gvk) {
     }
 }
 
-/// Refuses fields that are none, or tells of them.
+/// Rejects, warns of or ignores unknown and duplicate fields, as `fieldValidation` selects.
 ///
 /// # Errors
-/// They are refused.
+/// There are such fields and `fieldValidation` is `Strict`.
 pub fn tell(call: &Call, expected: &Expected<'_>, problems: Vec<String>) -> Result<()> {
     if problems.is_empty() {
         return Ok(());
@@ -210,7 +210,7 @@ fn protobuf(schema: &Schema, id: TypeId, bytes: &[u8]) -> std::result::Result<Re
 /// Options in a body, which may say to be of any group's version.
 ///
 /// # Errors
-/// They are none.
+/// The body is not a valid options object.
 pub fn options(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let (schema, id) = expected.schema;
     let read = match encoding(call)? {

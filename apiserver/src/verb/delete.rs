@@ -71,7 +71,7 @@ pub async fn remove(
     .await
 }
 
-/// The same, of an object whose end admission has judged already.
+/// Deletes an object whose deletion has already passed admission.
 ///
 /// # Errors
 /// It is not there, or not the one that is meant.

@@ -8,21 +8,21 @@ use crate::object;
 
 /// Dependents stay and lose their owner.
 pub const ORPHAN: &str = "orphan";
-/// Dependents go first.
+/// The finalizer of foreground deletion: dependents are deleted first.
 pub const FOREGROUND: &str = "foregroundDeletion";
 
 /// What becomes of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Propagation {
-    /// They stay.
+    /// Dependents are kept.
     Orphan,
-    /// They go later.
+    /// Dependents are deleted afterwards by the garbage collector.
     Background,
-    /// They go first.
+    /// Dependents are deleted before the owner.
     Foreground,
 }
 
-/// `DeleteOptions`, checked.
+/// Validated `DeleteOptions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// How long the object may take, in seconds.
@@ -35,14 +35,14 @@ pub struct Options {
     pub uid: Option<String>,
     /// The object has to have this resource version.
     pub revision: Option<String>,
-    /// Nothing is stored.
+    /// Whether this is a dry run.
     pub is_dry: bool,
 }
 
 /// How objects of a kind go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Manners {
-    /// Whether the kind knows of grace, and how long this object gets if nobody says it.
+    /// The object's default grace period in seconds, or `None` if its kind has no graceful deletion.
     pub grace: Option<i64>,
     /// Whether the kind has dependents; events have none.
     pub is_collected: bool,
@@ -51,7 +51,7 @@ pub struct Manners {
 /// What is to be done.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// It goes now.
+    /// Remove the object now.
     Delete,
     /// It is written with its marks; and goes right after that if `then_delete`.
     Mark {
@@ -64,7 +64,7 @@ pub enum Step {
     Pending,
 }
 
-/// A condition of the options that the object does not meet; upstream's words.
+/// A precondition of the options that the object does not meet. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unmet {
     /// Another object of the same name.
@@ -74,17 +74,17 @@ pub enum Unmet {
     Uid {
         /// What was asked for.
         asked: String,
-        /// What is there.
+        /// The stored object's UID.
         found: String,
     },
-    /// It has changed.
+    /// The resource version differs.
     #[error(
         "the ResourceVersion in the precondition ({asked}) does not match the ResourceVersion in record ({found}). The object might have been modified"
     )]
     Revision {
         /// What was asked for.
         asked: String,
-        /// What is there.
+        /// The stored object's resource version.
         found: String,
     },
 }
@@ -92,7 +92,7 @@ pub enum Unmet {
 /// Sees whether an object is the one that is meant.
 ///
 /// # Errors
-/// It is not.
+/// A UID or resource version precondition is not met.
 pub fn check(current: &Value, options: &Options) -> Result<(), Unmet> {
     let found = object::text(current, "uid");
     if let Some(asked) = options.uid.as_ref().filter(|asked| *asked != found) {
@@ -197,7 +197,7 @@ pub fn time(at: Timestamp) -> String {
     at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// A new generation, where the object counts them: whoever looks after it shall see that it goes.
+/// Increments the generation, if the object has one, so that its controller notices the deletion.
 fn bump(object: &mut Value) {
     let generation = object["metadata"]["generation"].as_i64().unwrap_or(0);
     if generation > 0 {

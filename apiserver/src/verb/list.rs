@@ -22,7 +22,7 @@ pub struct Listed {
     pub items: Vec<Arc<Entry>>,
     /// The revision that they are of.
     pub revision: i64,
-    /// Where the list goes on; empty if it is whole.
+    /// The continue token; empty if the list is complete.
     pub next: String,
     /// How many are missing, where that is known.
     pub remaining: Option<usize>,
@@ -106,7 +106,7 @@ impl Selector {
     }
 }
 
-/// Where a list goes on: upstream's token, so that it may be passed between servers.
+/// A continue token, in Kubernetes' format so that it works across API servers.
 #[derive(Debug, Serialize, Deserialize)]
 struct Token {
     v: String,
@@ -175,7 +175,7 @@ pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
 /// The objects of a collection.
 ///
 /// # Errors
-/// What the options ask for is gone, lies ahead, or is no option; the store cannot be reached.
+/// The options are invalid, the revision is compacted or in the future, or the store is unreachable.
 pub async fn list(
     cache: &Cache,
     call: &Call,

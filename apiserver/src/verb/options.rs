@@ -14,7 +14,7 @@ pub enum Version {
     Any,
     /// At least this revision.
     NotOlder(i64),
-    /// Just this revision.
+    /// Exactly this revision.
     Exact(i64),
 }
 
@@ -25,15 +25,15 @@ pub struct ListOptions {
     pub version: Version,
     /// The most items of one answer; 0 for all.
     pub limit: usize,
-    /// Where the list goes on.
+    /// The continue token.
     pub next: String,
-    /// `labelSelector`.
+    /// The `labelSelector` parameter.
     pub labels: String,
-    /// `fieldSelector`.
+    /// The `fieldSelector` parameter.
     pub fields: String,
     /// A watch wants bookmarks.
     pub bookmarks: bool,
-    /// A watch wants the objects there are first, and to be told when it has them all.
+    /// `sendInitialEvents`: the watch starts with the existing objects, followed by a bookmark.
     pub initial: Option<bool>,
     /// How long a watch lasts, in seconds.
     pub timeout: Option<u64>,

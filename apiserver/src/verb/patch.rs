@@ -20,9 +20,9 @@ use crate::serve::Body;
 /// How a body changes an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// RFC 6902.
+    /// JSON patch (RFC 6902).
     Json,
-    /// RFC 7396.
+    /// JSON merge patch (RFC 7396).
     Merge,
     /// Kubernetes' own, by the schema.
     Strategic,

@@ -30,10 +30,10 @@ pub fn is_review(group: &str, plural: &str) -> bool {
     }
 }
 
-/// Answers one.
+/// Evaluates a review and returns it with its status.
 ///
 /// # Errors
-/// It is none.
+/// The body is not a valid review.
 pub fn answer(call: &Call, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
         kind: call.endpoint.gvk(),

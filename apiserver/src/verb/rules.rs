@@ -24,7 +24,7 @@ use crate::object;
 /// Before an object is written for the first time.
 ///
 /// # Errors
-/// It is wrong.
+/// The object fails validation.
 pub fn prepare_create(call: &Call, object: &mut Value) -> Result<()> {
     grant(call, object, None)?;
     if let Some(custom) = &call.endpoint.custom {
@@ -84,14 +84,14 @@ fn label_namespace(namespace: &mut Value) {
     namespace["metadata"]["labels"]["kubernetes.io/metadata.name"] = name.into();
 }
 
-/// Tells what is odd about a built-in object.
+/// Adds Kubernetes' warnings about a built-in object to the response.
 fn warn(call: &Call, new: &Value, old: &Value) {
     warnings(subject(call), new, old)
         .into_iter()
         .for_each(|warning| call.warn(warning));
 }
 
-/// What is written.
+/// Describes the resource and subresource being written, for validation.
 fn subject(call: &Call) -> Subject<'_> {
     Subject {
         group: &call.endpoint.group,
@@ -130,7 +130,7 @@ fn refuse(call: &Call, object: &Value, errors: &[Error]) -> Result<()> {
     ))
 }
 
-/// Roles and bindings give only what whoever writes them has.
+/// Checks that a role or binding grants only permissions that its writer holds.
 fn grant(call: &Call, new: &Value, old: Option<&Value>) -> Result<()> {
     if &*call.endpoint.group != GROUP {
         return Ok(());
@@ -167,7 +167,7 @@ pub fn splits_status(call: &Call) -> bool {
     call.endpoint.subresource("status").is_some() && !is_node
 }
 
-/// Whether a kind counts its generations: what is asked for is told from what is.
+/// Returns whether a kind has a `metadata.generation`, which tracks changes to its desired state.
 fn counts_generations(call: &Call, object: &Value) -> bool {
     let uncounted = matches!(
         (&*call.endpoint.group, &*call.endpoint.kind),

@@ -14,8 +14,8 @@ use crate::fault::{Result, Status};
 use crate::kind::service;
 use crate::storage::{Current, Stored, encoding};
 
-/// How often a write is tried whose object changes under it, before the client is told to come again.
-/// Each time somebody else has got further.
+/// How many times a conflicting write is tried before the client gets a Conflict. Each conflict means that another
+/// writer made progress.
 const TRIES: usize = 64;
 
 /// An object of the store.
@@ -34,7 +34,7 @@ pub struct Found {
 pub enum Change {
     /// It gets this form.
     Write(Value),
-    /// It goes.
+    /// Delete the object.
     Delete,
     /// It stays as it is; the answer is this.
     Keep(Value),
@@ -45,7 +45,7 @@ pub enum Change {
 pub struct Written {
     /// The object with the resource version of the write; of a deletion, its last form.
     pub object: Value,
-    /// Whether it is gone.
+    /// Whether the object was deleted.
     pub is_deleted: bool,
     /// Whether it was not there before.
     pub is_created: bool,
@@ -132,7 +132,7 @@ pub async fn update(
     write(cache, call, rest, None, decide).await
 }
 
-/// The same for a write of a client's: the quotas of the namespace are charged for what it adds.
+/// Like [`update`], for a client's write: the namespace's ResourceQuotas are charged for what it adds.
 ///
 /// # Errors
 /// It exceeds a quota, too.

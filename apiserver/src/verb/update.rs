@@ -60,17 +60,17 @@ pub async fn update(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response
 /// What a new form of an object comes to.
 ///
 /// # Errors
-/// It is refused.
+/// Admission or validation rejects the update.
 pub fn change(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Result<Change> {
     baseline::align(call, found, &mut new)?;
     new = owners::written(call, Some(&found.object), new)?;
     tracked(cache, call, found, new)
 }
 
-/// The same, of an object whose owners are known.
+/// Admits and validates an update whose `managedFields` are already set.
 ///
 /// # Errors
-/// It is refused.
+/// Admission or validation rejects the update.
 pub fn tracked(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Result<Change> {
     let admission = Admission::new(cache, call, Operation::Update);
     baseline::align(call, found, &mut new)?;

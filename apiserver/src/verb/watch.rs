@@ -24,18 +24,18 @@ const BOOKMARKS_EVERY: Duration = Duration::from_secs(60);
 /// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
 const LASTS_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// What an event tells.
+/// The type of a watch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// The object is there, or has come to be meant.
     Added,
-    /// It has changed.
+    /// The object was modified.
     Modified,
-    /// It is gone, or not meant any more.
+    /// The object was deleted, or no longer matches the selector.
     Deleted,
     /// Nothing but how far the server is.
     Bookmark,
-    /// The watch ends.
+    /// The watch ends with an error.
     Error,
 }
 
@@ -60,28 +60,28 @@ pub enum Content<'a> {
     Object(&'a Entry),
     /// How far the server is, and whether the watcher has now seen all that was there.
     Bookmark {
-        /// The revision.
+        /// The revision that the bookmark reports.
         revision: i64,
         /// The end of the objects that were there at first.
         is_initial_end: bool,
     },
-    /// Why it ends.
+    /// The error that ends the watch.
     Fault(&'a Status),
 }
 
 /// Makes frames in the form that the client wants.
 pub trait Framer: Send + 'static {
-    /// One frame.
+    /// Encodes one event as a frame.
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes;
 }
 
-/// A watch under way.
+/// The state of an active watch.
 struct Watch<F> {
     cache: Arc<Cache>,
     selector: Selector,
     framer: F,
     cursor: Cursor,
-    /// Objects that were there at first and are still to be told.
+    /// Initial objects that have not been sent yet.
     initial: VecDeque<Arc<Entry>>,
     /// The bookmark at their end is still to come, of this revision.
     initial_end: Option<i64>,

@@ -30,7 +30,7 @@ pub(crate) struct KeepAlive {
 }
 
 impl KeepAlive {
-    /// Renews `id` from now on; without any answer for `patience` it counts as lost.
+    /// Starts renewing lease `id`. It counts as lost if no response arrives within `timeout`.
     pub(crate) fn new(client: Client, id: i64, patience: Duration) -> Self {
         let now = Instant::now();
         Self {
@@ -42,7 +42,7 @@ impl KeepAlive {
         }
     }
 
-    /// The next renewal; `None` when the lease is gone.
+    /// Returns the next renewal, or `None` once the lease has expired or been revoked.
     pub(crate) async fn next(&mut self) -> Result<Option<pb::LeaseKeepAliveResponse>, Status> {
         loop {
             sleep_until(self.due).await;
@@ -69,7 +69,7 @@ impl KeepAlive {
         }
     }
 
-    /// Returns once the lease is gone, or cannot be kept.
+    /// Returns once the lease has ended or can no longer be renewed.
     pub(crate) async fn lost(mut self) {
         while let Ok(Some(_)) = self.next().await {}
     }

@@ -6,7 +6,7 @@ use proto::{etcdserverpb as pb, v3electionpb as election, v3lockpb as lock};
 
 /// One RPC, with its request `Q` and reply `R`.
 pub(crate) struct Method<Q, R> {
-    /// `/package.Service/Method`.
+    /// The gRPC path, `/package.Service/Method`.
     pub(crate) path: &'static str,
     /// It changes nothing, or nothing a second time.
     pub(crate) repeatable: bool,

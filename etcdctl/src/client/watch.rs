@@ -11,8 +11,8 @@ use tonic::{Code, Status, Streaming};
 
 use super::{Client, method, status};
 
-/// Requests under way on one stream: the create request and a few progress requests; a full queue
-/// drops progress requests, which repeat what is asked already.
+/// The maximum of queued requests on one stream: the create request and a few progress requests. A full queue drops
+/// progress requests, which would be redundant.
 const REQUESTS_MAX: usize = 8;
 /// Pause before a broken stream is opened again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
@@ -38,7 +38,7 @@ impl Open {
     }
 }
 
-/// A watch.
+/// A watch that resumes after a lost connection.
 pub(crate) struct Watch {
     client: Client,
     create: pb::WatchCreateRequest,
@@ -154,7 +154,7 @@ pub(crate) fn reason(response: &pb::WatchResponse) -> String {
     status::text(&Status::failed_precondition(&response.cancel_reason))
 }
 
-/// A response that only tells how far the watch is.
+/// Returns whether a response is only a progress notification.
 pub(crate) fn is_progress(response: &pb::WatchResponse) -> bool {
     response.events.is_empty()
         && !response.canceled

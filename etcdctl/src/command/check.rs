@@ -88,7 +88,7 @@ fn delete(context: &mut Context<'_>, prefix: &[u8]) -> Result<i64, String> {
     }
 }
 
-/// Forgets the history.
+/// Compacts the key history.
 fn compact(context: &mut Context<'_>, revision: i64) -> Done {
     writeln!(context.io.stdout, "Compacting with revision {revision}")?;
     let request = pb::CompactionRequest {
@@ -115,7 +115,7 @@ fn defragment(context: &mut Context<'_>) -> Done {
     Ok(())
 }
 
-/// Tells of errors, each with its number.
+/// Prints each distinct error with its count.
 fn tell_errors(out: &mut dyn Write, statistics: &statistics::Statistics) -> Done {
     writeln!(out, "FAIL: too many errors")?;
     for (text, count) in &statistics.errors {

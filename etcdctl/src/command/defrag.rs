@@ -25,7 +25,7 @@ pub(super) const COMMAND: Command = Command {
     action: Action::Run(run),
 };
 
-/// `--cluster`.
+/// The `--cluster` flag, shared with the `endpoint` commands.
 pub(super) const CLUSTER: &[Flag] = &[Flag::switch(
     "cluster",
     "use all members of the cluster as endpoints, not only --endpoints",

@@ -186,7 +186,7 @@ pub(super) fn span(
     (Bytes::copy_from_slice(key), end.into())
 }
 
-/// `--consistency`.
+/// Returns whether `--consistency` selects a serializable read.
 pub(super) fn serializable(flags: &Parsed) -> Result<bool, Failure> {
     match flags.text("consistency") {
         b"s" => Ok(true),

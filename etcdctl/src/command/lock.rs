@@ -97,7 +97,7 @@ fn unlock(context: &mut Context<'_>, key: Bytes) -> Done {
     Ok(())
 }
 
-/// Prints the key that was won; `lost` is the error when it is gone already.
+/// Prints the acquired key. `lost` is the error to return if it no longer exists.
 pub(super) fn show(context: &mut Context<'_>, key: &Bytes, lost: &str) -> Done {
     let request = pb::RangeRequest {
         key: key.clone(),

@@ -15,7 +15,7 @@ use crate::command::prefix_end;
 /// Up to the end of all keys.
 const OPEN_END: &[u8] = &[0];
 
-/// A reply, with what people are told beside it.
+/// An auth response, with the message that the simple format prints for it.
 pub(crate) enum Reply<'a> {
     /// A change that was made: the line that says so.
     Done(Vec<u8>, Option<&'a pb::ResponseHeader>),
@@ -41,7 +41,7 @@ impl Reply<'_> {
     }
 }
 
-/// For people.
+/// Prints the response in the simple format.
 pub(super) fn simple(out: Out<'_>, reply: &Reply<'_>) -> io::Result<()> {
     match reply {
         Reply::Done(said, _) => {

@@ -13,7 +13,7 @@ use super::{Out, Printer, access, alarm_type, event_type, unsupported};
 use crate::exit::Done;
 
 pub(super) struct Fields {
-    /// Ids in hexadecimal.
+    /// Whether IDs are printed in hexadecimal.
     pub(super) hex: bool,
 }
 

@@ -111,7 +111,7 @@ pub(crate) fn array_or_null<T>(
     array(out, items, each)
 }
 
-/// `[…]`.
+/// Writes a JSON array.
 pub(crate) fn array<T>(
     out: Out<'_>,
     items: &[T],
@@ -127,7 +127,7 @@ pub(crate) fn array<T>(
     out.write_all(b"]")
 }
 
-/// Base64 in quotes.
+/// Writes bytes as a base64 JSON string.
 pub(crate) fn bytes(out: Out<'_>, value: &[u8]) -> io::Result<()> {
     write!(out, "\"{}\"", Base64Display::new(value, &STANDARD))
 }

@@ -11,7 +11,7 @@ use super::{Out, Printer, access, alarm_type, event_type};
 use crate::exit::Done;
 
 pub(super) struct Simple {
-    /// Bytes as `\x..`.
+    /// Whether bytes are printed as `\x..` escapes.
     pub(super) hex: bool,
     /// Keys are left out.
     pub(super) value_only: bool,

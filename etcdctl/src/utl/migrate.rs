@@ -71,7 +71,7 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     Err(Failure::new(exit::ERROR, said))
 }
 
-/// Reads `X.Y`.
+/// Parses a version of the form `X.Y`.
 fn parse(target: &str) -> Result<(u64, u64), String> {
     let shown = quote(target.as_bytes());
     let wrong = || format!("wrong target version format, expected \"X.Y\", got {shown}");

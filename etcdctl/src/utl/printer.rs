@@ -44,7 +44,7 @@ struct StatusJson<'a> {
     version: &'a str,
 }
 
-/// Prints a status.
+/// Prints a snapshot's status.
 pub(super) fn status(status: &Status, format: Format, out: &mut dyn Write) -> Done {
     match format {
         Format::Fields => {
@@ -96,7 +96,7 @@ struct HashJson {
     compact_revision: i64,
 }
 
-/// Prints a hash.
+/// Prints a key-value hash.
 pub(super) fn hash(hash: &HashKv, format: Format, out: &mut dyn Write) -> Done {
     let cells = [
         hash.hash.to_string(),

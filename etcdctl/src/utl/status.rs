@@ -58,7 +58,7 @@ pub(super) fn lock(path: &Path, timeout: Duration) -> Result<File, Failure> {
     lock_by(path, timeout, File::try_lock_shared)
 }
 
-/// The same lock, for nobody else.
+/// Takes the file lock exclusively.
 pub(super) fn lock_alone(path: &Path, timeout: Duration) -> Result<File, Failure> {
     lock_by(path, timeout, File::try_lock)
 }

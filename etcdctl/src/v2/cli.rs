@@ -15,32 +15,32 @@ use crate::exit::{Done, Failure};
 use crate::flag::lossy;
 use crate::io::Io;
 
-/// The release of etcdctl whose second API this is.
+/// The etcdctl release whose v2 commands are implemented here.
 pub(super) const VERSION: &str = "3.4.23";
 
 /// What a command does.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
-    /// Runs.
+    /// Runs this handler.
     Run(fn(&mut Session<'_>) -> Done),
-    /// Holds other commands.
+    /// A group of subcommands.
     Group(&'static [Command]),
-    /// `help [command]`.
+    /// The built-in `help [command]`.
     Help,
 }
 
 /// One command, and what is said about it.
 #[derive(Debug)]
 pub(super) struct Command {
-    /// What is typed.
+    /// The command's name on the command line.
     pub(super) name: &'static str,
     /// Its arguments, for the help.
     pub(super) usage: &'static str,
     /// One line for the help.
     pub(super) short: &'static str,
-    /// Its flags.
+    /// The command's own flags.
     pub(super) flags: &'static [Flag],
-    /// What it does.
+    /// What running the command does.
     pub(super) action: Action,
     /// Whether `--` among its arguments means something to it.
     pub(super) keeps_dashes: bool,
@@ -97,12 +97,12 @@ pub(super) static HELP: Command = Command {
 pub(super) struct Place {
     /// The group, or none for `etcdctl` itself.
     pub(super) group: Option<&'static Command>,
-    /// Without `help`.
+    /// The commands at this level, without `help`.
     pub(super) commands: &'static [Command],
 }
 
 impl Place {
-    /// `etcdctl member`.
+    /// Returns the full name, such as `etcdctl member`.
     pub(super) fn name(self) -> String {
         let group = self.group.map(|group| format!(" {}", group.name));
         format!("etcdctl{}", group.unwrap_or_default())
@@ -173,7 +173,7 @@ fn no_topic(io: &mut Io, name: &[u8]) -> Done {
     Err(Failure::Silent(NO_TOPIC))
 }
 
-/// Goes on below a group, whose only flag asks for help.
+/// Dispatches within a command group, whose only flag is `--help`.
 fn descend(session: &mut Session<'_>, place: Place, args: &[Vec<u8>]) -> Done {
     let mut flags = Set::new(vec![&flag::HELP]);
     let parsed = flags.parse(args);

@@ -34,7 +34,7 @@ mod wire;
 /// How many redirections are followed.
 const REDIRECTS_MAX: u32 = 10;
 
-/// Who logs in.
+/// The user name and password for basic authentication.
 #[derive(Clone, Debug)]
 pub(super) struct Login {
     pub(super) user: Vec<u8>,
@@ -246,7 +246,7 @@ fn server_error(url: &Url, status: StatusCode) -> Option<Error> {
     }))
 }
 
-/// The same in any order (Fisher and Yates), so that not all clients ask the same member first.
+/// Shuffles the endpoints (Fisher-Yates), so that clients do not all try the same member first.
 fn shuffled(mut urls: Vec<Url>) -> Vec<Url> {
     for at in (1..urls.len()).rev() {
         // Each state hashes by a key of its own.

@@ -24,7 +24,7 @@ pub(super) fn plain<T>(io: &mut Io, text: &str) -> Result<T, Failure> {
     Err(Failure::Silent(BAD_ARGS))
 }
 
-/// A failure told as `Error:  text`.
+/// Reports a failure as `Error:  text`.
 pub(super) fn said<T>(io: &mut Io, code: u8, text: &str) -> Result<T, Failure> {
     io.stdout.flush()?;
     writeln!(io.stderr, "Error:  {text}")?;
@@ -44,7 +44,7 @@ pub(super) fn refused<T>(io: &mut Io, code: u8, why: &Error) -> Result<T, Failur
     Err(Failure::Silent(code))
 }
 
-/// Wrong arguments, told as `Error:  text`.
+/// Reports invalid arguments as `Error:  text`.
 pub(super) fn arguments(io: &mut Io, text: &str) -> Done {
     said(io, BAD_ARGS, text)
 }

@@ -41,7 +41,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    /// `--output`.
+    /// Returns the value of `--output`.
     pub(super) fn format(&self) -> String {
         lossy(&self.globals.text("output"))
     }
@@ -73,14 +73,14 @@ impl<'a> Session<'a> {
         Ok(client)
     }
 
-    /// [`Session::connect`] for users and roles, where the endpoints are told once more.
+    /// [`Session::connect`] for the user and role commands, which print the endpoints once more.
     pub(super) fn connect_for_auth(&mut self) -> Result<Client, Failure> {
         let client = self.connect()?;
         self.show_endpoints(&client)?;
         Ok(client)
     }
 
-    /// With `--debug` the endpoints are told.
+    /// Prints the endpoints if `--debug` is set.
     pub(super) fn show_endpoints(&mut self, client: &Client) -> Done {
         if client.is_debug {
             let endpoints = client.endpoints_joined(", ");

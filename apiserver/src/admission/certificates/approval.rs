@@ -12,7 +12,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "CertificateApproval";
 
-/// See the module.
+/// The `CertificateApproval` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CertificateApproval;
 

@@ -13,7 +13,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "ClusterTrustBundleAttest";
 
-/// See the module.
+/// The `ClusterTrustBundleAttest` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClusterTrustBundleAttest;
 

@@ -12,7 +12,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "CertificateSigning";
 
-/// See the module.
+/// The `CertificateSigning` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CertificateSigning;
 

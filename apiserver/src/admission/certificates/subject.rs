@@ -13,7 +13,7 @@ pub const NAME: &str = "CertificateSubjectRestriction";
 const SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 const MASTERS: &str = "system:masters";
 
-/// See the module.
+/// The `CertificateSubjectRestriction` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CertificateSubjectRestriction;
 

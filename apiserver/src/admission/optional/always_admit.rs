@@ -6,7 +6,7 @@ use crate::admission::request::Operation;
 /// The plugin's name.
 pub const NAME: &str = "AlwaysAdmit";
 
-/// See the module.
+/// The `AlwaysAdmit` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AlwaysAdmit;
 

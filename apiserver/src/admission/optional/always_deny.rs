@@ -11,7 +11,7 @@ pub const NAME: &str = "AlwaysDeny";
 
 const WHY: &str = "admission control is denying all modifications";
 
-/// See the module.
+/// The `AlwaysDeny` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AlwaysDeny;
 

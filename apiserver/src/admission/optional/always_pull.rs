@@ -17,7 +17,7 @@ pub const NAME: &str = "AlwaysPullImages";
 
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
-/// See the module.
+/// The `AlwaysPullImages` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AlwaysPullImages;
 

@@ -14,7 +14,7 @@ pub const NAME: &str = "LimitPodHardAntiAffinityTopology";
 
 const ALLOWED: &str = "kubernetes.io/hostname";
 
-/// See the module.
+/// The `LimitPodHardAntiAffinityTopology` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LimitPodHardAntiAffinityTopology;
 

@@ -9,7 +9,7 @@ use crate::fault::{Result, Status};
 /// The plugin's name.
 pub const NAME: &str = "NamespaceExists";
 
-/// See the module.
+/// The `NamespaceExists` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NamespaceExists;
 

@@ -13,7 +13,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "ExtendedResourceToleration";
 
-/// See the module.
+/// The `ExtendedResourceToleration` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExtendedResourceToleration;
 

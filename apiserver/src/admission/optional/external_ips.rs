@@ -10,7 +10,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "DenyServiceExternalIPs";
 
-/// See the module.
+/// The `DenyServiceExternalIPs` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DenyServiceExternalIPs;
 

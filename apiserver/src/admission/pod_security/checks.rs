@@ -14,18 +14,18 @@ const NEWEST: u64 = 37;
 /// A rule that a pod breaks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one.
+    /// The short name of the violated check.
     pub reason: &'static str,
-    /// By what.
+    /// The fields and values that violate it.
     pub detail: String,
 }
 
 /// A pod, or the template of one.
 #[derive(Clone, Copy, Debug)]
 pub struct Pod<'a> {
-    /// `metadata`.
+    /// The pod's `metadata`.
     pub metadata: &'a Value,
-    /// `spec`.
+    /// The pod's `spec`.
     pub spec: &'a Value,
 }
 
@@ -117,7 +117,7 @@ const fn check(since: u64, until: u64, overridden: u64, run: fn(Pod<'_>) -> Foun
     }
 }
 
-/// For ever.
+/// The version bound of a check that never expires.
 const EVER: u64 = u64::MAX;
 
 static BASELINE: [Check; 18] = [

@@ -35,7 +35,7 @@ pub(super) fn validate(request: &Request<'_>, namespace: &Value, look: &dyn Look
     Ok(())
 }
 
-/// What the pods of a namespace would break, the same things told once.
+/// Returns warnings for the namespace's pods that would violate the policy, grouping identical violations.
 fn warnings(namespace: &str, rules: Rules, pods: Vec<Value>) -> Vec<String> {
     let total = pods.len();
     let mut pods = prioritized(pods);

@@ -9,7 +9,7 @@ use serde_json::Value;
 /// How much pods may, from everything to little.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Everything.
+    /// No restrictions.
     Privileged,
     /// What gives no known privileges.
     Baseline,
@@ -37,7 +37,7 @@ impl Level {
 pub struct Version(pub Option<u64>);
 
 impl Version {
-    /// The newest rules.
+    /// The version `latest`.
     pub const LATEST: Self = Self(None);
 
     fn parse(text: &str) -> Option<Self> {
@@ -55,9 +55,9 @@ impl Version {
 /// A level by the rules of a version; printed as `baseline:v1.30`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// How strict.
+    /// The Pod Security level.
     pub level: Level,
-    /// Since when.
+    /// The Kubernetes version whose checks apply.
     pub version: Version,
 }
 

@@ -15,7 +15,7 @@ const RESOURCES: &str = "resource.k8s.io";
 /// Allows nodes what belongs to what runs on them, and what every node needs.
 #[derive(Debug)]
 pub struct NodeAuthorizer {
-    /// What runs where.
+    /// The graph of objects and the nodes that use them.
     pub graph: Graph,
     rules: Vec<Rule>,
 }

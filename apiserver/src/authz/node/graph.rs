@@ -30,7 +30,7 @@ pub(super) enum Kind {
     CertificateRequest,
 }
 
-/// Namespace and name.
+/// An object's namespace and name.
 type Key = (String, String);
 type Vertex = (Kind, String, String);
 
@@ -56,7 +56,7 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// Nothing runs.
+    /// Creates an empty graph.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -79,7 +79,7 @@ impl Graph {
         }
     }
 
-    /// Forgets an object.
+    /// Removes an object from the graph.
     pub fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
         match kind {
             "Pod" => self.remove_pod(namespace, name),

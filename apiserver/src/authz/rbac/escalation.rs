@@ -62,11 +62,11 @@ pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> 
 /// [`is_for_collection`] needs no check.
 #[derive(Clone, Copy)]
 pub struct Writer<'a> {
-    /// What there is.
+    /// The cluster's current roles and bindings.
     pub rules: &'a Rules,
     /// Decides on the verbs `escalate` and `bind`.
     pub authorizer: &'a dyn Authorizer,
-    /// Who writes.
+    /// The user making the write.
     pub user: &'a User,
 }
 
@@ -75,7 +75,7 @@ impl Writer<'_> {
     /// that of the request's path, empty for a new object; `old` is what is replaced.
     ///
     /// # Errors
-    /// [`Refused::Forbidden`].
+    /// [`Refused::Forbidden`] if the role would escalate the user's privileges.
     pub fn role(
         &self,
         namespace: &str,
@@ -105,7 +105,7 @@ impl Writer<'_> {
     /// Checks the writing of a binding; its namespace is empty for one of the cluster.
     ///
     /// # Errors
-    /// See [`Refused`].
+    /// [`Refused`] says why the binding may not be written.
     pub fn binding(&self, namespace: &str, binding: &Value) -> Result<(), Refused> {
         let role = RoleRef::of(binding);
         let resource = match role.kind.as_str() {

@@ -18,7 +18,7 @@ pub struct RoleRef {
     pub group: String,
     /// `Role` or `ClusterRole`.
     pub kind: String,
-    /// The name.
+    /// The role's name.
     pub name: String,
 }
 
@@ -69,7 +69,7 @@ impl Who {
 /// The bindings of one namespace, or of the whole cluster.
 #[derive(Debug, Default)]
 struct Scope {
-    /// By name.
+    /// The bindings, by name.
     bindings: BTreeMap<String, Arc<Binding>>,
     /// The bindings of a user's name, in the order of their names.
     users: HashMap<String, BTreeSet<String>>,
@@ -172,7 +172,7 @@ impl Rules {
         }
     }
 
-    /// Forgets an object.
+    /// Removes a role or binding from the index.
     pub fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
         let is_of_namespace = kind == "Role" || kind == "RoleBinding";
         if is_of_namespace && namespace.is_empty() {
@@ -199,7 +199,7 @@ impl Rules {
     /// The rules of the role that a binding in this namespace gives.
     ///
     /// # Errors
-    /// There is no such role, in upstream's words.
+    /// The role does not exist. The message matches Kubernetes.
     pub fn of_role(&self, role: &RoleRef, namespace: &str) -> Result<&[Rule], String> {
         let (namespace, resource) = match role.kind.as_str() {
             "Role" => (namespace, "role"),

@@ -29,7 +29,7 @@ impl Claims {
         give_back(cache, call, self.freed).await;
     }
 
-    /// It has not.
+    /// Releases the new allocations after the write has failed.
     pub async fn undo(self, cache: &Cache, call: &Call) {
         give_back(cache, call, self.taken).await;
     }
@@ -44,7 +44,7 @@ async fn give_back(cache: &Cache, call: &Call, (ips, numbers): (Vec<String>, Vec
     }
 }
 
-/// Gives back what a service had that is gone.
+/// Releases the ClusterIPs and node ports of a deleted Service.
 pub async fn release(cache: &Cache, call: &Call, service: &Value) {
     if is_service(&call.endpoint) {
         let spec = &service["spec"];

@@ -52,13 +52,13 @@ impl Bitmap {
 /// What becomes of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wish {
-    /// It is taken.
+    /// This specific port.
     This(u16),
-    /// Any is.
+    /// Any free port.
     Any,
 }
 
-/// Why a port cannot be had; upstream's words.
+/// Why a node port cannot be allocated. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Taken {
     #[error("provided port is already allocated")]
@@ -135,7 +135,7 @@ fn one(
     Ok(port)
 }
 
-/// Gives ports back.
+/// Releases node ports.
 pub(super) async fn give_back(cache: &Cache, call: &Call, ports: &[u16]) {
     let (store, range) = (call.store(cache), &call.shared.ranges.ports);
     let done = change(cache, &store, range, |bitmap| {
@@ -150,7 +150,7 @@ pub(super) async fn give_back(cache: &Cache, call: &Call, ports: &[u16]) {
     }
 }
 
-/// Changes the bitmap unless somebody else does meanwhile, else again; whether to write says `change`.
+/// Updates the bitmap by compare-and-swap, retrying on conflict. `change` returns whether to write.
 pub(super) async fn change(
     cache: &Cache,
     store: &Store,

@@ -21,7 +21,7 @@ const LOADS: [(u64, usize); 4] = [
 ];
 /// Bytes of a key and its value.
 const PAIR_BYTES: usize = 1024;
-/// The metric that tells the memory of a server.
+/// The metric that reports a server's memory usage.
 const METRIC: &str = "process_resident_memory_bytes";
 
 pub(super) const COMMAND: Command = Command {

@@ -27,7 +27,7 @@ pub(super) enum Pace {
     Count(u64),
 }
 
-/// What is put.
+/// The prefix and sizes of the keys and values to write.
 #[derive(Debug, Clone)]
 pub(super) struct Shape {
     pub(super) prefix: Bytes,
@@ -36,7 +36,7 @@ pub(super) struct Shape {
     pub(super) value_bytes: usize,
 }
 
-/// Puts by `clients` clients at a pace; `done` is told of each that is through. Ends early when it is
+/// Runs `clients` concurrent writers at the given rate, calling `done` for each completed put. Stops early when
 /// interrupted.
 pub(super) fn run(
     context: &mut Context<'_>,

@@ -6,7 +6,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// See the module; times are in seconds.
+/// The results of a load test. Times are in seconds.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Statistics {
     /// Requests that succeeded, per second of the whole.

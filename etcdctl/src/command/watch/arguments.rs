@@ -9,12 +9,12 @@ use crate::Env;
 use crate::exit::Failure;
 use crate::flag::Parsed;
 
-/// Too few arguments.
+/// The error for a wrong number of arguments.
 pub(super) const COUNT: &str = "bad number of arguments";
 const CONFLICT: &str = "bad number of arguments (found conflicting environment key)";
 const NO_COMMAND: &str = "bad number of arguments (found separator --, but no commands)";
 
-/// Checked arguments.
+/// The validated arguments of a watch.
 pub(super) struct Arguments {
     /// Key, and range end if there is one.
     pub(super) range: Vec<Vec<u8>>,

@@ -22,12 +22,12 @@ enum Route {
     Below(Vec<u8>),
 }
 
-/// One request.
+/// A v2 API request, not yet tied to an endpoint.
 #[derive(Clone, Debug)]
 pub(crate) struct Action {
     pub(super) method: Method,
     route: Route,
-    /// Sorted by name.
+    /// The query parameters, sorted by name.
     parameters: Vec<(&'static str, Vec<u8>)>,
     content_type: Option<&'static str>,
     pub(super) body: Option<Vec<u8>>,
@@ -128,7 +128,7 @@ impl Action {
         url
     }
 
-    /// The same for the wire.
+    /// Builds the HTTP request for an endpoint.
     pub(super) fn request(
         &self,
         url: &Url,

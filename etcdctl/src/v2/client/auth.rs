@@ -46,7 +46,7 @@ struct Permissions {
     kv: Keys,
 }
 
-/// A role.
+/// A role and its permissions.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub(crate) struct Role {
@@ -85,12 +85,12 @@ pub(crate) fn switch(on: bool) -> Action {
     Action::below(method, &[AUTH, b"enable"])
 }
 
-/// All users.
+/// Builds the request that lists all users.
 pub(crate) fn users() -> Action {
     Action::below(Method::GET, &[AUTH, b"users"]).json(None)
 }
 
-/// All roles.
+/// Builds the request that lists all roles.
 pub(crate) fn roles() -> Action {
     Action::below(Method::GET, &[AUTH, b"roles"]).json(None)
 }
@@ -232,7 +232,7 @@ pub(crate) fn user(answer: &Answer) -> Result<User, Error> {
     })
 }
 
-/// A role.
+/// Parses a role from a response.
 pub(crate) fn role(answer: &Answer) -> Result<Role, Error> {
     check(answer, &[StatusCode::OK])?;
     answer.json()

@@ -20,7 +20,7 @@ pub(crate) struct Refusal {
     index: u64,
 }
 
-/// See the module.
+/// Why a v2 request failed.
 #[derive(Debug)]
 pub(crate) enum Error {
     /// The server refuses a request about keys.
@@ -29,13 +29,13 @@ pub(crate) enum Error {
     Cluster(Vec<Error>),
     /// No connection, or one that was cut.
     Connection(String),
-    /// `--total-timeout` is over.
+    /// `--total-timeout` has expired.
     Deadline,
-    /// No member tells its addresses.
+    /// No member advertises a client URL.
     NoEndpoints,
     /// There is no answer yet: a watch that the server gave up.
     Empty,
-    /// Anything else.
+    /// Any other error.
     Other(String),
 }
 

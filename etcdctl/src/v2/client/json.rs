@@ -15,7 +15,7 @@ where
     Ok(Option::deserialize(from)?.unwrap_or_default())
 }
 
-/// Reads an answer; what is wrong with it is told in Go's words.
+/// Decodes a JSON response. Error messages match Go's.
 pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     // As in Go, all of it has to be JSON before anything is made of it.
     let checked = serde_json::from_slice::<IgnoredAny>(body);

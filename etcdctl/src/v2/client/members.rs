@@ -9,7 +9,7 @@ use crate::print::json_text::{Object, array, string};
 
 const MEMBERS: &[u8] = b"v2/members";
 
-/// A member.
+/// A cluster member, as the v2 API returns it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Member {
@@ -39,7 +39,7 @@ pub(super) struct Refusal {
     pub(super) message: String,
 }
 
-/// All members.
+/// Builds the request that lists all members.
 pub(crate) fn list() -> Action {
     Action::below(Method::GET, &[MEMBERS])
 }

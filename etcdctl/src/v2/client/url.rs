@@ -8,15 +8,15 @@ use store::config::url::{check_authority, split_scheme};
 /// A URL, taken apart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Url {
-    /// In lower case.
+    /// The scheme, in lower case.
     pub(crate) scheme: String,
     /// What stands behind the scheme if that is no path: `mailto:opaque`.
     opaque: String,
     /// What stands before the `@`.
     user: Option<String>,
-    /// With the port.
+    /// The host, including the port.
     pub(crate) host: String,
-    /// Not escaped.
+    /// The unescaped path.
     pub(crate) path: Vec<u8>,
     /// As it stands there.
     pub(crate) query: Option<String>,

@@ -84,7 +84,7 @@ async fn round(io: &mut Io, client: &mut Client, members: &[Member]) -> Result<b
     Ok(healthy == all)
 }
 
-/// The first URL that answers tells.
+/// Checks a member's health. The first client URL that responds decides.
 async fn is_healthy(io: &mut Io, client: &mut Client, member: &Member) -> Result<bool, Failure> {
     let (id, urls) = (&member.id, &member.client_urls);
     if urls.is_empty() {

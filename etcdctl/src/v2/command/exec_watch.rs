@@ -32,7 +32,7 @@ pub(super) const COMMAND: Command = Command {
     )
 };
 
-/// What comes next.
+/// The next thing that the `exec-watch` loop has to handle.
 enum Step {
     Change(Result<Box<Response>, Error>),
     Ended(Option<Output>),

@@ -11,12 +11,12 @@ use crate::v2::flag::Flag;
 use crate::v2::print;
 use crate::v2::session::Session;
 
-/// Of `exec-watch`, too.
+/// The `--after-index` flag, shared with `exec-watch`.
 pub(super) const AFTER_INDEX: Flag = Flag::int(
     &["after-index"],
     "start with the first change after this index",
 );
-/// Of `exec-watch`, too.
+/// The `--recursive` flag, shared with `exec-watch`.
 pub(super) const RECURSIVE: Flag =
     Flag::switch(&["recursive", "r"], "also watch all keys under the key");
 

@@ -37,7 +37,7 @@ pub(super) fn list(cache: &Cache) -> (BTreeSet<IpAddr>, Option<u16>) {
     (ips, port)
 }
 
-/// This server's key.
+/// This server's endpoint lease.
 pub(super) struct Lease<'a> {
     cache: &'a Cache,
     own: SocketAddr,
