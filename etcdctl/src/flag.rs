@@ -1,18 +1,14 @@
-//! Command-line flags with the grammar and the error sentences of etcdctl's flag library (pflag).
+//! The flag tables and parsed flag values of `etcdctl` and `etcdutl`. [`gocompat::pflag`] implements the syntax, which
+//! clap cannot express (docs/adr/0006).
 //!
-//! clap cannot speak this grammar: flags and arguments in any order, `--bool=false` but never
-//! `--bool false`, `-w=json` and `-wjson`, `=` optional everywhere, raw bytes as values, and
-//! sentences that scripts match on.
-//!
-//! A flag is declared once in a [`Flag`] table; parsing, help and `ETCDCTL_*` variables all read
-//! that table.
+//! A flag is declared once in a [`Flag`] table; parsing, help and `ETCDCTL_*` variables all read that table.
 
 use std::collections::BTreeMap;
 
 use gocompat::duration;
-use gocompat::quote::quote;
-
-use crate::go::number;
+use gocompat::flag::FlagSet;
+use gocompat::pflag;
+use gocompat::strconv;
 
 pub(crate) use table::table;
 
@@ -104,9 +100,9 @@ pub(crate) enum Value {
 impl Value {
     fn parse(kind: Kind, text: &[u8]) -> Result<Self, String> {
         Ok(match kind {
-            Kind::Bool => Self::Bool(number::parse_bool(text)?),
-            Kind::Int => Self::Int(number::parse_int(text, 0)?),
-            Kind::Unsigned => Self::Unsigned(number::parse_uint(text, 0)?),
+            Kind::Bool => Self::Bool(strconv::parse_bool(text)?),
+            Kind::Int => Self::Int(strconv::parse_int(text, 0)?),
+            Kind::Unsigned => Self::Unsigned(strconv::parse_uint(text, 0)?),
             Kind::Text => Self::Text(text.to_vec()),
             Kind::Duration => Self::Duration(duration::parse(&String::from_utf8_lossy(text))?),
             Kind::List if text.is_empty() => Self::List(Vec::new()),
@@ -148,111 +144,16 @@ impl Parsed {
 
     /// Reads a command line; on an unknown or malformed flag, the sentence to print.
     pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), String> {
-        let mut rest = args.iter();
-        while let Some(arg) = rest.next() {
-            match arg.as_slice() {
-                b"--" => {
-                    self.dash = Some(self.args.len());
-                    self.args.extend(rest.by_ref().cloned());
-                }
-                [b'-', b'-', long @ ..] => self.long(arg, long, &mut rest)?,
-                [b'-', letters @ ..] if !letters.is_empty() => self.short(letters, &mut rest)?,
-                _ => self.args.push(arg.clone()),
-            }
-        }
-        Ok(())
-    }
-
-    fn long<'a>(
-        &mut self,
-        arg: &[u8],
-        long: &[u8],
-        rest: &mut impl Iterator<Item = &'a Vec<u8>>,
-    ) -> Result<(), String> {
-        if matches!(long.first(), Some(b'-' | b'=')) {
-            return Err(format!("bad flag syntax: {}", lossy(arg)));
-        }
-        let (name, inline) = match long.iter().position(|b| *b == b'=') {
-            Some(at) => (&long[..at], Some(&long[at + 1..])),
-            None => (long, None),
-        };
-        let Some(flag) = self.find(name) else {
-            return Err(format!("unknown flag: --{}", lossy(name)));
-        };
-        match inline {
-            Some(value) => self.set(flag, value),
-            None if flag.kind == Kind::Bool => self.set(flag, b"true"),
-            None => match rest.next() {
-                Some(value) => self.set(flag, value),
-                None => Err(format!("flag needs an argument: {}", lossy(arg))),
-            },
-        }
-    }
-
-    /// `-ab`, `-wjson`, `-w=json`, `-w json`.
-    fn short<'a>(
-        &mut self,
-        mut letters: &[u8],
-        rest: &mut impl Iterator<Item = &'a Vec<u8>>,
-    ) -> Result<(), String> {
-        while let Some((&letter, tail)) = letters.split_first() {
-            let name = char::from(letter);
-            let Some(flag) = self.flags.iter().copied().find(|f| f.short == Some(name)) else {
-                let all = lossy(letters);
-                return Err(format!("unknown shorthand flag: '{name}' in -{all}"));
-            };
-            let value = match tail {
-                [b'=', value @ ..] if !value.is_empty() => value,
-                _ if flag.kind == Kind::Bool => {
-                    self.set(flag, b"true")?;
-                    letters = tail;
-                    continue;
-                }
-                [_, ..] => tail,
-                [] => match rest.next() {
-                    Some(value) => value.as_slice(),
-                    None => {
-                        let all = lossy(letters);
-                        return Err(format!("flag needs an argument: '{name}' in -{all}"));
-                    }
-                },
-            };
-            return self.set(flag, value);
-        }
-        Ok(())
-    }
-
-    fn find(&self, name: &[u8]) -> Option<&'static Flag> {
-        let known = |flag: &&&'static Flag| flag.name.as_bytes() == name;
-        self.flags.iter().find(known).copied()
-    }
-
-    fn set(&mut self, flag: &'static Flag, text: &[u8]) -> Result<(), String> {
-        let value = Value::parse(flag.kind, text).map_err(|why| {
-            let shown = match flag.short {
-                Some(letter) => format!("-{letter}, --{}", flag.name),
-                None => format!("--{}", flag.name),
-            };
-            let text = quote(text);
-            format!("invalid argument {text} for \"{shown}\" flag: {why}")
-        })?;
-        let again = self.changed(flag.name);
-        match (self.values.get_mut(flag.name), value) {
-            (Some(Value::List(list)), Value::List(more)) if again => list.extend(more),
-            (_, value) => {
-                self.values.insert(flag.name, value);
-            }
-        }
-        if !again {
-            self.changed.push(flag.name);
-        }
+        let positional = pflag::parse(self, args)?;
+        self.args = positional.args;
+        self.dash = positional.dash;
         Ok(())
     }
 
     /// Sets a flag from its environment variable; a malformed value leaves the default, as etcdctl
     /// does.
     pub(crate) fn set_from_variable(&mut self, name: &str, text: &[u8]) {
-        if let Some(flag) = self.find(name.as_bytes()) {
+        if let Some(flag) = self.lookup(name.as_bytes()) {
             // The sentence has no reader: etcdctl drops it too.
             let _ = self.set(flag, text);
         }
@@ -329,6 +230,45 @@ impl Parsed {
                 format!("[{}]", items.join(","))
             }
         }
+    }
+}
+
+impl FlagSet for Parsed {
+    type Flag = &'static Flag;
+
+    fn lookup(&self, name: &[u8]) -> Option<Self::Flag> {
+        let mut flags = self.flags.iter().copied();
+        flags.find(|flag| flag.name.as_bytes() == name)
+    }
+
+    fn is_bool(&self, flag: Self::Flag) -> bool {
+        flag.kind == Kind::Bool
+    }
+
+    fn set(&mut self, flag: Self::Flag, text: &[u8]) -> Result<(), String> {
+        let value = Value::parse(flag.kind, text)?;
+        let again = self.changed(flag.name);
+        match (self.values.get_mut(flag.name), value) {
+            (Some(Value::List(list)), Value::List(more)) if again => list.extend(more),
+            (_, value) => {
+                self.values.insert(flag.name, value);
+            }
+        }
+        if !again {
+            self.changed.push(flag.name);
+        }
+        Ok(())
+    }
+}
+
+impl pflag::FlagSet for Parsed {
+    fn lookup_shorthand(&self, letter: char) -> Option<Self::Flag> {
+        let mut flags = self.flags.iter().copied();
+        flags.find(|flag| flag.short == Some(letter))
+    }
+
+    fn names(&self, flag: Self::Flag) -> (&str, Option<char>) {
+        (flag.name, flag.short)
     }
 }
 

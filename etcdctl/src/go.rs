@@ -3,7 +3,6 @@
 //! Facts from the Go documentation of `strconv`, `fmt` and `time`; scripts parse these forms.
 
 pub(crate) mod bytes;
-pub(crate) mod number;
 
 #[cfg(test)]
 mod tests;

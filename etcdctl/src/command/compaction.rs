@@ -2,13 +2,13 @@
 
 use std::io::Write;
 
+use gocompat::strconv;
 use proto::etcdserverpb as pb;
 
 use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
-use crate::go::number;
 use crate::session::Session;
 
 pub(super) const COMMAND: Command = Command {
@@ -30,7 +30,8 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [revision] = flags.args.as_slice() else {
         return Err(Failure::args("compaction command needs 1 argument"));
     };
-    let revision = number::parse_int(revision, 10).map_err(|why| Failure::new(exit::ERROR, why))?;
+    let revision =
+        strconv::parse_int(revision, 10).map_err(|why| Failure::new(exit::ERROR, why))?;
     let request = pb::CompactionRequest {
         revision,
         physical: flags.switch("physical"),

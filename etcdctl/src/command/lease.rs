@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::time::Duration;
 
+use gocompat::strconv;
 use proto::etcdserverpb as pb;
 use tonic::Status;
 
@@ -12,7 +13,6 @@ use crate::client::keep_alive::KeepAlive;
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
-use crate::go::number;
 use crate::session::{Context, Session};
 
 pub(super) const COMMAND: Command = group(
@@ -55,7 +55,7 @@ fn grant(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         return Err(Failure::args("lease grant command needs TTL argument"));
     };
     let ttl =
-        number::parse_int(ttl, 10).map_err(|why| Failure::args(format!("bad TTL ({why})")))?;
+        strconv::parse_int(ttl, 10).map_err(|why| Failure::args(format!("bad TTL ({why})")))?;
     let mut context = session.connect(&mut flags)?;
     let request = pb::LeaseGrantRequest { ttl, id: 0 };
     let outcome = context.call(&method::LEASE_GRANT, request, context.timeout());
@@ -152,7 +152,7 @@ fn keep_alive_once(context: &mut Context<'_>, id: i64) -> Done {
 }
 
 fn lease_id(text: &[u8]) -> Result<i64, Failure> {
-    number::parse_int(text, 16)
+    strconv::parse_int(text, 16)
         .map_err(|why| Failure::args(format!("bad lease ID arg ({why}), expecting ID in Hex")))
 }
 

@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use gocompat::quote::quote;
+use gocompat::strconv;
 use proto::etcdserverpb as pb;
 use store::config::Url;
 
@@ -12,7 +13,6 @@ use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
-use crate::go::number;
 use crate::session::Session;
 
 pub(super) const COMMAND: Command = group(
@@ -188,7 +188,7 @@ fn member_id(flags: &Parsed) -> Result<u64, Failure> {
     let [id] = flags.args.as_slice() else {
         return Err(Failure::args("member ID is not provided"));
     };
-    number::parse_uint(id, 16)
+    strconv::parse_uint(id, 16)
         .map_err(|why| Failure::args(format!("bad member ID arg ({why}), expecting ID in Hex")))
 }
 

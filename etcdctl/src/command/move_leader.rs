@@ -1,12 +1,12 @@
 //! `move-leader`.
 
+use gocompat::strconv;
 use proto::etcdserverpb as pb;
 
 use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
-use crate::go::number;
 use crate::session::Session;
 
 pub(super) const COMMAND: Command = Command {
@@ -25,7 +25,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [target] = flags.args.as_slice() else {
         return Err(Failure::args("move-leader command needs 1 argument"));
     };
-    let target = number::parse_uint(target, 16).map_err(Failure::args)?;
+    let target = strconv::parse_uint(target, 16).map_err(Failure::args)?;
     let mut context = session.connect(&mut flags)?;
     let endpoints = context.globals.endpoints.clone();
     for endpoint in &endpoints {

@@ -2,13 +2,13 @@
 
 use std::io::Read;
 
+use gocompat::strconv;
 use proto::etcdserverpb as pb;
 
 use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
-use crate::go::number;
 use crate::session::Session;
 
 pub(super) const COMMAND: Command = Command {
@@ -78,7 +78,7 @@ pub(super) fn request(flags: &Parsed, stdin: &mut dyn Read) -> Result<pb::PutReq
             value
         }
     };
-    let lease = number::parse_int(flags.text("lease"), 16)
+    let lease = strconv::parse_int(flags.text("lease"), 16)
         .map_err(|why| Failure::args(format!("bad lease ID ({why}), expecting ID in Hex")))?;
     Ok(pb::PutRequest {
         key: key.clone().into(),

@@ -1,15 +1,10 @@
-//! Flags by the rules of Go's own library: one dash or two, `-flag=value`, none after the first
-//! word that is no flag.
+//! The flag tables and parsed flag values of etcdctl's v2 commands. [`gocompat::flag`] implements the syntax.
 //!
-//! A flag may have two names; both at once are refused.
+//! A flag may have two names; using both in one command line is an error.
 
 use std::collections::BTreeMap;
 
-use gocompat::duration;
-use gocompat::quote::quote;
-
-use crate::flag::lossy;
-use crate::go::number;
+use gocompat::flag::{self, FlagSet};
 
 /// What a flag's value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,18 +88,11 @@ enum Value {
 impl Value {
     /// In Go's words, which do not tell much.
     fn parse(kind: Kind, text: &[u8]) -> Result<Self, &'static str> {
-        let words = |why: String| match why.ends_with("value out of range") {
-            true => "value out of range",
-            false => "parse error",
-        };
         Ok(match kind {
-            Kind::Switch => Self::Switch(number::parse_bool(text).map_err(words)?),
-            Kind::Int => Self::Int(number::parse_int(text, 0).map_err(words)?),
+            Kind::Switch => Self::Switch(flag::parse_bool(text)?),
+            Kind::Int => Self::Int(flag::parse_int(text)?),
             Kind::Text => Self::Text(text.to_vec()),
-            Kind::Duration => {
-                let nanos = duration::parse(&lossy(text));
-                Self::Duration(nanos.map_err(|_| "parse error")?)
-            }
+            Kind::Duration => Self::Duration(flag::parse_duration(text)?),
             Kind::Texts => Self::Texts(vec![text.to_vec()]),
         })
     }
@@ -135,18 +123,7 @@ impl Set {
 
     /// Reads flags up to the first word that is none; the rest are arguments.
     pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), String> {
-        let mut rest = args;
-        while let [first, after @ ..] = rest {
-            let body = match first.as_slice() {
-                b"--" => {
-                    rest = after;
-                    break;
-                }
-                [b'-', b'-', body @ ..] | [b'-', body @ ..] if !body.is_empty() => body,
-                _ => break,
-            };
-            rest = self.one(first, body, after)?;
-        }
+        let rest = flag::parse(self, args).map_err(|error| error.to_string())?;
         self.args = rest.to_vec();
         Ok(())
     }
@@ -186,63 +163,7 @@ impl Set {
     fn knows(&self, word: &[u8]) -> bool {
         let body = word.strip_prefix(b"--").or_else(|| word.strip_prefix(b"-"));
         let name = body.and_then(|body| body.split(|byte| *byte == b'=').next());
-        let name = name.filter(|name| !name.is_empty());
-        name.is_some_and(|name| {
-            let mut names = self.flags.iter().flat_map(|flag| flag.names);
-            names.any(|known| known.as_bytes() == name)
-        })
-    }
-
-    /// Reads the flag `body`, typed as `word`; what follows is given back.
-    fn one<'a>(
-        &mut self,
-        word: &[u8],
-        body: &[u8],
-        after: &'a [Vec<u8>],
-    ) -> Result<&'a [Vec<u8>], String> {
-        if matches!(body.first(), Some(b'-' | b'=')) {
-            return Err(format!("bad flag syntax: {}", lossy(word)));
-        }
-        let split = body.iter().position(|byte| *byte == b'=');
-        let (name, value) = match split {
-            Some(at) => (&body[..at], Some(&body[at + 1..])),
-            None => (body, None),
-        };
-        let known = self.flags.iter().find_map(|flag| {
-            let mut names = flag.names.iter();
-            let name = names.find(|known| known.as_bytes() == name)?;
-            Some((*flag, *name))
-        });
-        let Some((flag, name)) = known else {
-            return Err(format!("flag provided but not defined: -{}", lossy(name)));
-        };
-        let (text, after) = match (value, flag.kind, after) {
-            (Some(value), ..) => (value, after),
-            (None, Kind::Switch, _) => (&b"true"[..], after),
-            (None, _, [next, after @ ..]) => (next.as_slice(), after),
-            (None, _, []) => return Err(format!("flag needs an argument: -{name}")),
-        };
-        match Value::parse(flag.kind, text) {
-            Ok(value) => self.set(flag, name, value),
-            Err(why) => {
-                let text = quote(text);
-                return Err(match flag.kind {
-                    Kind::Switch => format!("invalid boolean value {text} for -{name}: {why}"),
-                    _ => format!("invalid value {text} for flag -{name}: {why}"),
-                });
-            }
-        }
-        Ok(after)
-    }
-
-    fn set(&mut self, flag: &'static Flag, name: &'static str, value: Value) {
-        self.used.push(name);
-        match (self.given.get_mut(flag.name()), value) {
-            (Some(Value::Texts(before)), Value::Texts(more)) => before.extend(more),
-            (_, value) => {
-                self.given.insert(flag.name(), value);
-            }
-        }
+        name.is_some_and(|name| self.lookup(name).is_some())
     }
 
     /// What is to be said if two names of one flag were used.
@@ -300,5 +221,33 @@ impl Set {
             Some(Value::Texts(texts)) => texts,
             _ => Vec::new(),
         }
+    }
+}
+
+impl FlagSet for Set {
+    /// The flag, and which of its names was used.
+    type Flag = (&'static Flag, &'static str);
+
+    fn lookup(&self, name: &[u8]) -> Option<Self::Flag> {
+        self.flags.iter().find_map(|flag| {
+            let name = flag.names.iter().find(|known| known.as_bytes() == name)?;
+            Some((*flag, *name))
+        })
+    }
+
+    fn is_bool(&self, (flag, _): Self::Flag) -> bool {
+        flag.kind == Kind::Switch
+    }
+
+    fn set(&mut self, (flag, name): Self::Flag, text: &[u8]) -> Result<(), String> {
+        let value = Value::parse(flag.kind, text)?;
+        self.used.push(name);
+        match (self.given.get_mut(flag.name()), value) {
+            (Some(Value::Texts(before)), Value::Texts(more)) => before.extend(more),
+            (_, value) => {
+                self.given.insert(flag.name(), value);
+            }
+        }
+        Ok(())
     }
 }

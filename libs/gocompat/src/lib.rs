@@ -1,10 +1,16 @@
 //! The text formats of Go's standard library that etcd and Kubernetes expose in flags, objects and error messages.
 //!
 //! - [`duration`]: `time.ParseDuration` and `Duration.String`.
+//! - [`flag`]: the command-line syntax of Go's `flag` package, used by `etcd` and etcdctl's v2 commands.
+//! - [`pflag`]: the command-line syntax of `spf13/pflag`, used by `etcdctl` and `etcdutl`.
 //! - [`quote`]: `%q` (`strconv.Quote`) and `strconv.Unquote`.
+//! - [`strconv`]: `ParseBool`, `ParseInt` and `ParseUint`.
 //!
 //! Error messages equal Go's, because clients and scripts match on them. The crate has no dependencies, so that both
 //! the store and the Kubernetes components can use it.
 
 pub mod duration;
+pub mod flag;
+pub mod pflag;
 pub mod quote;
+pub mod strconv;

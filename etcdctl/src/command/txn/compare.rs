@@ -1,13 +1,13 @@
 //! One condition of a transaction: `mod("key") > "0"`.
 
 use gocompat::quote::quote;
+use gocompat::strconv;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 
 use super::invalid;
 use crate::exit::Failure;
 use crate::flag::lossy;
-use crate::go::number;
 use crate::words::literal;
 
 /// Key, operator and value, as far as they could be read.
@@ -47,7 +47,7 @@ pub(super) fn parse(line: &[u8]) -> Result<pb::Compare, Failure> {
     };
     let int = |base| {
         let bad = |_| invalid(format!("invalid txn compare request: {shown}"));
-        number::parse_int(&parts.value, base).map_err(bad)
+        strconv::parse_int(&parts.value, base).map_err(bad)
     };
     let (target, union) = match target {
         b"ver" | b"version" => (CompareTarget::Version, TargetUnion::Version(int(10)?)),

@@ -163,8 +163,8 @@ pub(crate) fn response(answer: &Answer) -> Result<Response, Error> {
     let mut response: Response = response.map_err(|_| Error::invalid_json())?;
     let index = answer.headers.get("x-etcd-index");
     if let Some(index) = index.filter(|index| !index.is_empty()) {
-        let number = crate::go::number::parse_uint(index.as_bytes(), 10);
-        response.index = number.map_err(Error::Other)?;
+        let number = gocompat::strconv::parse_uint(index.as_bytes(), 10);
+        response.index = number.map_err(|error| Error::Other(error.to_string()))?;
     }
     Ok(response)
 }
