@@ -2,6 +2,7 @@
 //!
 //! - [`duration`]: `time.ParseDuration` and `Duration.String`.
 //! - [`flag`]: the command-line syntax of Go's `flag` package, used by `etcd` and etcdctl's v2 commands.
+//! - [`net`]: the IP address and CIDR notations that Go and Kubernetes accept.
 //! - [`pflag`]: the command-line syntax of `spf13/pflag`, used by `etcdctl` and `etcdutl`.
 //! - [`quote`]: `%q` (`strconv.Quote`) and `strconv.Unquote`.
 //! - [`strconv`]: `ParseBool`, `ParseInt` and `ParseUint`.
@@ -11,6 +12,7 @@
 
 pub mod duration;
 pub mod flag;
+pub mod net;
 pub mod pflag;
 pub mod quote;
 pub mod strconv;

@@ -6,13 +6,11 @@ mod tests;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-/// A block of addresses.
+use ipnet::IpNet;
+
+/// A Service CIDR: an [`IpNet`] without host bits, and the rules for allocating cluster IPs from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cidr {
-    first: u128,
-    bits: u8,
-    is_v4: bool,
-}
+pub struct Cidr(IpNet);
 
 /// What `--service-cluster-ip-range` and `--service-node-port-range` say.
 #[derive(Clone, Debug)]
@@ -37,7 +35,7 @@ impl Ranges {
                 })
             })
             .collect::<Result<_, _>>()?;
-        let is_double = cidrs.len() == 2 && cidrs[0].is_v4 == cidrs[1].is_v4;
+        let is_double = cidrs.len() == 2 && cidrs[0].family() == cidrs[1].family();
         if cidrs.is_empty() || cidrs.len() > 2 || is_double {
             return Err(
                 "--service-cluster-ip-range must contain one or two CIDRs of different families"
@@ -73,41 +71,34 @@ impl Cidr {
     /// Reads `10.96.0.0/12`.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
-        let (ip, bits) = text.split_once('/')?;
-        let (ip, bits): (IpAddr, u8) = (ip.parse().ok()?, bits.parse().ok()?);
-        let is_v4 = ip.is_ipv4();
-        let width = if is_v4 { 32 } else { 128 };
-        let left = u32::checked_sub(width, bits.into())?;
-        let mask = u128::MAX.checked_shl(left).unwrap_or(0);
-        Some(Self {
-            first: number(ip) & mask,
-            bits,
-            is_v4,
-        })
+        let (address, length) = gocompat::net::parse_cidr(text)?;
+        Some(Self(IpNet::new(address, length).ok()?.trunc()))
     }
 
     /// `IPv4` or `IPv6`.
     #[must_use]
     pub fn family(&self) -> &'static str {
-        if self.is_v4 { "IPv4" } else { "IPv6" }
+        match self.0 {
+            IpNet::V4(_) => "IPv4",
+            IpNet::V6(_) => "IPv6",
+        }
     }
 
     /// How many addresses can be given: not that of the network, nor the last one of IPv4. Of large blocks only
     /// the first part is used, as upstream does.
     #[must_use]
     pub fn size(&self) -> u128 {
-        let width = if self.is_v4 { 32 } else { 128 };
-        let left = (width - u32::from(self.bits)).min(64);
-        let all = 1_u128 << left;
-        all.saturating_sub(if self.is_v4 { 2 } else { 1 })
+        let host_bits = (self.0.max_prefix_len() - self.0.prefix_len()).min(64);
+        let reserved = if self.0.addr().is_ipv4() { 2 } else { 1 };
+        (1_u128 << host_bits).saturating_sub(reserved)
     }
 
     /// The address at a place, the first one at 0.
     #[must_use]
     pub fn at(&self, place: u128) -> IpAddr {
-        let number = self.first + 1 + place;
+        let number = number(self.0.addr()) + 1 + place;
         match u32::try_from(number) {
-            Ok(number) if self.is_v4 => IpAddr::V4(number.into()),
+            Ok(number) if self.0.addr().is_ipv4() => IpAddr::V4(number.into()),
             _ => IpAddr::V6(number.into()),
         }
     }
@@ -115,8 +106,8 @@ impl Cidr {
     /// Whether an address can be given from this block.
     #[must_use]
     pub fn holds(&self, ip: IpAddr) -> bool {
-        let number = number(ip);
-        ip.is_ipv4() == self.is_v4 && number > self.first && number - self.first - 1 < self.size()
+        let offset = number(ip).checked_sub(number(self.0.addr()));
+        self.0.contains(&ip) && offset.is_some_and(|offset| (1..=self.size()).contains(&offset))
     }
 
     /// How many places at the begin are for those who ask for an address by themselves; others get one of
@@ -134,11 +125,7 @@ impl Cidr {
 
 impl std::fmt::Display for Cidr {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let first: IpAddr = match u32::try_from(self.first) {
-            Ok(number) if self.is_v4 => IpAddr::V4(number.into()),
-            _ => IpAddr::V6(self.first.into()),
-        };
-        write!(f, "{first}/{}", self.bits)
+        self.0.fmt(f)
     }
 }
 

@@ -148,7 +148,7 @@ fn block(block: &Value, known: &[&str], path: &Path<'_>, errors: &mut Vec<Error>
     for (index, part) in items(&block["except"]).iter().map(text).enumerate() {
         let at = at.index(index);
         if let Some(except) = read(part, &at, errors)
-            && (!whole.contains(except) || whole.length >= except.length)
+            && (!whole.contains(&except) || whole.prefix_len() >= except.prefix_len())
         {
             let detail = "must be a strict subset of `cidr`";
             errors.push(Error::invalid(&at, part, detail));

@@ -27,13 +27,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
 }
 
 fn is_cidr(text: &str) -> bool {
-    let Some((ip, bits)) = text.split_once('/') else {
-        return false;
-    };
-    let (Ok(ip), Ok(bits)) = (ip.parse::<std::net::IpAddr>(), bits.parse::<u8>()) else {
-        return false;
-    };
-    bits <= if ip.is_ipv4() { 32 } else { 128 }
+    gocompat::net::parse_cidr(text).is_some()
 }
 
 fn taints(taints: &Value, path: &Path<'_>) -> Vec<Error> {

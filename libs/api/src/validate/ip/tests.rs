@@ -42,7 +42,7 @@ fn blocks() {
         assert_eq!(of_cidr(text), [wrong], "{text}");
     }
     let block = |text| cidr(text, &Path::EMPTY, &mut Vec::new()).unwrap();
-    assert!(block("10.0.0.0/8").contains(block("10.1.0.0/16")));
-    assert!(!block("10.0.0.0/8").contains(block("11.0.0.0/16")));
-    assert!(!block("0.0.0.0/0").contains(block("::/0")));
+    assert!(block("10.0.0.0/8").contains(&block("10.1.0.0/16")));
+    assert!(!block("10.0.0.0/8").contains(&block("11.0.0.0/16")));
+    assert!(!block("0.0.0.0/0").contains(&block("::/0")));
 }
