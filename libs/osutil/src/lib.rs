@@ -2,8 +2,10 @@
 //!
 //! - [`fs`]: private files and directories that survive a power cut.
 //! - [`open_files`]: the limit on open files, and accepting connections when it is reached.
+//! - [`process`]: CPU, memory and file descriptor usage of the current process.
 //! - [`systemd`]: readiness notification.
 
 pub mod fs;
 pub mod open_files;
+pub mod process;
 pub mod systemd;

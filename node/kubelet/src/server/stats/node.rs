@@ -114,26 +114,6 @@ pub(super) fn cpu(stat: &str, ticks_per_second: u64) -> u64 {
     busy.sum::<u64>() * (1_000_000_000 / ticks_per_second.max(1))
 }
 
-/// What a process has done, in nanoseconds.
-pub(super) fn cpu_of(process: &str) -> u64 {
-    let text = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-    // The name, in brackets, may hold anything.
-    let rest = text.rsplit_once(')').map_or("", |(_, rest)| rest);
-    let times = rest.split_whitespace().skip(11).take(2);
-    let ticks: u64 = times.filter_map(|it| it.parse::<u64>().ok()).sum();
-    ticks * (1_000_000_000 / rustix::param::clock_ticks_per_second().max(1))
-}
-
-/// The memory that a process has, in bytes.
-pub(super) fn resident(process: &str) -> u64 {
-    let text = std::fs::read_to_string(format!("/proc/{process}/statm")).unwrap_or_default();
-    let pages = text
-        .split_whitespace()
-        .nth(1)
-        .and_then(|it| it.parse::<u64>().ok());
-    pages.unwrap_or(0) * rustix::param::page_size() as u64
-}
-
 fn booted(stat: &str) -> Timestamp {
     let mut lines = stat.lines().filter_map(|line| line.strip_prefix("btime "));
     let seconds = lines.next().and_then(|text| text.trim().parse().ok());

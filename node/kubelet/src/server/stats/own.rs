@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
+use osutil::process::Stat;
 
 use super::super::container::statuses;
-use super::node::{cpu_of, resident};
 use super::text::{Kind, Text, seconds};
 
 /// Writes it.
@@ -44,12 +44,14 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String
     let help = "[ALPHA] Number of pods that have a running pod sandbox";
     text.family("kubelet_running_pods", Kind::Gauge, help)
         .put(&[], running, None);
+    let stat = Stat::read().unwrap_or_default();
+    let cpu_nanos = u64::try_from(stat.cpu.as_nanos()).unwrap_or(u64::MAX);
     let help = "Total user and system CPU time spent in seconds.";
     let mut cpu = text.family("process_cpu_seconds_total", Kind::Counter, help);
-    cpu.put(&[], seconds(cpu_of("self")), None);
+    cpu.put(&[], seconds(cpu_nanos), None);
     let help = "Resident memory size in bytes.";
     let mut memory = text.family("process_resident_memory_bytes", Kind::Gauge, help);
-    memory.put(&[], resident("self"), None);
+    memory.put(&[], stat.resident_bytes, None);
     text.finish() + &self::started(started)
 }
 
