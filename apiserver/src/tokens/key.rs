@@ -1,11 +1,17 @@
-//! The keys of tokens, by ring: ECDSA on P-256 and P-384, RSA.
+//! Keys that sign and verify service account tokens (JWT): ECDSA on P-256 and P-384, and RSA.
+//!
+//! `jsonwebtoken` encodes and signs tokens and checks signatures. It cannot derive a public key from a private one, which
+//! the key ID and the JWKS need, so keys are loaded with ring. Claims are validated in `verify`, because
+//! `jsonwebtoken::decode` reads the system clock and has neither the order of checks nor the messages of Kubernetes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header};
+use pkcs8::PrivateKeyInfo;
 use ring::rand::SystemRandom;
 use ring::signature::{
-    self, ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair,
-    KeyPair as _, RSA_PKCS1_SHA256, RsaKeyPair, UnparsedPublicKey,
+    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _,
+    RsaKeyPair,
 };
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
@@ -139,19 +145,21 @@ impl PublicKey {
 
     /// Whether a signature by this algorithm is of the key.
     pub(super) fn verifies(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
-        let scheme: &dyn signature::VerificationAlgorithm = match (self.kind, algorithm) {
-            (Kind::P256, "ES256") => &signature::ECDSA_P256_SHA256_FIXED,
-            (Kind::P384, "ES384") => &signature::ECDSA_P384_SHA384_FIXED,
-            (Kind::Rsa, "RS256") => &signature::RSA_PKCS1_2048_8192_SHA256,
-            (Kind::Rsa, "RS384") => &signature::RSA_PKCS1_2048_8192_SHA384,
-            (Kind::Rsa, "RS512") => &signature::RSA_PKCS1_2048_8192_SHA512,
-            (Kind::Rsa, "PS256") => &signature::RSA_PSS_2048_8192_SHA256,
-            (Kind::Rsa, "PS384") => &signature::RSA_PSS_2048_8192_SHA384,
-            (Kind::Rsa, "PS512") => &signature::RSA_PSS_2048_8192_SHA512,
+        use Algorithm::{ES256, ES384, PS256, PS384, PS512, RS256, RS384, RS512};
+        // The token names the algorithm, and `crypto::verify` does not check it against the key. Without this match,
+        // an HS256 token keyed with the public key would verify.
+        let (key, algorithm) = match (self.kind, algorithm.parse()) {
+            (Kind::P256, Ok(algorithm @ ES256)) | (Kind::P384, Ok(algorithm @ ES384)) => {
+                (DecodingKey::from_ec_der(&self.raw), algorithm)
+            }
+            (Kind::Rsa, Ok(algorithm @ (RS256 | RS384 | RS512 | PS256 | PS384 | PS512))) => {
+                (DecodingKey::from_rsa_der(&self.raw), algorithm)
+            }
             _ => return false,
         };
-        let key = UnparsedPublicKey::new(scheme, &self.raw);
-        key.verify(message, signature).is_ok()
+        // The caller decoded the signature as leniently as Go does; the crate accepts only canonical base64.
+        let signature = URL_SAFE_NO_PAD.encode(signature);
+        jsonwebtoken::crypto::verify(&signature, message, &key, algorithm).unwrap_or(false)
     }
 }
 
@@ -165,14 +173,9 @@ impl Kind {
     }
 }
 
-enum Private {
-    Ecdsa(EcdsaKeyPair),
-    Rsa(RsaKeyPair),
-}
-
 /// A key that signs tokens.
 pub struct SigningKey {
-    private: Private,
+    private: EncodingKey,
     public: PublicKey,
 }
 
@@ -195,7 +198,7 @@ impl SigningKey {
                 let public = [head, pair.public_key().as_ref()].concat();
                 return Ok(Self {
                     public: PublicKey::from_der(&public)?,
-                    private: Private::Ecdsa(pair),
+                    private: EncodingKey::from_ec_der(bytes),
                 });
             }
         }
@@ -208,11 +211,19 @@ impl SigningKey {
                 "no ECDSA (P-256, P-384) or RSA key in PKCS #8: {why}"
             ))
         })?;
+        let pkcs1 = match der {
+            PrivateKeyDer::Pkcs1(_) => bytes,
+            _ => {
+                PrivateKeyInfo::try_from(bytes)
+                    .map_err(|error| TokenError::Key(error.to_string()))?
+                    .private_key
+            }
+        };
         let bits = [&[0], pair.public_key().as_ref()].concat();
         let public = tagged(0x30, &[RSA, &tagged(0x03, &bits)].concat());
         Ok(Self {
             public: PublicKey::from_der(&public)?,
-            private: Private::Rsa(pair),
+            private: EncodingKey::from_rsa_der(pkcs1),
         })
     }
 
@@ -224,29 +235,19 @@ impl SigningKey {
 
     /// A compact token with these claims.
     pub(super) fn sign(&self, claims: &Value) -> Result<String, TokenError> {
-        let header = json!({"alg": self.public.algorithm(), "kid": self.public.id});
-        let encoded = [&header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
-        let message = encoded.join(".");
-        let random = SystemRandom::new();
-        let failed = |why: ring::error::Unspecified| TokenError::Sign(why.to_string());
-        let signature = match &self.private {
-            Private::Ecdsa(pair) => {
-                let signature = pair.sign(&random, message.as_bytes()).map_err(failed)?;
-                signature.as_ref().to_vec()
-            }
-            Private::Rsa(pair) => {
-                let mut signature = vec![0; pair.public().modulus_len()];
-                let signed = pair.sign(
-                    &RSA_PKCS1_SHA256,
-                    &random,
-                    message.as_bytes(),
-                    &mut signature,
-                );
-                signed.map_err(failed)?;
-                signature
-            }
+        let algorithm = match self.public.kind {
+            Kind::P256 => Algorithm::ES256,
+            Kind::P384 => Algorithm::ES384,
+            Kind::Rsa => Algorithm::RS256,
         };
-        Ok(format!("{message}.{}", URL_SAFE_NO_PAD.encode(signature)))
+        // Kubernetes' tokens have no `typ`.
+        let header = Header {
+            typ: None,
+            kid: Some(self.public.id.clone()),
+            ..Header::new(algorithm)
+        };
+        jsonwebtoken::encode(&header, claims, &self.private)
+            .map_err(|error| TokenError::Sign(error.to_string()))
     }
 }
 

@@ -12,6 +12,8 @@ use crate::authz::review;
 
 use super::*;
 
+mod key;
+
 /// Keys that were made by OpenSSL.
 const RSA: &str = include_str!("tests/rsa.pem");
 const RSA_PUBLIC: &str = include_str!("tests/rsa.pub");
