@@ -1,4 +1,5 @@
-//! `pintle down`: stops what `pintle up` or `pintle join` has started, with all pods, which would otherwise keep running.
+//! `pintle down`: stops a running `pintle up` or `pintle join` and all pods of its node, which would otherwise keep
+//! running.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -6,7 +7,7 @@ use std::{fs, io};
 
 use anyhow::{Context, bail};
 
-use crate::up::holder::Holder;
+use crate::up::container_runtime::ContainerRuntime;
 use crate::up::identity::NodeId;
 use crate::up::lock::Lock;
 use crate::up::{claim, data_dir, teardown};
@@ -14,7 +15,7 @@ use crate::up::{claim, data_dir, teardown};
 /// The flags of `pintle down`.
 #[derive(clap::Args)]
 pub(crate) struct Down {
-    /// Where `pintle up` keeps everything
+    /// Data directory of the `pintle up` or `pintle join` to stop
     #[arg(long, default_value = "pintle-data")]
     data_dir: PathBuf,
     /// Delete the cluster's data as well; other files in the data directory are kept
@@ -26,22 +27,22 @@ impl Down {
     /// Runs the command and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let shown = self.data_dir.display();
-        let path = resolve(&self.data_dir).with_context(|| format!("find {shown}"))?;
+        let path = resolve(&self.data_dir).with_context(|| format!("failed to find {shown}"))?;
         if !data_dir::exists(&path) {
             // The pods of a directory that has been deleted still have to be ended.
             if end_pods(&path, None)? {
                 return Ok(writeln!(out, "ended all pods")?);
             }
-            fs::metadata(&path).with_context(|| format!("find {shown}"))?;
-            bail!("{shown} is no data directory of `pintle up`");
+            fs::metadata(&path).with_context(|| format!("failed to find {shown}"))?;
+            bail!("{shown} is not a data directory of `pintle up`");
         }
         let _lock = Lock::take_over(&path)?;
-        let holder = Holder::find(&path)?;
-        if end_pods(&path, NodeId::find(&path)?.zip(holder.as_ref()))? {
+        let container_runtime = ContainerRuntime::find(&path)?;
+        if end_pods(&path, NodeId::find(&path)?.zip(container_runtime.as_ref()))? {
             writeln!(out, "ended all pods")?;
         }
-        if holder.is_some() {
-            Holder::forget(&path)?;
+        if container_runtime.is_some() {
+            ContainerRuntime::forget(&path)?;
         }
         if self.purge {
             match data_dir::purge(&path)?.as_slice() {
@@ -58,18 +59,18 @@ impl Down {
 }
 
 /// Takes down the node of a data directory, and those of earlier directories at its path. Returns whether there was any.
-fn end_pods(path: &Path, node: Option<(NodeId, &Holder)>) -> anyhow::Result<bool> {
+fn end_pods(path: &Path, node: Option<(NodeId, &ContainerRuntime)>) -> anyhow::Result<bool> {
     let former = claim::former_nodes(path, node.map(|(id, _)| id));
     if node.is_none() && former.is_empty() {
         return Ok(false);
     }
     if !rustix::process::geteuid().is_root() {
-        bail!("pods have to be ended as root");
+        bail!("stopping pods requires root");
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .context("start the runtime")?;
+        .context("failed to start the async runtime")?;
     runtime.block_on(async {
         for id in former {
             if claim::NetworkLock::try_take()?.is_none() {
@@ -81,7 +82,7 @@ fn end_pods(path: &Path, node: Option<(NodeId, &Holder)>) -> anyhow::Result<bool
             teardown::host(id, true).await?;
         }
         match node {
-            Some((id, holder)) => teardown::node(path, id, holder).await,
+            Some((id, container_runtime)) => teardown::node(path, id, container_runtime).await,
             None => Ok(()),
         }
     })?;

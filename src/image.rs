@@ -1,4 +1,4 @@
-//! `pintle image`: the images of this machine's node.
+//! `pintle image`: lists, imports, pulls and removes container images on this machine's node, through the CRI socket.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -11,13 +11,13 @@ use proto::archives::archives_client::ArchivesClient;
 use proto::cri::{ImageSpec, ListImagesRequest, PullImageRequest, RemoveImageRequest};
 use tonic::transport::Endpoint;
 
-use crate::up::holder::Holder;
+use crate::up::container_runtime::ContainerRuntime;
 use crate::up::identity::NodeId;
 
-/// Which node, and what to do.
+/// The flags and subcommand of `pintle image`.
 #[derive(clap::Args)]
 pub(crate) struct Image {
-    /// Where `pintle up` keeps everything
+    /// Data directory of the running `pintle up` or `pintle join`
     #[arg(long, global = true, default_value = "pintle-data")]
     data_dir: PathBuf,
     #[command(subcommand)]
@@ -26,12 +26,12 @@ pub(crate) struct Image {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Take in images of archives (OCI layouts, or what `docker save` writes)
+    /// Import images from archives (OCI layouts or `docker save` output)
     Import {
-        /// What to call the one image in the archive; makes an image of a root file system, too
+        /// Name for the single image in the archive; with it, a root file system tarball can be imported too
         #[arg(long)]
         name: Option<String>,
-        /// The archives
+        /// Archive files to import
         #[arg(required = true)]
         files: Vec<PathBuf>,
     },
@@ -39,37 +39,37 @@ enum Action {
     Ls,
     /// Pull an image from its registry
     Pull {
-        /// Such as `nginx:1.29`
+        /// Image reference, such as `nginx:1.29`
         reference: String,
     },
     /// Remove images
     Rm {
-        /// References or ids
+        /// Image references or IDs
         #[arg(required = true)]
         references: Vec<String>,
     },
 }
 
 impl Image {
-    /// Does it, and tells on `out`.
+    /// Runs the subcommand and prints its result to `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
-            .context("start the runtime")?;
-        runtime.block_on(self.ask(out))
+            .context("failed to start the async runtime")?;
+        runtime.block_on(self.execute(out))
     }
 
-    async fn ask(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+    async fn execute(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = std::fs::canonicalize(&self.data_dir)
-            .with_context(|| format!("find {}", self.data_dir.display()))?;
+            .with_context(|| format!("failed to find {}", self.data_dir.display()))?;
         let no_node = || {
             let dir = self.data_dir.display();
-            format!("no node runs here: start one by `pintle up --data-dir {dir}`")
+            format!("no node is running: start one with `pintle up --data-dir {dir}`")
         };
         let id = NodeId::find(&data_dir)?.with_context(no_node)?;
-        let endpoint = match Holder::find(&data_dir)? {
-            Some(Holder::Other(endpoint)) => endpoint,
+        let endpoint = match ContainerRuntime::find(&data_dir)? {
+            Some(ContainerRuntime::Other(endpoint)) => endpoint,
             _ => format!("unix://{}", id.socket().display()),
         };
         let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
@@ -78,24 +78,24 @@ impl Image {
         match &self.action {
             Action::Import { name, files } => {
                 if name.is_some() && files.len() > 1 {
-                    anyhow::bail!("--name is for one archive");
+                    anyhow::bail!("--name can only be used with a single archive");
                 }
 
                 let mut archives = ArchivesClient::new(channel);
                 for file in files {
                     let path = std::fs::canonicalize(file)
-                        .with_context(|| format!("find {}", file.display()))?;
+                        .with_context(|| format!("failed to find {}", file.display()))?;
                     let path = path.display().to_string();
                     let name = name.clone().unwrap_or_default();
-                    let answer = archives.import(ImportRequest { path, name }).await;
-                    for reference in answer.map_err(told)?.into_inner().references {
+                    let response = archives.import(ImportRequest { path, name }).await;
+                    for reference in response.map_err(runtime_error)?.into_inner().references {
                         writeln!(out, "{reference}")?;
                     }
                 }
             }
             Action::Ls => {
-                let answer = images.list_images(ListImagesRequest::default()).await;
-                let found = answer.map_err(told)?.into_inner().images;
+                let response = images.list_images(ListImagesRequest::default()).await;
+                let found = response.map_err(runtime_error)?.into_inner().images;
                 for image in found {
                     let names = if image.repo_tags.is_empty() {
                         image.repo_digests
@@ -113,8 +113,8 @@ impl Image {
                     image: Some(spec(reference)),
                     ..PullImageRequest::default()
                 };
-                let answer = images.pull_image(request).await.map_err(told)?;
-                writeln!(out, "{}", answer.into_inner().image_ref)?;
+                let response = images.pull_image(request).await.map_err(runtime_error)?;
+                writeln!(out, "{}", response.into_inner().image_ref)?;
             }
             Action::Rm { references } => {
                 for reference in references {
@@ -122,7 +122,7 @@ impl Image {
                     images
                         .remove_image(RemoveImageRequest { image })
                         .await
-                        .map_err(told)?;
+                        .map_err(runtime_error)?;
                 }
             }
         }
@@ -137,11 +137,11 @@ fn spec(reference: &str) -> ImageSpec {
     }
 }
 
-/// What the runtime says, without the wrapping of the call.
-fn told(status: tonic::Status) -> anyhow::Error {
+/// Converts a gRPC status to an error that shows only the runtime's message.
+fn runtime_error(status: tonic::Status) -> anyhow::Error {
     if status.code() == tonic::Code::Unimplemented {
         return anyhow::anyhow!(
-            "this container runtime takes archives by a tool of its own, as containerd does: \
+            "this container runtime does not support importing archives: use its own tool, for containerd \
              `ctr --namespace k8s.io images import <file>`"
         );
     }

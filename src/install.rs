@@ -1,4 +1,4 @@
-//! `pintle install`: links of this binary, one for each role.
+//! `pintle install`: creates a symlink to this binary for each role (`etcd`, `kubelet` and so on).
 
 use std::io::Write;
 use std::os::unix::fs::symlink;
@@ -8,31 +8,32 @@ use anyhow::{Context, bail};
 
 use crate::roles;
 
-/// Where to.
+/// The flags of `pintle install`.
 #[derive(clap::Args)]
 pub(crate) struct Install {
-    /// The directory to put the links into; made if it is not there
+    /// Directory for the symlinks; created if missing
     #[arg(long, default_value = "/usr/local/bin")]
     dir: PathBuf,
 }
 
 impl Install {
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let binary = std::env::current_exe().context("find this binary")?;
+        let binary = std::env::current_exe().context("failed to find the pintle executable")?;
         let dir = self.dir.display();
-        std::fs::create_dir_all(&self.dir).with_context(|| format!("make {dir}"))?;
+        std::fs::create_dir_all(&self.dir).with_context(|| format!("failed to create {dir}"))?;
         for role in &roles::ALL {
             let link = self.dir.join(role.name());
             match std::fs::symlink_metadata(&link) {
                 Ok(found) if found.is_symlink() => {
                     std::fs::remove_file(&link)
-                        .with_context(|| format!("replace {}", link.display()))?;
+                        .with_context(|| format!("failed to replace {}", link.display()))?;
                 }
                 // What is there is not ours: a real etcd, perhaps.
                 Ok(_) => bail!("{} exists and is not a link", link.display()),
                 Err(_) => {}
             }
-            symlink(&binary, &link).with_context(|| format!("link {}", link.display()))?;
+            symlink(&binary, &link)
+                .with_context(|| format!("failed to create symlink {}", link.display()))?;
             writeln!(out, "{} -> {}", link.display(), binary.display())?;
         }
         Ok(())

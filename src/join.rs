@@ -1,9 +1,9 @@
-//! `pintle join`: this machine as one more node of a cluster.
+//! `pintle join`: adds this machine to an existing cluster as a worker node, with certificates obtained through CSRs.
 //!
 //! ```text
-//! kubeconfig of an administrator ─▶ requests for certificates, approved ─▶ kubelet, kube-proxy, each as itself
+//! admin kubeconfig ─▶ CSRs, created and approved ─▶ kubelet and kube-proxy, each with its own identity
 //! ```
-//! The administrator's file is needed once; the certificates stay in the data directory.
+//! The admin kubeconfig is needed only once; the certificates stay in the data directory.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -22,104 +22,113 @@ use tokio_util::sync::CancellationToken;
 
 use crate::up::address::{self, Exit};
 use crate::up::lock::Lock;
-use crate::up::node::{self, Papers};
-use crate::up::place::{Place, PlaceFlags};
+use crate::up::node::{self, KubeletTlsConfig};
+use crate::up::node_config::{NodeConfig, NodeFlags};
 use crate::up::{claim, data_dir};
 
-const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
-/// How long the cluster may take to sign.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CSR_PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
+/// How long to wait for an approved CSR to be signed.
+const SIGNING_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Which cluster, and as what.
+/// The flags of `pintle join`.
 #[derive(clap::Args)]
 pub(crate) struct Join {
-    /// The kubeconfig of an administrator, such as the admin.kubeconfig that `pintle up` writes; needed the first time
+    /// Admin kubeconfig, such as the admin.kubeconfig that `pintle up` writes; required only for the first join
     #[arg(long)]
     kubeconfig: Option<PathBuf>,
-    /// Where this machine reaches the API server, if that differs from what the kubeconfig says: https://10.0.0.1:6443
+    /// API server URL, such as `https://10.0.0.1:6443`; overrides the one in the kubeconfig
     #[arg(long)]
     server: Option<String>,
-    /// Where everything is kept
+    /// Directory for the node's certificates, images, pod data and logs
     #[arg(long, default_value = "pintle-data")]
     data_dir: PathBuf,
     #[command(flatten)]
-    node: PlaceFlags,
+    node: NodeFlags,
 }
 
 impl Join {
-    /// Runs until a signal comes; pods go on afterwards.
+    /// Runs until SIGTERM or SIGINT. Pods keep running afterwards.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         allocator::give_back();
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
-        let place = self.node.place(&self.data_dir)?;
+        let node_config = self.node.resolve(&self.data_dir)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()
-            .context("start the runtime")?;
+            .context("failed to start the async runtime")?;
         apiserver::run::log(0);
         self.node.warn_unused(false);
-        runtime.block_on(self.until_told(&place, out))?.finish()
+        runtime
+            .block_on(self.run_until_signal(&node_config, out))?
+            .finish()
     }
 
-    async fn until_told(&self, place: &Place, out: &mut dyn Write) -> anyhow::Result<Exit> {
+    async fn run_until_signal(
+        &self,
+        node_config: &NodeConfig,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<Exit> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
-        let _claim = claim::take(place).await?;
-        let folder = place.data_dir.join("pki");
+        let _claim = claim::take(node_config).await?;
+        let folder = node_config.data_dir.join("pki");
         if let Some(path) = &self.kubeconfig {
-            self.introduce(place, path, &folder).await?;
+            self.bootstrap(node_config, path, &folder).await?;
         }
         let kubelet = client(&folder.join("kubelet.kubeconfig")).await?;
         let proxy = client(&folder.join("kube-proxy.kubeconfig")).await?;
-        let papers = Papers {
-            shown: (
-                folder.join("kubelet-server.crt"),
-                folder.join("kubelet-server.key"),
-            ),
-            authority: folder.join("ca.crt"),
+        let tls = KubeletTlsConfig {
+            cert_file: folder.join("kubelet-server.crt"),
+            key_file: folder.join("kubelet-server.key"),
+            client_ca_file: folder.join("ca.crt"),
         };
         let stop = CancellationToken::new();
-        let mut parts = node::start(kubelet, proxy, &papers, place, &stop)?;
-        writeln!(out, "The node {} has joined.", place.name)?;
+        let mut components = node::start(kubelet, proxy, &tls, node_config, &stop)?;
+        writeln!(out, "The node {} has joined.", node_config.name)?;
         let ended = tokio::select! {
-            Some(failed) = parts.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
-            () = address::changed(Some(place)) => Ok(Exit::Restart),
+            Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
+            () = address::changed(Some(node_config)) => Ok(Exit::Restart),
             _ = terminate.recv() => Ok(Exit::Stop),
             _ = interrupt.recv() => Ok(Exit::Stop),
         };
         stop.cancel();
-        while parts.join_next().await.is_some() {}
+        while components.join_next().await.is_some() {}
         ended
     }
 
-    /// Gets this node's certificates from the cluster, and keeps them with how it is reached.
-    async fn introduce(&self, place: &Place, path: &Path, folder: &Path) -> anyhow::Result<()> {
-        let file =
-            Kubeconfig::read_from(path).with_context(|| format!("read {}", path.display()))?;
+    /// Obtains this node's certificates through CSRs and writes them, with kubeconfigs, to `folder`.
+    async fn bootstrap(
+        &self,
+        node_config: &NodeConfig,
+        path: &Path,
+        folder: &Path,
+    ) -> anyhow::Result<()> {
+        let file = Kubeconfig::read_from(path)
+            .with_context(|| format!("failed to read {}", path.display()))?;
         let mut config =
             Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
         if let Some(server) = &self.server {
-            config.cluster_url = server.parse().context("read --server")?;
+            config.cluster_url = server.parse().context("invalid --server")?;
         }
         let server = config.cluster_url.to_string();
         let authorities = config.root_cert.clone().unwrap_or_default();
         let authority: String = authorities.iter().map(|der| pem(der)).collect();
         if authority.is_empty() {
             bail!(
-                "{} does not say by what authority the API server is known",
+                "kubeconfig {} has no CA certificate for the API server",
                 path.display()
             );
         }
         let admin = reconcile::client::connect(config)?;
-        let user = format!("system:node:{}", place.name);
+        let user = format!("system:node:{}", node_config.name);
         let nodes = Some("system:nodes");
         let own = Request::new(&user, nodes, &[], &[])?;
         let shown = Request::new(
             &user,
             nodes,
-            std::slice::from_ref(&place.name),
-            &[place.address],
+            std::slice::from_ref(&node_config.name),
+            &[node_config.address],
         )?;
         let proxy = Request::new("system:kube-proxy", None, &[], &[])?;
         let signed =
@@ -134,7 +143,7 @@ impl Join {
         signed(shown, "kubelet-server", "kubelet-serving", "server auth").await?;
         let proxy = signed(proxy, "kube-proxy", "kube-apiserver-client", "client auth").await?;
         osutil::fs::write_private(&folder.join("ca.crt"), authority.as_bytes())
-            .context("keep the authority")?;
+            .context("failed to write the CA certificate")?;
         for (pair, user, name) in [
             (own, &*user, "kubelet"),
             (proxy, "system:kube-proxy", "kube-proxy"),
@@ -142,21 +151,21 @@ impl Join {
             let text = pki::kubeconfig(&server, &authority, &pair.cert_pem, &pair.key_pem, user);
             let path = folder.join(format!("{name}.kubeconfig"));
             osutil::fs::write_private(&path, text.as_bytes())
-                .with_context(|| format!("write {}", path.display()))?;
+                .with_context(|| format!("failed to write {}", path.display()))?;
         }
         Ok(())
     }
 }
 
-/// A client from a file that joining has written.
+/// Builds a client from a kubeconfig that an earlier join wrote.
 async fn client(path: &Path) -> anyhow::Result<Client> {
     let file = Kubeconfig::read_from(path)
-        .context("this machine has joined no cluster yet: give --kubeconfig")?;
+        .context("this machine has not joined a cluster yet: pass --kubeconfig")?;
     let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
     Ok(reconcile::client::connect(config)?)
 }
 
-/// Has the cluster sign a request that it is told to approve.
+/// Creates and approves a CSR, waits for its certificate, and stores the key pair as `stem` in `folder`.
 async fn sign(
     admin: &Client,
     request: Request,
@@ -171,20 +180,20 @@ async fn sign(
         "metadata": {"generateName": format!("{stem}-")},
         "spec": {"request": text, "signerName": format!("kubernetes.io/{signer}"), "usages": ["digital signature", usage]},
     });
-    let made = call::create(admin, REQUESTS, &object).await?;
+    let made = call::create(admin, CSR_PATH, &object).await?;
     let name = made["metadata"]["name"]
         .as_str()
         .unwrap_or_default()
         .to_owned();
     // Some requests the cluster approves by itself.
-    call::edit(admin, &format!("{REQUESTS}/{name}/approval"), |found| {
+    call::edit(admin, &format!("{CSR_PATH}/{name}/approval"), |found| {
         let conditions = found["status"]["conditions"].as_array();
         if conditions.is_some_and(|all| all.iter().any(|one| one["type"] == "Approved")) {
             return Ok(false);
         }
         found["status"]["conditions"] = json!([{
             "type": "Approved", "status": "True", "reason": "NodeJoins",
-            "message": "This was approved by who has the node join.",
+            "message": "This CSR was approved by pintle join.",
         }]);
         Ok(true)
     })
@@ -195,13 +204,17 @@ async fn sign(
         status.certificate.as_ref().map(|bytes| bytes.0.clone())
     };
     let signed = informer::wait_for(all, &name, |found| found.and_then(certificate));
-    let signed = tokio::time::timeout(PATIENCE, signed)
+    let signed = tokio::time::timeout(SIGNING_TIMEOUT, signed)
         .await
-        .with_context(|| format!("the cluster has not signed {name}: do its controllers run?"))?;
+        .with_context(|| {
+            format!(
+                "timed out waiting for CSR {name} to be signed: is the controller manager running?"
+            )
+        })?;
     Ok(request.keep(folder, stem, String::from_utf8(signed)?)?)
 }
 
-/// A certificate as text.
+/// Encodes a DER certificate as PEM.
 fn pem(der: &[u8]) -> String {
     let text = base64::engine::general_purpose::STANDARD.encode(der);
     let lines: Vec<&str> = (0..text.len())

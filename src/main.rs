@@ -1,14 +1,13 @@
-//! Pintle's one binary: every role under the name that its users know it by.
+//! The `pintle` multi-call binary: dispatches to a role (`etcd`, `kube-apiserver`, `kubelet`, …) or a subcommand.
 //!
-//! It acts by its first argument (`pintle etcd …`), or by the name it is called under
-//! (`etcd …`, through a link that `pintle install` makes), so that harnesses which expect
-//! upstream's binaries find them.
+//! The role is chosen by the first argument (`pintle etcd …`) or by `argv[0]` (`etcd …`, through a symlink that
+//! `pintle install` creates), so that test harnesses that expect the etcd and Kubernetes binaries find them.
 
+mod control_plane;
 mod down;
 mod image;
 mod install;
 mod join;
-mod loops;
 mod roles;
 mod up;
 
@@ -24,7 +23,7 @@ static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 
 /// An etcd-compatible, Raft-replicated key-value store with Kubernetes on top, in one binary.
 ///
-/// Without a command it does what `up` does.
+/// Without a command, runs `up`.
 #[derive(Parser)]
 #[command(name = "pintle", version, after_help = roles::HELP, args_conflicts_with_subcommands = true)]
 struct Cli {
@@ -36,15 +35,15 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Link this binary under the names of its roles
+    /// Create a symlink to this binary for each role (etcd, kubelet, ...)
     Install(install::Install),
-    /// Run a whole Kubernetes in one process
+    /// Run a complete Kubernetes cluster in one process
     Up(up::Up),
-    /// Make this machine one more node of a cluster
+    /// Join this machine to a cluster as a worker node
     Join(join::Join),
-    /// End what `up` has started, with all pods
+    /// Stop a running `up` or `join` and all of its pods
     Down(down::Down),
-    /// List, import, pull and remove images of this machine's node
+    /// List, import, pull and remove container images on this machine's node
     Image(image::Image),
 }
 
@@ -71,12 +70,12 @@ fn main() -> ExitCode {
     }
 }
 
-/// Tells what went wrong with a command.
+/// Prints a command's error, if any, and returns its exit code.
 fn end(name: &str, done: anyhow::Result<()>) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Without a stderr there is nobody to tell.
+            // A failed write to stderr cannot be reported anywhere.
             let _ = writeln!(std::io::stderr(), "pintle {name}: {error:#}");
             ExitCode::FAILURE
         }

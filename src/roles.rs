@@ -1,24 +1,24 @@
-//! The roles of the binary, by name.
+//! The role table of the multi-call binary: maps a program name such as `etcd` or `kubelet` to its entry point.
 
 use std::ffi::{OsStr, OsString};
 use std::process::ExitCode;
 
-/// The names, for people.
-pub(crate) const HELP: &str = "Roles, each with the flags of the program it stands for:
-  pintle etcd [flags]       the store; also etcd gateway and etcd grpc-proxy
-  pintle etcdctl [command]  its command-line client
-  pintle etcdutl [command]  its tool for files
-  pintle kube-apiserver [flags]           the API server of Kubernetes
-  pintle kube-controller-manager [flags]  its controllers
-  pintle kube-scheduler [flags]           its scheduler
-  pintle kubelet [flags]                  runs the pods of a node
-  pintle kube-proxy [flags]               carries the traffic of Services on a node
+/// The list of roles at the end of `pintle --help`.
+pub(crate) const HELP: &str = "Roles, each with the flags of the program it replaces:
+  pintle etcd [flags]       the key-value store; also etcd gateway and etcd grpc-proxy
+  pintle etcdctl [command]  the etcd command-line client
+  pintle etcdutl [command]  offline tool for etcd snapshots and data directories
+  pintle kube-apiserver [flags]           the Kubernetes API server
+  pintle kube-controller-manager [flags]  the built-in controllers
+  pintle kube-scheduler [flags]           the pod scheduler
+  pintle kubelet [flags]                  the node agent that runs pods
+  pintle kube-proxy [flags]               the Service proxy of a node
 
-Roles of our own:
-  pintle runtime [flags]       the container runtime, for a kubelet or crictl
-  pintle hollow-nodes [flags]  simulated nodes, to try a cluster's size";
+Pintle-specific roles:
+  pintle runtime [flags]       the CRI container runtime, for a kubelet or crictl
+  pintle hollow-nodes [flags]  simulated nodes, for scale tests";
 
-/// One role.
+/// A program name and its entry point.
 pub(crate) struct Role {
     name: &'static str,
     run: fn(Vec<OsString>) -> ExitCode,
@@ -28,7 +28,7 @@ const fn role(name: &'static str, run: fn(Vec<OsString>) -> ExitCode) -> Role {
     Role { name, run }
 }
 
-/// The roles that stand for programs of upstream.
+/// The roles that replace an etcd or Kubernetes program.
 pub(crate) const ALL: [Role; 8] = [
     role("etcd", etcd),
     role("etcdctl", etcdctl),
@@ -40,7 +40,7 @@ pub(crate) const ALL: [Role; 8] = [
     role("kube-proxy", proxy::run::run),
 ];
 
-/// Roles that upstream has no program for, so that nobody looks for them under their names.
+/// Pintle-specific roles. `pintle install` creates no symlinks for them.
 const OWN: [Role; 3] = [
     role("runtime", runtime::run::run),
     role("hollow-nodes", hollow::run::run),
@@ -58,7 +58,7 @@ impl Role {
         self.name
     }
 
-    /// Runs it; the first argument is the name it goes by.
+    /// Runs the role; the first argument is the program name.
     pub(crate) fn run(&self, arguments: Vec<OsString>) -> ExitCode {
         // Pods have a process each, which has little to give back.
         if self.name != runtime::shim::ROLE {

@@ -1,20 +1,20 @@
-//! `pintle up`: a whole cluster in one process, with certificates of its own.
+//! `pintle up`: runs a complete single-node Kubernetes cluster in one process, with a generated PKI.
 //!
 //! ```text
-//! certificates ─▶ store (its services are handed on, no socket between) ─▶ API server ─▶ controllers, scheduler,
-//!                                                                          admin.kubeconfig, this machine as a node
+//! certificates ─▶ store (called in-process, no socket) ─▶ API server ─▶ controllers, scheduler,
+//!                                                                       admin.kubeconfig, this machine as a node
 //! ```
 
 pub(crate) mod address;
 pub(crate) mod claim;
+pub(crate) mod container_runtime;
 pub(crate) mod data_dir;
-pub(crate) mod holder;
 pub(crate) mod identity;
 pub(crate) mod lock;
 pub(crate) mod machine;
 pub(crate) mod node;
-pub(crate) mod place;
-pub(crate) mod rights;
+pub(crate) mod node_config;
+pub(crate) mod rbac;
 pub(crate) mod teardown;
 mod usage;
 
@@ -37,62 +37,61 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::loops;
+use crate::control_plane;
 use address::Exit;
 use lock::Lock;
-use node::Papers;
-use place::{Place, PlaceFlags};
+use node::KubeletTlsConfig;
+use node_config::{NodeConfig, NodeFlags};
 
-/// How often certificates are looked at: those that come to their end are made again.
-const RENEWS_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long parts may take to end that still have something to tell the API server.
-const LAST_WORDS: Duration = Duration::from_secs(5);
+/// How often certificates are checked; those close to expiry are renewed.
+const CERT_RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
+/// How long node components get at shutdown to send their last updates to the API server.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the start checks whether the embedded runtime listens.
 const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What is started.
+/// The flags of `pintle up`.
 #[derive(clap::Args)]
 pub(crate) struct Up {
-    /// Where everything is kept
+    /// Directory for the cluster's state: store, certificates, kubeconfig, images, pod data and logs
     #[arg(long, default_value = "pintle-data")]
     data_dir: PathBuf,
-    /// The port of the API server
+    /// HTTPS port of the API server
     #[arg(long, default_value_t = 6443)]
     api_port: u16,
-    /// The port of the store
+    /// Client port of the store (etcd API), on 127.0.0.1
     #[arg(long, default_value_t = 2379)]
     store_port: u16,
-    /// The address that the API server listens at: every one if this machine is a node, since pods ask it, else the
-    /// loopback
+    /// IP address the API server listens on [default: 0.0.0.0, so that pods can reach it; 127.0.0.1 with --no-node]
     #[arg(long)]
     bind_address: Option<IpAddr>,
-    /// Store, API server and controllers only: nothing that needs root
+    /// Run only the control plane (store, API server, controllers, scheduler); does not require root
     #[arg(long)]
     no_node: bool,
-    /// How long a node may be silent until it counts as lost
+    /// Time without a heartbeat after which a node is marked unreachable
     #[arg(long, default_value = "40s", value_parser = gocompat::duration::parse_non_negative)]
     node_monitor_grace_period: Duration,
-    /// How long pods stay on nodes that are lost or not ready, in seconds, if they do not say
+    /// Seconds before pods are evicted from an unreachable or NotReady node, unless they set their own toleration
     #[arg(long, default_value_t = 300)]
     default_toleration_seconds: i64,
     #[command(flatten)]
-    node: PlaceFlags,
+    node: NodeFlags,
 }
 
-/// What runs beside store and API server.
+/// Handles of the components that start after the store and the API server.
 struct Running {
     stop: CancellationToken,
-    /// Parts of the node; one that ends has failed.
-    parts: JoinSet<anyhow::Error>,
+    /// The node's components; one that exits has failed.
+    components: JoinSet<anyhow::Error>,
 }
 
 impl Up {
-    /// Runs until a signal comes.
+    /// Runs until SIGTERM or SIGINT.
     pub(crate) fn run(&self) -> ExitCode {
         match self.start() {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
-                // Without a stderr there is nobody to tell.
+                // A failed write to stderr cannot be reported anywhere.
                 let _ = writeln!(std::io::stderr(), "pintle up: {error:#}");
                 ExitCode::FAILURE
             }
@@ -103,18 +102,20 @@ impl Up {
         allocator::give_back();
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
-        let place = match self.no_node {
+        let node_config = match self.no_node {
             true => None,
-            false => Some(self.node.place(&self.data_dir)?),
+            false => Some(self.node.resolve(&self.data_dir)?),
         };
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .thread_stack_size(apiserver::run::THREAD_STACK)
             .enable_all()
             .build()
-            .context("start the runtime")?;
+            .context("failed to start the async runtime")?;
         apiserver::run::log(0);
         self.node.warn_unused(self.no_node);
-        runtime.block_on(self.until_told(place))?.finish()
+        runtime
+            .block_on(self.run_until_signal(node_config))?
+            .finish()
     }
 
     /// Where the API server listens.
@@ -126,48 +127,48 @@ impl Up {
         self.bind_address.unwrap_or(own.into())
     }
 
-    async fn until_told(&self, place: Option<Place>) -> anyhow::Result<Exit> {
+    async fn run_until_signal(&self, node_config: Option<NodeConfig>) -> anyhow::Result<Exit> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
-        let place = place.as_ref();
-        let _claim = match place {
-            Some(place) => Some(claim::take(place).await?),
+        let node_config = node_config.as_ref();
+        let _claim = match node_config {
+            Some(node_config) => Some(claim::take(node_config).await?),
             None => None,
         };
-        let moved = address::changed(place);
+        let moved = address::changed(node_config);
         tokio::pin!(moved);
-        let pki = self.certificates(place)?;
+        let pki = self.certificates(node_config)?;
         let (stop, stopped) = watch::channel(false);
-        let (ready, told) = oneshot::channel();
-        let serving = self.serve(&pki, place, stopped, ready);
+        let (ready, api_ready) = oneshot::channel();
+        let serving = self.serve(&pki, node_config, stopped, ready);
         tokio::pin!(serving);
-        let greeting = self.greet(&pki, place, told);
+        let greeting = self.greet(&pki, node_config, api_ready);
         tokio::pin!(greeting);
         let mut running: Option<CancellationToken> = None;
-        let mut parts = JoinSet::new();
-        let mut renewing = tokio::time::interval(RENEWS_EVERY);
+        let mut components = JoinSet::new();
+        let mut renewing = tokio::time::interval(CERT_RENEWAL_INTERVAL);
         let ended = loop {
             tokio::select! {
                 ended = &mut serving => return ended.map(|()| Exit::Stop),
                 () = &mut moved => break Ok(Exit::Restart),
                 greeted = &mut greeting, if running.is_none() => {
                     let greeted = greeted?;
-                    (running, parts) = (Some(greeted.stop), greeted.parts);
+                    (running, components) = (Some(greeted.stop), greeted.components);
                 }
-                Some(failed) = parts.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
+                Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
-                _ = renewing.tick() => drop(self.certificates(place)?),
+                _ = renewing.tick() => drop(self.certificates(node_config)?),
                 _ = terminate.recv() => break Ok(Exit::Stop),
                 _ = interrupt.recv() => break Ok(Exit::Stop),
             }
         };
-        // Others go first, so that they can still tell the API server what they have to.
+        // The other components stop first, so that they can still write to the API server.
         if let Some(running) = running {
             running.cancel();
-            let all_ended = async { while parts.join_next().await.is_some() {} };
+            let all_ended = async { while components.join_next().await.is_some() {} };
             tokio::select! {
                 served = &mut serving => return served.and(ended),
-                _ = tokio::time::timeout(LAST_WORDS, all_ended) => {}
+                _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, all_ended) => {}
             }
         }
         let _ = stop.send(true);
@@ -181,15 +182,18 @@ impl Up {
         }
     }
 
-    fn certificates(&self, place: Option<&Place>) -> anyhow::Result<pki::Pki> {
+    fn certificates(&self, node_config: Option<&NodeConfig>) -> anyhow::Result<pki::Pki> {
         let host = machine::host_name();
         let listens = self.listens_at();
-        let mut addresses: Vec<IpAddr> = place.iter().map(|place| place.address).collect();
+        let mut addresses: Vec<IpAddr> = node_config
+            .iter()
+            .map(|node_config| node_config.address)
+            .collect();
         if !listens.is_unspecified() {
             addresses.push(listens);
         }
         let names = pki::Names {
-            node: place.map_or_else(|| host.clone(), |place| place.name.clone()),
+            node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),
             host,
             addresses,
             ..pki::Names::default()
@@ -201,11 +205,11 @@ impl Up {
         )?)
     }
 
-    /// Store and API server; both end when `stop` turns true.
+    /// Runs the store and the API server; both stop when `stop` turns true.
     async fn serve(
         &self,
         pki: &pki::Pki,
-        place: Option<&Place>,
+        node_config: Option<&NodeConfig>,
         stop: watch::Receiver<bool>,
         ready: oneshot::Sender<Ready>,
     ) -> anyhow::Result<()> {
@@ -224,18 +228,18 @@ impl Up {
         let routes = tokio::select! {
             ended = &mut storing => {
                 ended.map_err(|error| anyhow::anyhow!("{error}"))?;
-                bail!("the store has ended");
+                bail!("store exited during startup");
             }
-            routes = handed => routes.context("the store has not come up")?,
+            routes = handed => routes.context("store failed to start")?,
         };
-        let flags = self.api_flags(pki, place)?;
+        let flags = self.api_flags(pki, node_config)?;
         let api = apiserver::run::serve_on(flags, route::to_own(routes), stop, ready);
         tokio::select! {
-            ended = &mut storing => ended.map_err(|error| anyhow::anyhow!("the store: {error}"))?,
+            ended = &mut storing => ended.map_err(|error| anyhow::anyhow!("store failed: {error}"))?,
             ended = api => {
                 let _ = stop_store.send(true);
-                storing.await.map_err(|error| anyhow::anyhow!("the store: {error}"))?;
-                ended.map_err(|error| anyhow::anyhow!("the API server: {error}"))?;
+                storing.await.map_err(|error| anyhow::anyhow!("store failed: {error}"))?;
+                ended.map_err(|error| anyhow::anyhow!("API server failed: {error}"))?;
             }
         }
         Ok(())
@@ -249,7 +253,7 @@ impl Up {
         vec![
             "--name=pintle".to_owned(),
             file("data-dir", &self.data_dir.join("store")),
-            // Costs nothing until somebody asks, who needs a certificate as for API 3.
+            // The v2 API costs nothing until it is used, and requires a client certificate like v3.
             "--enable-v2=true".to_owned(),
             format!("--listen-client-urls={client}"),
             format!("--advertise-client-urls={client}"),
@@ -267,13 +271,20 @@ impl Up {
         ]
     }
 
-    fn api_flags(&self, pki: &pki::Pki, place: Option<&Place>) -> anyhow::Result<Options> {
+    fn api_flags(
+        &self,
+        pki: &pki::Pki,
+        node_config: Option<&NodeConfig>,
+    ) -> anyhow::Result<Options> {
         let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
         let key = &pki.service_account;
         // Without a node of our own, kubelets are others', who may show certificates of their own making.
-        let of_node = place.map(|place| {
+        let of_node = node_config.map(|node_config| {
             let checked = file("kubelet-certificate-authority", &pki.ca.cert);
-            [format!("--advertise-address={}", place.address), checked]
+            [
+                format!("--advertise-address={}", node_config.address),
+                checked,
+            ]
         });
         let tolerated = self.default_toleration_seconds;
         let arguments = [
@@ -302,25 +313,25 @@ impl Up {
             file("proxy-client-cert-file", &pki.front_proxy_client.cert),
             file("proxy-client-key-file", &pki.front_proxy_client.key),
             // Without a node there are no rules here by which the addresses of services lead anywhere.
-            format!("--enable-aggregator-routing={}", place.is_none()),
+            format!("--enable-aggregator-routing={}", node_config.is_none()),
         ];
         Options::try_parse_from(arguments.into_iter().chain(of_node.into_iter().flatten()))
-            .context("start the API server")
+            .context("failed to start the API server")
     }
 
-    /// Once the API server is there, starts all else, writes the admin's kubeconfig and says what to type next.
+    /// Once the API server is ready, starts the other components, writes the admin kubeconfig and prints the next steps.
     async fn greet(
         &self,
         pki: &pki::Pki,
-        place: Option<&Place>,
-        told: oneshot::Receiver<Ready>,
+        node_config: Option<&NodeConfig>,
+        api_ready: oneshot::Receiver<Ready>,
     ) -> anyhow::Result<Running> {
         let began = Instant::now();
-        // If it never comes up, that is told by whoever serves.
-        let Ok(Ready { address, server }) = told.await else {
+        // If it never becomes ready, `serve` returns the error.
+        let Ok(Ready { address, server }) = api_ready.await else {
             return std::future::pending().await;
         };
-        let stop = loops::start(&server, &pki.ca, self.node_monitor_grace_period);
+        let stop = control_plane::start(&server, &pki.ca, self.node_monitor_grace_period);
         usage::start(&server, &stop);
         let host = match address.ip() {
             ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -337,33 +348,34 @@ impl Up {
         );
         let path = self.data_dir.join("admin.kubeconfig");
         osutil::fs::write_private(&path, text.as_bytes())
-            .with_context(|| format!("write {}", path.display()))?;
+            .with_context(|| format!("failed to write {}", path.display()))?;
         let greeting = format!(
             "Kubernetes is ready at {url}\n\n    export KUBECONFIG={}\n",
             path.display()
         );
-        let Some(place) = place else {
+        let Some(node_config) = node_config else {
             say(&format!("{greeting}    kubectl get namespaces"));
             return Ok(Running {
                 stop,
-                parts: JoinSet::new(),
+                components: JoinSet::new(),
             });
         };
-        let papers = Papers {
-            shown: (
-                pki.kubelet_server.cert.clone(),
-                pki.kubelet_server.key.clone(),
-            ),
-            authority: pki.ca.cert.clone(),
+        let tls = KubeletTlsConfig {
+            cert_file: pki.kubelet_server.cert.clone(),
+            key_file: pki.kubelet_server.key.clone(),
+            client_ca_file: pki.ca.cert.clone(),
         };
-        let user = format!("system:node:{}", place.name);
-        let kubelet = rights::client(&server, &user, &["system:nodes"]);
-        let proxy = rights::client(&server, "system:kube-proxy", &[]);
-        let parts = node::start(kubelet, proxy, &papers, place, &stop)?;
-        node::names(&server, place, &stop);
-        let client = rights::client(&server, "system:apiserver", &["system:masters"]);
-        let name = place.name.clone();
-        let socket = place.runtime.is_none().then(|| place.id.socket());
+        let user = format!("system:node:{}", node_config.name);
+        let kubelet = rbac::client(&server, &user, &["system:nodes"]);
+        let proxy = rbac::client(&server, "system:kube-proxy", &[]);
+        let components = node::start(kubelet, proxy, &tls, node_config, &stop)?;
+        node::start_dns(&server, node_config, &stop);
+        let client = rbac::client(&server, "system:apiserver", &["system:masters"]);
+        let name = node_config.name.clone();
+        let socket = node_config
+            .runtime
+            .is_none()
+            .then(|| node_config.id.socket());
         tokio::spawn(async move {
             // After a restart the Node is still Ready from before, while the runtime may not listen yet.
             while let Some(socket) = &socket
@@ -378,7 +390,7 @@ impl Up {
                 "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
             ));
         });
-        Ok(Running { stop, parts })
+        Ok(Running { stop, components })
     }
 }
 
@@ -390,7 +402,7 @@ fn is_ready(node: Option<&Node>) -> bool {
     conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
-/// Tells whoever started this. Whoever has closed stdout does not want to know.
+/// Prints a line to stdout, ignoring write errors such as a closed pipe.
 fn say(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }

@@ -11,7 +11,7 @@ use anyhow::Context;
 use rustix::process::{Pid, WaitOptions, waitpid};
 
 use super::machine;
-use super::place::Place;
+use super::node_config::NodeConfig;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The children of the process before it executed itself again, separated by spaces.
@@ -44,24 +44,24 @@ impl Exit {
 
 /// Completes when the machine has lost the node's detected address and has another. A new default route alone, as
 /// from a VPN, changes nothing.
-pub(crate) async fn changed(place: Option<&Place>) {
-    let Some(place) = place else {
+pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
+    let Some(node_config) = node_config else {
         return std::future::pending().await;
     };
     reap_inherited();
-    let (old, mut warned) = (place.address, false);
+    let (old, mut warned) = (node_config.address, false);
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         if is_assigned(old) {
             warned = false;
         } else if let Some(new) = machine::address()
             .ok()
-            .filter(|new| place.address_detected && *new != old)
+            .filter(|new| node_config.address_detected && *new != old)
         {
-            tracing::warn!(%old, %new, "the node's address has changed, restarting");
+            tracing::warn!(%old, %new, "node address changed, restarting");
             return;
         } else if !std::mem::replace(&mut warned, true) {
-            tracing::warn!(address = %old, "the node's address is not assigned to this machine: pods may fail to reach the API server and DNS");
+            tracing::warn!(address = %old, "node address is not assigned to this machine: pods may fail to reach the API server and DNS");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! A node's claim on its host. The pod bridge, the Service rules and the routes exist once in a network namespace, so
-//! only one node may use them at a time, and only that node may remove them.
+//! Host ownership: ensures that one Pintle node at a time uses a network namespace. The pod bridge, the Service rules
+//! and the routes exist once in it, so only the node that has claimed them may use or remove them.
 //!
 //! Three things make up the claim: an abstract socket, held while the process runs; the pods on the bridge, which
 //! outlive the process; and a record in the node's state directory of who made the claim.
@@ -14,7 +14,7 @@ use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 
 use super::identity::NodeId;
-use super::place::Place;
+use super::node_config::NodeConfig;
 use super::{node, teardown};
 
 const RECORD: &str = "claim.json";
@@ -41,8 +41,8 @@ pub(crate) struct Record {
 ///
 /// # Errors
 /// If another node runs here or still has pods here, or the data directory was moved away from under running pods.
-pub(crate) async fn take(place: &Place) -> anyhow::Result<NetworkLock> {
-    let (id, data_dir) = (place.id, place.data_dir.as_path());
+pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock> {
+    let (id, data_dir) = (node_config.id, node_config.data_dir.as_path());
     let Some(lock) = NetworkLock::try_take()? else {
         bail!(
             "another Pintle node is running on this machine{}",
@@ -66,7 +66,7 @@ pub(crate) async fn take(place: &Place) -> anyhow::Result<NetworkLock> {
             tracing::warn!(%path, "ended the pods of a deleted or replaced data directory");
         }
     }
-    if place.runtime.is_none() {
+    if node_config.runtime.is_none() {
         let settings = node::runtime(data_dir, id);
         runtime::forget_foreign_pods(&settings, &id.cgroup_root())?;
     }

@@ -12,7 +12,7 @@ use std::{fs, io};
 use anyhow::Context;
 use osutil::fs::{create_private_dir, write_private};
 
-use super::{holder, identity, lock};
+use super::{container_runtime, identity, lock};
 
 /// Lists the entries that were there first, one on each line.
 const PREEXISTING: &str = "pintle.preexisting";
@@ -26,7 +26,7 @@ const ENTRIES: [&str; 10] = [
     "store",
     "admin.kubeconfig",
     "pki",
-    holder::NAME,
+    container_runtime::NAME,
     identity::NAME,
     PREEXISTING,
     lock::NAME,
@@ -36,7 +36,7 @@ const ENTRIES: [&str; 10] = [
 pub(crate) fn exists(path: &Path) -> bool {
     // A backup may leave the lock file out. A CA alone proves nothing: other programs have a `pki/ca.crt`, too.
     let has = |name: &str| path.join(name).exists();
-    has(lock::NAME) || has(holder::NAME) || (has("store/member") && has("pki/ca.crt"))
+    has(lock::NAME) || has(container_runtime::NAME) || (has("store/member") && has("pki/ca.crt"))
 }
 
 /// Creates the directory for its owner only, or notes what an existing one already holds.

@@ -13,7 +13,7 @@ use anyhow::Context;
 use siphasher::sip::SipHasher13;
 
 use super::claim::Record;
-use super::holder::Holder;
+use super::container_runtime::ContainerRuntime;
 
 pub(super) const NAME: &str = "pintle.id";
 /// Emptied at boot, and short, as the paths of sockets have to be.
@@ -28,7 +28,7 @@ impl NodeId {
     /// copy of a directory whose original still holds the ID.
     pub(crate) fn find(data_dir: &Path) -> anyhow::Result<Option<Self>> {
         let id = match Self::recorded(data_dir)? {
-            None => Holder::find(data_dir)?.map(|_| Self::legacy(data_dir)),
+            None => ContainerRuntime::find(data_dir)?.map(|_| Self::legacy(data_dir)),
             recorded => recorded,
         };
         Ok(id.filter(|id| Record::read(*id).is_none_or(|claim| claim.is_of(data_dir))))

@@ -1,4 +1,4 @@
-//! Who runs a cluster on a data directory: whoever holds the lock on a file there, which says what process that is.
+//! The data directory lock: an exclusive `flock` on a PID file, held by the process that runs the cluster.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read as _, Seek as _, Write as _};
@@ -9,15 +9,15 @@ use rustix::process::Pid;
 
 pub(super) const NAME: &str = "pintle.lock";
 
-/// Held as long as it lives.
+/// The lock on a data directory; released on drop.
 #[derive(Debug)]
 pub(crate) struct Lock(#[expect(dead_code, reason = "the lock goes with the file")] File);
 
 impl Lock {
-    /// Takes it for this process.
+    /// Acquires the lock without blocking.
     ///
     /// # Errors
-    /// Somebody else has it; the file cannot be written.
+    /// Another process holds it, or the file cannot be written.
     pub(crate) fn take(data_dir: &Path) -> anyhow::Result<Self> {
         let mut file = open(data_dir)?;
         match file.try_lock() {
@@ -28,31 +28,35 @@ impl Lock {
                 bail!("{} is in use by another pintle{who}", data_dir.display());
             }
             Err(TryLockError::Error(error)) => {
-                return Err(error).context("lock the data directory");
+                return Err(error).context("failed to lock the data directory");
             }
         }
-        Self::sign(file)
+        Self::write_pid(file)
     }
 
-    /// Has the process end that holds it, if there is one, and takes it.
+    /// Sends SIGTERM to the lock's holder, if any, and acquires the lock when that has exited.
     ///
     /// # Errors
-    /// The process cannot be told.
+    /// The holder is unknown or cannot be signalled.
     pub(crate) fn take_over(data_dir: &Path) -> anyhow::Result<Self> {
         let mut file = open(data_dir)?;
         if let Err(TryLockError::WouldBlock) = file.try_lock() {
             let Some(pid) = holder(&mut file) else {
-                bail!("{} is in use, and does not say by whom", data_dir.display());
+                bail!(
+                    "{} is in use, but its lock file holds no PID",
+                    data_dir.display()
+                );
             };
             rustix::process::kill_process(pid, rustix::process::Signal::TERM)
-                .with_context(|| format!("end process {pid}"))?;
-            file.lock().context("wait for it to end")?;
+                .with_context(|| format!("failed to stop process {pid}"))?;
+            file.lock()
+                .context("failed to wait for the data directory lock")?;
         }
-        Self::sign(file)
+        Self::write_pid(file)
     }
 
-    /// Writes into the locked file who has it.
-    fn sign(mut file: File) -> anyhow::Result<Self> {
+    /// Writes this process's PID into the locked file.
+    fn write_pid(mut file: File) -> anyhow::Result<Self> {
         file.set_len(0)?;
         file.rewind()?;
         write!(file, "{}", std::process::id())?;
@@ -66,7 +70,7 @@ fn open(data_dir: &Path) -> anyhow::Result<File> {
     options.read(true).write(true).create(true).truncate(false);
     options
         .open(&path)
-        .with_context(|| format!("open {}", path.display()))
+        .with_context(|| format!("failed to open {}", path.display()))
 }
 
 fn holder(file: &mut File) -> Option<Pid> {

@@ -1,9 +1,10 @@
-//! This machine as a node: container runtime, kubelet, service proxy and DNS, each under its own identity.
+//! The node components of `pintle up` and `pintle join`: container runtime, kubelet, kube-proxy and cluster DNS, each
+//! under its own identity.
 //!
 //! ```text
-//! runtime ◀── CRI, a socket ── kubelet ──▶ API server ◀── proxy, routes, DNS
+//! runtime ◀── CRI socket ── kubelet ──▶ API server ◀── proxy, routes, DNS
 //! ```
-//! Containers go on when this ends; the next start takes them over.
+//! Containers keep running when the process exits; the next start adopts them.
 
 use std::future::Future;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -23,10 +24,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::identity::NodeId;
-use super::place::Place;
-use super::rights;
+use super::node_config::NodeConfig;
+use super::rbac;
 
-/// Where pods have their addresses from; each node has a part of it.
+/// The cluster CIDR, from which each node gets its pod CIDR.
 pub(crate) const CLUSTER_CIDR: &str = "10.244.0.0/16";
 /// The address of the Service by which pods find the DNS server.
 const DNS_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 96, 0, 10));
@@ -34,22 +35,22 @@ const ZONE: &str = "cluster.local";
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
 
-/// What has to stay free. Upstream wants a tenth of the disk, which many laptops that work well do not have.
-const ENOUGH: Thresholds = Thresholds {
+/// Hard eviction thresholds. The Kubernetes default of 10% free disk is more than many healthy laptops have.
+const DEFAULT_EVICTION_HARD: Thresholds = Thresholds {
     memory: Least::Amount(100 << 20),
     disk: Least::Amount(1 << 30),
     files: Least::Percent(1),
     processes: Least::Percent(5),
 };
 
-impl Place {
-    /// The socket of the container runtime, as kubelets are told it.
+impl NodeConfig {
+    /// The CRI endpoint, in the form that the kubelet takes.
     pub(crate) fn endpoint(&self) -> String {
         let own = || format!("unix://{}", self.id.socket().display());
         self.runtime.clone().unwrap_or_else(own)
     }
 
-    fn kubelet(&self, papers: &Papers) -> kubelet::Settings {
+    fn kubelet(&self, tls: &KubeletTlsConfig) -> kubelet::Settings {
         kubelet::Settings {
             node_ips: vec![self.address],
             root_dir: self.data_dir.join("kubelet"),
@@ -57,22 +58,24 @@ impl Place {
             cluster_dns: vec![DNS_ADDRESS.to_string()],
             cluster_domain: ZONE.to_owned(),
             cgroup_root: self.id.cgroup_root(),
-            eviction_hard: ENOUGH,
+            eviction_hard: DEFAULT_EVICTION_HARD,
             seccomp_default: true,
-            certificate: Some(papers.shown.clone()),
-            client_ca_file: Some(papers.authority.clone()),
+            certificate: Some((tls.cert_file.clone(), tls.key_file.clone())),
+            client_ca_file: Some(tls.client_ca_file.clone()),
             ..kubelet::Settings::new(self.name.clone(), self.endpoint())
         }
     }
 }
 
-/// By what a kubelet and those who ask it know each other.
+/// TLS files of the kubelet's HTTPS server.
 #[derive(Clone, Debug)]
-pub(crate) struct Papers {
-    /// What it shows: the paths of a certificate and its key.
-    pub(crate) shown: (PathBuf, PathBuf),
-    /// The authority of the clients that may ask it.
-    pub(crate) authority: PathBuf,
+pub(crate) struct KubeletTlsConfig {
+    /// The serving certificate.
+    pub(crate) cert_file: PathBuf,
+    /// The private key of the serving certificate.
+    pub(crate) key_file: PathBuf,
+    /// The CA that verifies client certificates.
+    pub(crate) client_ca_file: PathBuf,
 }
 
 /// The settings of a node's embedded runtime.
@@ -95,31 +98,31 @@ pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
     }
 }
 
-/// Starts all parts, with the clients of kubelet and proxy. Whichever ends before `stop` is told by what is returned,
-/// with why.
+/// Starts the node's components with the kubelet's and kube-proxy's clients. The returned set yields an error for the
+/// runtime or the kubelet when it exits.
 pub(crate) fn start(
     client: Client,
     proxy: Client,
-    papers: &Papers,
-    place: &Place,
+    tls: &KubeletTlsConfig,
+    node_config: &NodeConfig,
     stop: &CancellationToken,
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
-    let mut parts = JoinSet::new();
-    if place.runtime.is_none() {
-        let mut settings = runtime(&place.data_dir, place.id);
-        settings.images.registries = Some(place.registries.clone());
+    let mut components = JoinSet::new();
+    if node_config.runtime.is_none() {
+        let mut settings = runtime(&node_config.data_dir, node_config.id);
+        settings.images.registries = Some(node_config.registries.clone());
         let serving = runtime::serve(settings, stop.clone());
-        keep(&mut parts, "the container runtime", serving);
+        spawn_component(&mut components, "container runtime", serving);
     }
-    let serving = kubelet::serve(place.kubelet(papers), client, stop.clone());
-    keep(&mut parts, "the kubelet", serving);
-    if place.firewall_rules {
-        tokio::spawn(firewall(place.id, place.runtime.is_none()).run(stop.clone()));
+    let serving = kubelet::serve(node_config.kubelet(tls), client, stop.clone());
+    spawn_component(&mut components, "kubelet", serving);
+    if node_config.firewall_rules {
+        tokio::spawn(firewall(node_config.id, node_config.runtime.is_none()).run(stop.clone()));
     }
     let pods = CLUSTER_CIDR
         .parse()
         .map_err(|error| anyhow!("{CLUSTER_CIDR}: {error}"))?;
-    let node = place.name.clone();
+    let node = node_config.name.clone();
     let routes = PodRoutes { node: node.clone() };
     let rules = Proxy {
         node,
@@ -128,37 +131,37 @@ pub(crate) fn start(
     };
     let loops: Vec<Arc<dyn Loop>> = vec![Arc::new(rules), Arc::new(routes)];
     tokio::spawn(supervise(loops, proxy, stop.clone()));
-    Ok(parts)
+    Ok(components)
 }
 
 /// Starts the DNS server, which one node of a cluster has.
-pub(crate) fn names(server: &Arc<Server>, place: &Place, stop: &CancellationToken) {
+pub(crate) fn start_dns(server: &Arc<Server>, node_config: &NodeConfig, stop: &CancellationToken) {
     let dns = Dns {
         // Any port: pods ask the Service.
-        listen: SocketAddr::new(place.address, 0),
+        listen: SocketAddr::new(node_config.address, 0),
         zone: ZONE.to_owned(),
         cluster_ip: DNS_ADDRESS,
-        node: place.name.clone(),
+        node: node_config.name.clone(),
         resolv_conf: "/etc/resolv.conf".into(),
     };
     let (server, stop) = (server.clone(), stop.clone());
     tokio::spawn(async move {
-        match rights::dns(&server).await {
+        match rbac::dns(&server).await {
             Ok(client) => supervise(vec![Arc::new(dns)], client, stop).await,
-            Err(error) => tracing::error!(%error, "pods have no names for Services"),
+            Err(error) => tracing::error!(%error, "failed to start cluster DNS"),
         }
     });
 }
 
-/// Runs a part whose end is told, but for one that was asked for.
-fn keep<E: std::error::Error + Send + Sync + 'static>(
-    parts: &mut JoinSet<anyhow::Error>,
+/// Spawns a component and turns its exit into an error, which the caller ignores during shutdown.
+fn spawn_component<E: std::error::Error + Send + Sync + 'static>(
+    components: &mut JoinSet<anyhow::Error>,
     name: &'static str,
     work: impl Future<Output = Result<(), E>> + Send + 'static,
 ) {
-    parts.spawn(async move {
+    components.spawn(async move {
         match work.await {
-            Ok(()) => anyhow!("{name} has ended"),
+            Ok(()) => anyhow!("{name} exited"),
             Err(error) => anyhow::Error::new(error).context(name),
         }
     });

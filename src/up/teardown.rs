@@ -10,7 +10,7 @@ use runtime::network::{self, Network};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::claim::{NetworkLock, Record};
-use super::holder::Holder;
+use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::node;
 
@@ -20,7 +20,11 @@ const RELEASE_POLLS: u32 = 100;
 const RELEASE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Takes down the node of a data directory.
-pub(crate) async fn node(data_dir: &Path, id: NodeId, holder: &Holder) -> anyhow::Result<()> {
+pub(crate) async fn node(
+    data_dir: &Path,
+    id: NodeId,
+    container_runtime: &ContainerRuntime,
+) -> anyhow::Result<()> {
     let record = Record::read(id);
     let holds_network = match &record {
         Some(record) => record.holds_network(),
@@ -30,8 +34,8 @@ pub(crate) async fn node(data_dir: &Path, id: NodeId, holder: &Holder) -> anyhow
                 && (id.state_dir().exists() || !cgroups(id).is_empty())
         }
     };
-    match holder {
-        Holder::Embedded => {
+    match container_runtime {
+        ContainerRuntime::Embedded => {
             if record.is_some_and(|record| record.is_moved()) {
                 // The shims cannot record an exit under the old path, so an ordinary stop would time out.
                 runtime::end_shims(&id.state_dir()).await;
@@ -40,7 +44,7 @@ pub(crate) async fn node(data_dir: &Path, id: NodeId, holder: &Holder) -> anyhow
             runtime::forget_foreign_pods(&settings, &id.cgroup_root())?;
             runtime::clear(&settings).await?;
         }
-        Holder::Other(endpoint) => {
+        ContainerRuntime::Other(endpoint) => {
             let (root, logs) = (data_dir.join("kubelet"), data_dir.join("logs"));
             let ended = kubelet::clear_own(&Cri::new(endpoint)?, &root, &logs).await;
             ended.with_context(|| format!("failed to end the pods at {endpoint}"))?;

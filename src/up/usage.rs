@@ -1,7 +1,7 @@
-//! What nodes and pods use, answered by this process: `kubectl top` works without anything installed.
+//! The built-in resource metrics API (`metrics.k8s.io`) of `pintle up`: `kubectl top` works without metrics-server.
 //!
-//! An APIService that names another server takes the API over, as metrics-server's does; once it is deleted, this
-//! process answers again.
+//! An APIService that names another server, as metrics-server's does, takes the API over; once it is deleted, this
+//! process serves it again.
 
 use std::sync::Arc;
 
@@ -14,27 +14,27 @@ use reconcile::run::until;
 use reconcile::{Error, call};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
-use usage::{Asked, Usage};
+use usage::{Query, Usage};
 
-use super::rights;
+use super::rbac;
 
 /// The role by which all who may view a namespace may read what its pods use. It is metrics-server's, and goes with it.
 const READERS: &str = "system:aggregated-metrics-reader";
-/// How long it waits when the server does not take something.
-const RESTS: std::time::Duration = std::time::Duration::from_secs(1);
+/// Delay before retrying a failed request for the role.
+const RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// Has this process answer until `stop`.
+/// Registers the metrics API with the aggregator, and maintains its reader role until `stop`.
 pub(crate) fn start(server: &Arc<Server>, stop: &CancellationToken) {
     let (server, stop) = (server.clone(), stop.clone());
     tokio::spawn(async move {
-        match rights::usage(&server).await {
+        match rbac::usage(&server).await {
             Ok(client) => server.shared().aggregation.add(inner(Usage::new(client))),
-            Err(error) => tracing::error!(%error, "nobody tells what nodes and pods use"),
+            Err(error) => tracing::error!(%error, "failed to start the resource metrics API"),
         }
         while !stop.is_cancelled() {
             if let Err(error) = until(&stop, keep_readers(&server)).await {
-                tracing::warn!(%error, name = READERS, "a role cannot be kept, trying again");
-                tokio::time::sleep(RESTS).await;
+                tracing::warn!(%error, name = READERS, "failed to ensure ClusterRole, retrying");
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
     });
@@ -47,20 +47,20 @@ fn inner(usage: Usage) -> Inner {
         answer: Arc::new(move |asked: aggregate::Asked| {
             let usage = usage.clone();
             Box::pin(async move {
-                let asked = Asked {
+                let asked = Query {
                     is_pods: asked.resource == "pods",
                     namespace: asked.namespace,
                     name: asked.name,
                     labels: asked.labels,
                     fields: asked.fields,
                 };
-                usage.answer(&asked).await
+                usage.serve(&asked).await
             })
         }),
     }
 }
 
-/// Makes the role, and returns when it is gone.
+/// Creates the reader role, and returns when it is deleted.
 async fn keep_readers(server: &Arc<Server>) -> Result<(), Error> {
     let role = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
@@ -69,10 +69,10 @@ async fn keep_readers(server: &Arc<Server>) -> Result<(), Error> {
             "rbac.authorization.k8s.io/aggregate-to-edit": "true",
             "rbac.authorization.k8s.io/aggregate-to-admin": "true",
         }},
-        "rules": [rights::rule("metrics.k8s.io", &["pods", "nodes"], &["get", "list", "watch"])],
+        "rules": [rbac::rule("metrics.k8s.io", &["pods", "nodes"], &["get", "list", "watch"])],
     });
-    let admin = rights::client(server, "system:apiserver", &["system:masters"]);
-    match call::create(&admin, rights::ROLES, &role).await {
+    let admin = rbac::client(server, "system:apiserver", &["system:masters"]);
+    match call::create(&admin, rbac::ROLES, &role).await {
         Err(error) if error.is_already_exists() => {}
         made => drop(made?),
     }

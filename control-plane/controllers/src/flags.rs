@@ -1,4 +1,4 @@
-//! The flags of `kube-controller-manager`: upstream's, as far as what they ask for exists.
+//! Command-line flags of `kube-controller-manager`: the subset of the Kubernetes flags whose features are implemented.
 
 pub(crate) mod names;
 #[cfg(test)]
@@ -10,43 +10,43 @@ use std::time::Duration;
 use clap::{ArgAction, Parser};
 use gocompat::duration;
 
-/// The Kubernetes controller manager brings what is there to what is wanted.
+/// Runs the built-in Kubernetes controllers, which reconcile the cluster's actual state with the desired state.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kube-controller-manager", disable_version_flag = true)]
 pub struct Flags {
     // The server
-    /// How the API server is reached; within a pod that is known
+    /// Kubeconfig for connecting to the API server; without it, the in-cluster configuration is used
     #[arg(long)]
     pub kubeconfig: Option<PathBuf>,
-    /// The address of the API server, instead of the one in the kubeconfig
+    /// API server URL; overrides the one in the kubeconfig
     #[arg(long)]
     pub master: Option<String>,
-    /// Whether each controller acts as a service account of its own
+    /// Run each controller under its own ServiceAccount
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub use_service_account_credentials: bool,
 
-    // Who leads
-    /// Whether only one of several processes works
+    // Leader election
+    /// Use leader election, so that only one of several replicas is active
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub leader_elect: bool,
-    /// How long a leader is believed that is not heard
+    /// Time after the last observed renewal until another replica may take over the Lease
     #[arg(long, default_value = "15s", value_parser = duration::parse_non_negative)]
     pub leader_elect_lease_duration: Duration,
-    /// How long a leader tries to be heard
+    /// How long the leader retries renewing the Lease before it gives up leadership
     #[arg(long, default_value = "10s", value_parser = duration::parse_non_negative)]
     pub leader_elect_renew_deadline: Duration,
-    /// The pause between tries
+    /// Interval between attempts to acquire or renew the Lease
     #[arg(long, default_value = "2s", value_parser = duration::parse_non_negative)]
     pub leader_elect_retry_period: Duration,
-    /// The namespace of the lease
+    /// Namespace of the leader election Lease
     #[arg(long, default_value = "kube-system")]
     pub leader_elect_resource_namespace: String,
-    /// The name of the lease
+    /// Name of the leader election Lease
     #[arg(long, default_value = "kube-controller-manager")]
     pub leader_elect_resource_name: String,
 
-    // What runs
-    /// The controllers: * for all, a name for one, -name to leave one out; an unknown name logs a warning
+    // Controllers
+    /// Controllers to run, comma-separated: * enables all, NAME enables one, -NAME disables one; an unknown name logs a warning
     #[arg(
         long,
         default_value = "*",
@@ -54,70 +54,70 @@ pub struct Flags {
         allow_hyphen_values = true
     )]
     pub controllers: Vec<String>,
-    /// How often nodes are looked at
+    /// Interval between node health checks
     #[arg(long, default_value = "5s", value_parser = duration::parse_non_negative)]
     pub node_monitor_period: Duration,
-    /// How long a node may be silent
+    /// Time without a heartbeat after which a node's conditions are set to Unknown
     #[arg(long, default_value = "50s", value_parser = duration::parse_non_negative)]
     pub node_monitor_grace_period: Duration,
-    /// How long a new node may take to speak
+    /// Time a new node has to post its first status before its conditions are set to Unknown
     #[arg(long, default_value = "1m0s", value_parser = duration::parse_non_negative)]
     pub node_startup_grace_period: Duration,
-    /// Nodes per second that are emptied in a healthy zone
+    /// Failed nodes per second that are tainted NoExecute, evicting their pods, in a healthy zone
     #[arg(long, default_value_t = 0.1)]
     pub node_eviction_rate: f64,
-    /// The same in a large zone with many silent nodes
+    /// Failed nodes per second that are tainted NoExecute in a large unhealthy zone
     #[arg(long, default_value_t = 0.01)]
     pub secondary_node_eviction_rate: f64,
-    /// A zone is large with more nodes than this
+    /// Node count above which a zone is large; in a smaller unhealthy zone, eviction stops
     #[arg(long, default_value_t = 50)]
     pub large_cluster_size_threshold: usize,
-    /// Which part of a zone may be silent before it counts as unhealthy
+    /// Fraction of NotReady nodes at which a zone counts as unhealthy
     #[arg(long, default_value_t = 0.55)]
     pub unhealthy_zone_threshold: f64,
-    /// How many finished pods are kept; all if 0
+    /// Number of terminated pods to keep before the oldest are deleted; 0 keeps all
     #[arg(long, default_value_t = 12_500)]
     pub terminated_pod_gc_threshold: usize,
 
-    // Addresses of pods
-    /// Whether nodes are given ranges of addresses
+    // Pod CIDRs
+    /// Assign each node a pod CIDR from --cluster-cidr
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub allocate_node_cidrs: bool,
-    /// The ranges that pods have their addresses from, one of each family
+    /// CIDRs for pod IPs, comma-separated, one per IP family
     #[arg(long, value_delimiter = ',')]
     pub cluster_cidr: Vec<String>,
-    /// The length of the prefix of a node's range (24 for IPv4, 64 for IPv6)
+    /// Prefix length of each node's pod CIDR [default: 24 for IPv4, 64 for IPv6]
     #[arg(long)]
     pub node_cidr_mask_size: Option<u8>,
-    /// The same for IPv4
+    /// Prefix length of each node's IPv4 pod CIDR; overrides --node-cidr-mask-size
     #[arg(long)]
     pub node_cidr_mask_size_ipv4: Option<u8>,
-    /// The same for IPv6
+    /// Prefix length of each node's IPv6 pod CIDR; overrides --node-cidr-mask-size
     #[arg(long)]
     pub node_cidr_mask_size_ipv6: Option<u8>,
 
     // Certificates
-    /// The certificates by which pods know the server
+    /// PEM CA bundle with which pods verify the API server, published as the ConfigMap kube-root-ca.crt
     #[arg(long)]
     pub root_ca_file: Option<PathBuf>,
-    /// The key that signs legacy service account tokens
+    /// Private key for signing legacy service account tokens
     #[arg(long)]
     pub service_account_private_key_file: Option<PathBuf>,
-    /// The authority that signs requests for certificates
+    /// PEM CA certificate for signing CertificateSigningRequests
     #[arg(long)]
     pub cluster_signing_cert_file: Option<PathBuf>,
-    /// Its key
+    /// PEM private key of the CA in --cluster-signing-cert-file
     #[arg(long)]
     pub cluster_signing_key_file: Option<PathBuf>,
-    /// How long certificates last, at most
+    /// Maximum lifetime of certificates signed for CertificateSigningRequests
     #[arg(long, default_value = "8760h0m0s", value_parser = duration::parse_non_negative)]
     pub cluster_signing_duration: Duration,
 
-    // What is told
-    /// How much is told: 0 warnings, 2 the usual, 4 and more for searching faults
+    // Logging
+    /// Log verbosity: 0 warnings, 1-2 info, 3-5 debug, 6 and above trace
     #[arg(short = 'v', long = "v", default_value_t = 0)]
     pub v: u8,
-    /// Prints the version and ends
+    /// Print the version and exit
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub version: Option<String>,
 }

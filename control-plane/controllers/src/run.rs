@@ -57,7 +57,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .enable_all()
         .build();
     let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(until_told(flags)),
+        Ok(runtime) => runtime.block_on(run_until_signal(flags)),
         Err(error) => Err(error.into()),
     };
     match outcome {
@@ -84,7 +84,7 @@ fn log(v: u8) {
     let _ = subscriber.try_init();
 }
 
-async fn until_told(flags: Flags) -> Result<(), Failure> {
+async fn run_until_signal(flags: Flags) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let stop = CancellationToken::new();

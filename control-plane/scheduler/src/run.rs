@@ -1,4 +1,4 @@
-//! `kube-scheduler` as a process: from its flags to its exit code.
+//! Entry point of `kube-scheduler`: parses the flags and the configuration, runs leader election and the scheduler.
 
 #[cfg(test)]
 mod tests;

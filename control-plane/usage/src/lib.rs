@@ -7,10 +7,11 @@
 //! Kubelets are scraped on demand, at most every 15 s; without requests nothing runs.
 //! `sample`, `storage` and `objects` are pure. Their rules are those of metrics-server (`pkg/storage`).
 
-mod figures;
+mod deprecated;
 mod objects;
 mod sample;
 mod source;
+mod storage;
 
 use std::fmt;
 use std::sync::Arc;
@@ -27,13 +28,15 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use figures::Figures;
+#[allow(deprecated, reason = "alias of a released name")]
+pub use deprecated::Asked;
+use storage::Storage;
 
 const GROUP: &str = "metrics.k8s.io";
 const VERSION: &str = "v1beta1";
 
 /// How long scraped metrics are reused; the scrape interval of metrics-server.
-const LASTS: Duration = Duration::from_secs(15);
+const MAX_AGE: Duration = Duration::from_secs(15);
 /// Older metrics are discarded, even as the start of a window.
 const LONGEST: Duration = Duration::from_secs(60);
 /// The window of the first metrics after an idle period.
@@ -41,7 +44,7 @@ const SHORT: Duration = Duration::from_secs(1);
 
 /// A get or list request for `NodeMetrics` or `PodMetrics`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Asked {
+pub struct Query {
     /// Whether pods are requested rather than nodes.
     pub is_pods: bool,
     /// The namespace of pods; empty for all.
@@ -58,7 +61,7 @@ pub struct Asked {
 pub struct Usage {
     client: Client,
     failures: reconcile::FailureLog,
-    known: Mutex<Known>,
+    cache: Mutex<Cache>,
 }
 
 impl fmt::Debug for Usage {
@@ -68,8 +71,8 @@ impl fmt::Debug for Usage {
 }
 
 #[derive(Debug, Default)]
-struct Known {
-    figures: Arc<Figures>,
+struct Cache {
+    metrics: Arc<Storage>,
     /// When the kubelets were last scraped.
     at: Option<Instant>,
 }
@@ -101,7 +104,7 @@ impl Usage {
     pub fn new(client: Client) -> Self {
         Self {
             client,
-            known: Mutex::default(),
+            cache: Mutex::default(),
             failures: reconcile::FailureLog::default(),
         }
     }
@@ -112,21 +115,21 @@ impl Usage {
     /// # Errors
     ///
     /// If the object does not exist or has no metrics, or a selector is invalid.
-    pub async fn answer(&self, asked: &Asked) -> Result<Value, Status> {
-        let found = call::get_metadata(&self.client, &path(asked)).await;
-        let found = found.map_err(refused)?;
-        let figures = self.figures().await;
-        let kind = match asked.is_pods {
+    pub async fn serve(&self, query: &Query) -> Result<Value, Status> {
+        let found = call::get_metadata(&self.client, &path(query)).await;
+        let found = found.map_err(api_status)?;
+        let metrics = self.metrics().await;
+        let kind = match query.is_pods {
             true => "PodMetrics",
             false => "NodeMetrics",
         };
         let version = format!("{GROUP}/{VERSION}");
         let now = Timestamp::now();
-        let object = |of: &Value| match asked.is_pods {
-            true => objects::pod(&figures, &of["metadata"], now),
-            false => objects::node(&figures, &of["metadata"], now),
+        let object = |of: &Value| match query.is_pods {
+            true => objects::pod(&metrics, &of["metadata"], now),
+            false => objects::node(&metrics, &of["metadata"], now),
         };
-        if asked.name.is_empty() {
+        if query.name.is_empty() {
             let items = call::array(&found, "/items").iter();
             return Ok(json!({
                 "kind": format!("{kind}List"),
@@ -135,66 +138,66 @@ impl Usage {
                 "items": items.filter_map(object).collect::<Vec<Value>>(),
             }));
         }
-        let mut object = object(&found).ok_or_else(|| unknown(asked))?;
+        let mut object = object(&found).ok_or_else(|| unknown(query))?;
         object["kind"] = kind.into();
         object["apiVersion"] = version.into();
         Ok(object)
     }
 
     /// The current metrics. The first request after an idle period waits for a short window to pass.
-    async fn figures(&self) -> Arc<Figures> {
+    async fn metrics(&self) -> Arc<Storage> {
         // Whoever comes meanwhile waits for the same figures.
-        let mut known = self.known.lock().await;
-        let age = known.at.map(|at| at.elapsed());
-        if age.is_some_and(|age| age < LASTS) {
-            return known.figures.clone();
+        let mut cache = self.cache.lock().await;
+        let age = cache.at.map(|at| at.elapsed());
+        if age.is_some_and(|age| age < MAX_AGE) {
+            return cache.metrics.clone();
         }
-        let mut before = known.figures.clone();
+        let mut before = cache.metrics.clone();
         if age.is_none_or(|age| age > LONGEST) {
-            let samples = source::ask(&self.client, &self.failures).await;
-            before = Arc::new(Figures::default().next(samples));
+            let samples = source::scrape(&self.client, &self.failures).await;
+            before = Arc::new(Storage::default().next(samples));
             tokio::time::sleep(SHORT).await;
         }
-        let samples = source::ask(&self.client, &self.failures).await;
-        *known = Known {
-            figures: Arc::new(before.next(samples)),
+        let samples = source::scrape(&self.client, &self.failures).await;
+        *cache = Cache {
+            metrics: Arc::new(before.next(samples)),
             at: Some(Instant::now()),
         };
-        known.figures.clone()
+        cache.metrics.clone()
     }
 }
 
 /// The API path of the requested nodes or pods.
-fn path(asked: &Asked) -> String {
-    let resource = match asked.is_pods {
+fn path(query: &Query) -> String {
+    let resource = match query.is_pods {
         true => Resource::core("pods", "Pod", true),
         false => Resource::core("nodes", "Node", false),
     };
-    if !asked.name.is_empty() {
-        return resource.object(&asked.namespace, &asked.name);
+    if !query.name.is_empty() {
+        return resource.object(&query.namespace, &query.name);
     }
     let selector = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
     format!(
         "{}?labelSelector={}&fieldSelector={}",
-        resource.collection(&asked.namespace),
-        selector(&asked.labels),
-        selector(&asked.fields)
+        resource.collection(&query.namespace),
+        selector(&query.labels),
+        selector(&query.fields)
     )
 }
 
 /// The NotFound status for an object that exists but has no metrics.
-fn unknown(asked: &Asked) -> Status {
-    match asked.is_pods {
+fn unknown(query: &Query) -> Status {
+    match query.is_pods {
         true => {
-            let name = format!("{}/{}", asked.namespace, asked.name);
+            let name = format!("{}/{}", query.namespace, query.name);
             Status::not_found(GROUP, "podmetrics", &name)
         }
-        false => Status::not_found(GROUP, "nodemetrics", &asked.name),
+        false => Status::not_found(GROUP, "nodemetrics", &query.name),
     }
 }
 
 /// Passes on an API server error with its code, reason and message.
-fn refused(error: reconcile::Error) -> Status {
+fn api_status(error: reconcile::Error) -> Status {
     let reconcile::Error::Call(cause) = &error else {
         return Status::internal(error);
     };

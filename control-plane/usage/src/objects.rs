@@ -5,11 +5,11 @@ use api::wire::print_duration;
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
-use crate::figures::{Figures, Used};
+use crate::storage::{Storage, Used};
 
 /// The usage of the node with this metadata, if it is known.
-pub(crate) fn node(figures: &Figures, metadata: &Value, now: Timestamp) -> Option<Value> {
-    let used = figures.node(metadata["name"].as_str()?)?;
+pub(crate) fn node(metrics: &Storage, metadata: &Value, now: Timestamp) -> Option<Value> {
+    let used = metrics.node(metadata["name"].as_str()?)?;
     let mut object = begun(metadata, &used, now);
     object.insert("usage".to_owned(), usage(&used));
     Some(object.into())
@@ -17,10 +17,10 @@ pub(crate) fn node(figures: &Figures, metadata: &Value, now: Timestamp) -> Optio
 
 /// The usage of the pod with this metadata, if it is known. The window is that of the container whose figures are the
 /// oldest.
-pub(crate) fn pod(figures: &Figures, metadata: &Value, now: Timestamp) -> Option<Value> {
+pub(crate) fn pod(metrics: &Storage, metadata: &Value, now: Timestamp) -> Option<Value> {
     let name = metadata["name"].as_str()?;
     let namespace = metadata["namespace"].as_str().unwrap_or_default();
-    let containers = figures.pod(namespace, name)?;
+    let containers = metrics.pod(namespace, name)?;
     let oldest = containers
         .iter()
         .map(|(_, used)| used)

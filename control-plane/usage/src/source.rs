@@ -15,10 +15,10 @@ use crate::sample::{self, Sample};
 /// Maximum concurrent scrapes.
 const AT_ONCE: usize = 64;
 /// The timeout of one scrape; the request waits for the slowest.
-const WITHIN: Duration = Duration::from_secs(3);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Scrapes all kubelets and returns their samples by node name, omitting those that fail.
-pub(crate) async fn ask(client: &Client, failures: &FailureLog) -> Vec<(String, Sample)> {
+pub(crate) async fn scrape(client: &Client, failures: &FailureLog) -> Vec<(String, Sample)> {
     let nodes = Resource::core("nodes", "Node", false);
     let list = call::get_metadata(client, &nodes.collection("")).await;
     let list = list.unwrap_or_else(|error| {
@@ -29,16 +29,16 @@ pub(crate) async fn ask(client: &Client, failures: &FailureLog) -> Vec<(String, 
     let names: Vec<String> = names
         .map(|node| call::text(node, "/metadata/name").to_owned())
         .collect();
-    let asked = stream::iter(names).map(|name| async {
+    let query = stream::iter(names).map(|name| async {
         let path = format!("{}/proxy/metrics/resource", nodes.object("", &name));
-        let asked = tokio::time::timeout(WITHIN, one(client, &path));
-        let sample = asked
+        let query = tokio::time::timeout(SCRAPE_TIMEOUT, one(client, &path));
+        let sample = query
             .await
             .unwrap_or_else(|_| Err("request timed out".to_owned()));
         failures.track("scrape the kubelet's metrics", &name, &sample);
         sample.ok().map(|sample| (name, sample))
     });
-    let told = asked.buffer_unordered(AT_ONCE);
+    let told = query.buffer_unordered(AT_ONCE);
     told.filter_map(std::future::ready).collect().await
 }
 

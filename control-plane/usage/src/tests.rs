@@ -9,8 +9,8 @@ use kube::client::Body;
 use serde_json::json;
 
 use super::*;
-use crate::figures::Used;
 use crate::sample::{Point, Sample, read};
+use crate::storage::Used;
 
 /// What kubelets of upstream tell, in part.
 const TOLD: &str = r#"# HELP container_cpu_usage_seconds_total [STABLE] Cumulative cpu time
@@ -71,14 +71,14 @@ fn sample(at: i64, since: i64, cpu: u64) -> Vec<(String, Sample)> {
 
 #[test]
 fn usage_is_between_two_points() {
-    let cpu = |figures: &Figures| {
-        let used = figures.pod("n", "p")?;
+    let cpu = |metrics: &Storage| {
+        let used = metrics.pod("n", "p")?;
         let [("c", Used { window, cpu, .. })] = used[..] else {
             panic!("{used:?}");
         };
         Some((window, cpu))
     };
-    let none = Figures::default();
+    let none = Storage::default();
     let first = none.next(sample(100, 10, 5000));
     assert_eq!(cpu(&first), None);
     let second = first.next(sample(115, 10, 8000));
@@ -143,7 +143,7 @@ async fn kubelets_are_asked_when_somebody_asks() {
     let (client, looks) = server();
     let usage = Usage::new(client);
     let looks = || looks.load(Ordering::Relaxed);
-    let nodes = usage.answer(&Asked::default()).await.unwrap();
+    let nodes = usage.serve(&Query::default()).await.unwrap();
     let node = &nodes["items"][0];
     assert_eq!(
         (&nodes["kind"], &nodes["apiVersion"]),
@@ -157,13 +157,13 @@ async fn kubelets_are_asked_when_somebody_asks() {
     assert_eq!(looks(), 2);
 
     // The same figures serve others for a while.
-    let pods = Asked {
+    let pods = Query {
         is_pods: true,
         namespace: "n".to_owned(),
         labels: "a=b".to_owned(),
-        ..Asked::default()
+        ..Query::default()
     };
-    let list = usage.answer(&pods).await.unwrap();
+    let list = usage.serve(&pods).await.unwrap();
     let items = list["items"].as_array().unwrap();
     assert_eq!(items.len(), 1);
     assert_eq!(items[0]["metadata"]["labels"], json!({"a": "b"}));
@@ -173,12 +173,12 @@ async fn kubelets_are_asked_when_somebody_asks() {
     );
     assert_eq!(looks(), 2);
 
-    let one = |name: &str| Asked {
+    let one = |name: &str| Query {
         name: name.to_owned(),
         labels: String::new(),
         ..pods.clone()
     };
-    let refused = async |name: &str| usage.answer(&one(name)).await.unwrap_err();
+    let refused = async |name: &str| usage.serve(&one(name)).await.unwrap_err();
     let gone = refused("gone").await;
     assert_eq!(
         (gone.code, &*gone.message),
@@ -190,14 +190,14 @@ async fn kubelets_are_asked_when_somebody_asks() {
     );
 
     // One more look is enough as long as the last one can begin the window.
-    tokio::time::advance(LASTS).await;
-    let node = Asked {
+    tokio::time::advance(MAX_AGE).await;
+    let node = Query {
         name: "one".to_owned(),
-        ..Asked::default()
+        ..Query::default()
     };
-    assert_eq!(usage.answer(&node).await.unwrap()["kind"], "NodeMetrics");
+    assert_eq!(usage.serve(&node).await.unwrap()["kind"], "NodeMetrics");
     assert_eq!(looks(), 3);
     tokio::time::advance(LONGEST + SHORT).await;
-    usage.answer(&node).await.unwrap();
+    usage.serve(&node).await.unwrap();
     assert_eq!(looks(), 5);
 }

@@ -184,9 +184,9 @@ impl Election {
 }
 
 /// Waits for `stop`, and then a while for what is being stopped to end by itself.
-async fn stopped(stop: &CancellationToken, patience: Duration) {
+async fn stopped(stop: &CancellationToken, timeout: Duration) {
     stop.cancelled().await;
-    tokio::time::sleep(patience).await;
+    tokio::time::sleep(timeout).await;
 }
 
 fn resource() -> Resource {

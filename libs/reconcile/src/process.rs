@@ -58,7 +58,7 @@ where
         .enable_all()
         .build();
     let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(until_told(work)),
+        Ok(runtime) => runtime.block_on(run_until_signal(work)),
         Err(error) => Err(error.into()),
     };
     match outcome {
@@ -71,7 +71,7 @@ where
     }
 }
 
-async fn until_told<F, Fut>(work: F) -> Result<(), Failure>
+async fn run_until_signal<F, Fut>(work: F) -> Result<(), Failure>
 where
     F: FnOnce(CancellationToken) -> Fut,
     Fut: Future<Output = Result<(), Failure>>,

@@ -15,11 +15,11 @@ use tokio_util::sync::CancellationToken;
 use crate::Error;
 
 /// The backoff before the first restart of a controller.
-const PAUSE: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 /// The maximum backoff between restarts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 /// A run of this length resets the backoff.
-const STEADY: Duration = Duration::from_secs(120);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(120);
 
 /// A controller: a control loop that runs against the API server until it is stopped.
 #[async_trait]
@@ -69,7 +69,7 @@ where
     F: Fn() -> Fut,
     Fut: Future<Output = Result<(), Error>> + Send + 'static,
 {
-    let mut pause = PAUSE;
+    let mut backoff = INITIAL_BACKOFF;
     while !stop.is_cancelled() {
         let started = Instant::now();
         // A task of its own, so that a panic ends this run and not the supervision.
@@ -86,13 +86,13 @@ where
             Some(Ok(Err(error))) => tracing::warn!(name, %error, "controller failed, restarting"),
             Some(Err(error)) => tracing::error!(name, %error, "controller panicked, restarting"),
         }
-        if started.elapsed() >= STEADY {
-            pause = PAUSE;
+        if started.elapsed() >= BACKOFF_RESET_AFTER {
+            backoff = INITIAL_BACKOFF;
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(pause) => {}
+            () = tokio::time::sleep(backoff) => {}
         }
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }

@@ -2,7 +2,7 @@ use std::fs;
 use std::path::Path;
 
 use super::{NAME, NodeId};
-use crate::up::holder::Holder;
+use crate::up::container_runtime::ContainerRuntime;
 
 /// The names that a binary of 565fbf1 gave its directories in `/run/pintle`.
 #[test]
@@ -21,7 +21,7 @@ fn a_node_of_the_release_keeps_its_id_even_when_it_is_moved_later() {
     let (old, new) = (parent.path().join("old"), parent.path().join("new"));
     fs::create_dir(&old).unwrap();
     assert_eq!(NodeId::find(&old).unwrap(), None);
-    Holder::Embedded.note(&old).unwrap();
+    ContainerRuntime::Embedded.note(&old).unwrap();
     assert_eq!(NodeId::ensure(&old).unwrap(), NodeId::legacy(&old));
     fs::rename(&old, &new).unwrap();
     assert_eq!(NodeId::find(&new).unwrap(), Some(NodeId::legacy(&old)));

@@ -7,7 +7,7 @@ use crate::sample::{Point, Sample};
 /// A container's minimum age, in milliseconds, for its start to serve as the first point.
 const STARTED: i64 = 10_000;
 /// The age, in milliseconds, from which its start is too old for that.
-const START_LASTS: i64 = 60_000;
+const MAX_START_AGE: i64 = 60_000;
 
 /// The last point, and one before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(crate) struct Used {
 
 /// The last two points of every node and container.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Figures {
+pub(crate) struct Storage {
     /// The points of nodes, by name.
     nodes: BTreeMap<String, Pair>,
     /// By namespace and name, then by the names of containers.
@@ -47,7 +47,7 @@ impl Pair {
             Some(known) if known.last.at < last.at => Some(known.last),
             // The kubelet has not looked again since.
             Some(known) => known.before.filter(|before| before.at < last.at),
-            None if last.since > 0 && (STARTED..START_LASTS).contains(&age) => Some(Point {
+            None if last.since > 0 && (STARTED..MAX_START_AGE).contains(&age) => Some(Point {
                 at: last.since,
                 cpu: 0,
                 ..last
@@ -72,7 +72,7 @@ impl Pair {
     }
 }
 
-impl Figures {
+impl Storage {
     /// These samples, by the names of their nodes, after what was known. Whoever is in none of them is forgotten.
     pub(crate) fn next(&self, samples: Vec<(String, Sample)>) -> Self {
         let mut made = Self::default();

@@ -1,4 +1,5 @@
-//! Who the components of a node are, and the roles that upstream leaves to others to make.
+//! In-process client identities, and the RBAC roles of the add-ons (cluster DNS, resource metrics), which are not among
+//! the Kubernetes bootstrap roles.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,16 +11,16 @@ use kube::Client;
 use reconcile::{Error, call};
 use serde_json::{Value, json};
 
-/// Where roles of the whole cluster are made.
+/// The collection path of ClusterRoles.
 pub(crate) const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
 const REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-/// How often, and how long apart, it is looked whether rights have come to be known. Somebody may have taken them away.
-const TRIES: usize = 200;
-const PAUSE: Duration = Duration::from_millis(5);
+/// How many times to poll for a new binding to take effect. Bounded, because an admin may have revoked the permissions.
+const MAX_POLLS: usize = 200;
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The role and the user of the DNS server.
 const DNS: &str = "system:dns";
-/// Those of what answers `metrics.k8s.io`.
+/// The role and the user of the `metrics.k8s.io` server.
 const USAGE: &str = "system:resource-metrics";
 
 /// A client of the server in this process.
@@ -33,15 +34,15 @@ pub(crate) fn client(server: &Arc<Server>, name: &str, groups: &[&str]) -> Clien
     Client::new(Local::new(server.clone(), user), "default")
 }
 
-/// A rule of a role.
+/// Builds an RBAC PolicyRule.
 pub(crate) fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> Value {
     json!({"apiGroups": [group], "resources": resources, "verbs": verbs})
 }
 
-/// The client of the DNS server, who may read what names are made of, and publish itself.
+/// The DNS server's client: it may read the objects that records come from, and publish its own Service.
 ///
 /// # Errors
-/// Its role cannot be made.
+/// Its ClusterRole or binding cannot be created.
 pub(crate) async fn dns(server: &Arc<Server>) -> Result<Client, Error> {
     let read = ["get", "list", "watch"];
     let all = [
@@ -55,10 +56,10 @@ pub(crate) async fn dns(server: &Arc<Server>) -> Result<Client, Error> {
     granted(server, DNS, &rules).await
 }
 
-/// The client of what answers `metrics.k8s.io`, who may read names of nodes and pods, and ask kubelets for figures.
+/// The `metrics.k8s.io` server's client: it may list nodes and pods, and scrape kubelets.
 ///
 /// # Errors
-/// Its role cannot be made.
+/// Its ClusterRole or binding cannot be created.
 pub(crate) async fn usage(server: &Arc<Server>) -> Result<Client, Error> {
     let rules = [
         rule("", &["nodes", "pods"], &["get", "list"]),
@@ -86,17 +87,17 @@ async fn granted(server: &Arc<Server>, name: &str, rules: &[Value]) -> Result<Cl
             made => drop(made?),
         }
     }
-    // Whoever comes before the rights are known is refused, and stays away for a while.
+    // A client that starts before the authorizer has seen the binding is denied and backs off, so wait for it.
     let first = &rules[0];
-    let asked = json!({"spec": {"user": name, "resourceAttributes": {
+    let review = json!({"spec": {"user": name, "resourceAttributes": {
         "group": first["apiGroups"][0], "resource": first["resources"][0], "verb": first["verbs"][0],
     }}});
-    for _ in 0..TRIES {
-        let told = call::create(&admin, REVIEWS, &asked).await?;
-        if told["status"]["allowed"] == true {
+    for _ in 0..MAX_POLLS {
+        let response = call::create(&admin, REVIEWS, &review).await?;
+        if response["status"]["allowed"] == true {
             break;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(client(server, name, &[]))
 }

@@ -1,6 +1,7 @@
-//! Which container runtime has the pods of this machine: whoever ends them later has to know.
+//! The record of which container runtime, embedded or external, runs this node's pods; `pintle down` needs it to stop
+//! them.
 //!
-//! It stands in a file of the data directory from the first start of a node until its pods are ended.
+//! It is a file in the data directory that exists from a node's first start until its pods are stopped.
 
 use std::fs;
 use std::io;
@@ -10,25 +11,25 @@ use anyhow::{Context, bail};
 use osutil::fs::write_private;
 
 pub(super) const NAME: &str = "pintle.runtime";
-/// What stands there for the embedded one.
+/// The file's content for the embedded runtime.
 const EMBEDDED: &str = "embedded";
 
-/// A container runtime.
+/// The container runtime that a node uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Holder {
-    /// The one in this binary.
+pub(crate) enum ContainerRuntime {
+    /// The runtime built into this binary.
     Embedded,
-    /// Another one, by its socket: `unix:///run/containerd/containerd.sock`.
+    /// An external runtime, by its CRI endpoint: `unix:///run/containerd/containerd.sock`.
     Other(String),
 }
 
-impl Holder {
-    /// By what `--container-runtime-endpoint` says.
+impl ContainerRuntime {
+    /// The runtime that `--container-runtime-endpoint` selects.
     pub(crate) fn new(endpoint: Option<&str>) -> Self {
         endpoint.map_or(Self::Embedded, |endpoint| Self::Other(endpoint.to_owned()))
     }
 
-    /// Who has pods here, if anybody.
+    /// Reads the recorded runtime, if there is one.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -39,33 +40,34 @@ impl Holder {
             Ok(text) if text == EMBEDDED || text.is_empty() => Ok(Some(Self::Embedded)),
             Ok(text) => Ok(Some(Self::Other(text))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error).with_context(|| format!("read {}", path.display())),
+            Err(error) => Err(error).with_context(|| format!("failed to read {}", path.display())),
         }
     }
 
-    /// Notes that it gets the pods.
+    /// Records this runtime in the data directory.
     ///
     /// # Errors
-    /// Another one has them; the file cannot be written.
+    /// A different runtime is recorded, or the file cannot be written.
     pub(crate) fn note(&self, data_dir: &Path) -> anyhow::Result<()> {
         match Self::find(data_dir)? {
-            Some(holder) if holder == *self => Ok(()),
-            Some(holder) => bail!(
-                "the pods of this node are at another container runtime ({}): go on with that one, \
-                 or end them by `pintle down`",
-                holder.name()
+            Some(recorded) if recorded == *self => Ok(()),
+            Some(recorded) => bail!(
+                "this node's pods run in another container runtime ({}): keep using it, \
+                 or stop them with `pintle down`",
+                recorded.name()
             ),
             None => write_private(&data_dir.join(NAME), self.name().as_bytes())
-                .context("note the runtime"),
+                .context("failed to record the container runtime"),
         }
     }
 
-    /// Notes that nobody has pods any more.
+    /// Removes the record, once all pods are stopped.
     ///
     /// # Errors
     /// The file cannot be removed.
     pub(crate) fn forget(data_dir: &Path) -> anyhow::Result<()> {
-        fs::remove_file(data_dir.join(NAME)).context("forget the runtime")
+        fs::remove_file(data_dir.join(NAME))
+            .context("failed to remove the container runtime record")
     }
 
     fn name(&self) -> &str {

@@ -1,22 +1,22 @@
-//! This machine as a node: how it is told, and what that comes to.
+//! Node configuration: the node flags of `pintle up` and `pintle join`, and the settings resolved from them.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-use super::holder::Holder;
+use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::machine;
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 
-/// What a node is started with.
+/// The resolved configuration of this machine's node.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
-    /// The name of its object.
+pub(crate) struct NodeConfig {
+    /// The name of the Node object.
     pub(crate) name: String,
-    /// Its address.
+    /// The node's InternalIP.
     pub(crate) address: IpAddr,
     /// Whether the address was detected, and so follows the machine's.
     pub(crate) address_detected: bool,
@@ -24,27 +24,27 @@ pub(crate) struct Place {
     pub(crate) id: NodeId,
     /// Whether cluster traffic is allowed in the host's firewall.
     pub(crate) firewall_rules: bool,
-    /// Where everything is kept; absolute.
+    /// The data directory, as an absolute path.
     pub(crate) data_dir: PathBuf,
-    /// Another container runtime than the embedded one.
+    /// The CRI endpoint of an external runtime; `None` for the embedded one.
     pub(crate) runtime: Option<String>,
-    /// How the embedded one reaches registries.
+    /// The embedded runtime's registry configuration directory.
     pub(crate) registries: PathBuf,
 }
 
-/// What can be said of this machine as a node.
+/// The flags that configure this machine's node.
 #[derive(clap::Args)]
-pub(crate) struct PlaceFlags {
-    /// The name of this machine's node; its host name by default
+pub(crate) struct NodeFlags {
+    /// Name of this machine's Node [default: the host name]
     #[arg(long)]
     node_name: Option<String>,
-    /// The address of this machine; that of its default route by default
+    /// IP address of this node [default: the source address of the default route]
     #[arg(long)]
     node_ip: Option<IpAddr>,
-    /// A container runtime to use instead of the embedded one, such as unix:///run/containerd/containerd.sock
+    /// CRI endpoint of a runtime to use instead of the embedded one, such as unix:///run/containerd/containerd.sock
     #[arg(long)]
     container_runtime_endpoint: Option<String>,
-    /// How the embedded one reaches registries, such as by mirrors: containerd's directory of
+    /// Directory of registry settings, such as mirrors, for the embedded runtime, in containerd's layout:
     /// `<registry>/hosts.toml`
     #[arg(long, default_value = REGISTRY_CONFIG_DIR)]
     registry_config_dir: PathBuf,
@@ -53,7 +53,7 @@ pub(crate) struct PlaceFlags {
     no_firewall_rules: bool,
 }
 
-impl PlaceFlags {
+impl NodeFlags {
     /// Logs a warning for each flag that is set and has no effect.
     pub(crate) fn warn_unused(&self, no_node: bool) {
         let external = self.container_runtime_endpoint.is_some();
@@ -81,19 +81,19 @@ impl PlaceFlags {
     /// The node whose files are in `data_dir`, which the caller has locked. Its ID and runtime are recorded there.
     ///
     /// # Errors
-    /// This machine lacks something that a node needs; it is told what.
-    pub(crate) fn place(&self, data_dir: &Path) -> anyhow::Result<Place> {
+    /// This machine does not meet a node's requirements; the error names the missing one.
+    pub(crate) fn resolve(&self, data_dir: &Path) -> anyhow::Result<NodeConfig> {
         machine::check(self.container_runtime_endpoint.is_none())?;
         let absolute = |path: &Path| {
-            std::path::absolute(path).with_context(|| format!("find {}", path.display()))
+            std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))
         };
         let address = self.node_ip.map_or_else(machine::address, Ok)?;
         let data_dir = std::fs::canonicalize(data_dir)
-            .with_context(|| format!("find {}", data_dir.display()))?;
+            .with_context(|| format!("failed to find {}", data_dir.display()))?;
         // In this order: a runtime record without an ID marks a directory of release 565fbf1.
         let id = NodeId::ensure(&data_dir)?;
-        Holder::new(self.container_runtime_endpoint.as_deref()).note(&data_dir)?;
-        Ok(Place {
+        ContainerRuntime::new(self.container_runtime_endpoint.as_deref()).note(&data_dir)?;
+        Ok(NodeConfig {
             name: self.node_name.clone().unwrap_or_else(machine::host_name),
             address,
             address_detected: self.node_ip.is_none(),

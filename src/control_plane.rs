@@ -1,5 +1,5 @@
-//! The controllers and the scheduler of a cluster in one process, each as who it is upstream, so that roles decide
-//! on them, too.
+//! The in-process controller manager and scheduler of `pintle up`. Each controller runs under the same identity as in
+//! Kubernetes, so RBAC applies to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,12 +17,13 @@ use scheduler::Scheduler;
 use tokio_util::sync::CancellationToken;
 
 use crate::up::node::CLUSTER_CIDR;
-use crate::up::rights;
+use crate::up::rbac;
 
-/// How long certificates last that are signed on request, at most: upstream's default.
-const CERTIFICATES_LAST: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+/// Maximum lifetime of certificates signed for CSRs; the default of `--cluster-signing-duration`.
+const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// Starts them all; they end with what is returned. Nodes may be silent for `grace`.
+/// Starts all controllers and the scheduler, and returns the token that stops them. `grace` is the node monitor grace
+/// period.
 pub(crate) fn start(
     server: &Arc<Server>,
     authority: &pki::Pair,
@@ -39,7 +40,7 @@ pub(crate) fn start(
         signer: Some(Signer {
             certificate: authority.cert.clone(),
             key: authority.key.clone(),
-            duration: CERTIFICATES_LAST,
+            duration: SIGNING_DURATION,
         }),
         nodes: node_lifecycle::Settings {
             grace,
@@ -48,7 +49,7 @@ pub(crate) fn start(
         cluster_cidrs: range.into_iter().collect(),
         ..Settings::default()
     };
-    let client = rights::client(server, "system:kube-scheduler", &[]);
+    let client = rbac::client(server, "system:kube-scheduler", &[]);
     let scheduler: Arc<dyn Loop> = Arc::new(Scheduler::default());
     tokio::spawn(supervise(vec![scheduler], client, stop.clone()));
     for (account, one) in controllers::all(settings) {
