@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use api::openapi::{self, Descriptions, Source, Undescribed};
 use api::resources::Resource;
 use bytes::Bytes;
-use descriptions::Words;
+use descriptions::BuiltinDescriptions;
 use parking_lot::Mutex;
 use serde_json::Value;
 
@@ -53,7 +53,11 @@ impl Documents {
     pub fn v3(&self, served: &Served, group: &str, version: &str) -> Option<Bytes> {
         self.get(&openapi::path(group, version), || {
             let make = |source: Source<'_>| openapi::group_version(source, group, version);
-            Some(with(served, &Words::load(), make)?.to_string().into_bytes())
+            Some(
+                with(served, &BuiltinDescriptions::load(), make)?
+                    .to_string()
+                    .into_bytes(),
+            )
         })
     }
 
@@ -76,7 +80,7 @@ impl Documents {
     pub fn v2(&self, served: &Served) -> Option<Bytes> {
         self.get("v2", || {
             Some(
-                with(served, &Words::load(), openapi::v2)
+                with(served, &BuiltinDescriptions::load(), openapi::v2)
                     .to_string()
                     .into_bytes(),
             )
@@ -88,7 +92,7 @@ impl Documents {
         self.get("v2.pb", || {
             Some(openapi::v2_protobuf(&with(
                 served,
-                &Words::load(),
+                &BuiltinDescriptions::load(),
                 openapi::v2,
             )))
         })

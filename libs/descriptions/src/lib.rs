@@ -3,12 +3,15 @@
 //! The build script extracts the texts from the `k8s-openapi` crate, so they are not checked into this repository. They
 //! stay compressed in memory until an OpenAPI document is requested.
 
+mod deprecated;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
 
 use api::openapi::Descriptions;
+#[allow(deprecated, reason = "alias of a released name")]
+pub use deprecated::in_root::*;
 use flate2::read::DeflateDecoder;
 
 const TABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptions"));
@@ -16,12 +19,11 @@ const TABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptions"));
 /// A type whose fields `apiVersion` and `kind` are described as those of all.
 const COMMON: &str = "io.k8s.api.core.v1.Pod";
 
-/// The words of all built-in types, some two million bytes: whoever makes a document loads them, and lets them
-/// go again.
+/// The descriptions of all built-in types, about 2 MB. Load them to build an OpenAPI document, then drop them.
 #[derive(Debug)]
-pub struct Words(HashMap<String, HashMap<String, String>>);
+pub struct BuiltinDescriptions(HashMap<String, HashMap<String, String>>);
 
-impl Words {
+impl BuiltinDescriptions {
     /// Decompresses and parses the embedded table.
     ///
     /// # Panics
@@ -34,7 +36,7 @@ impl Words {
     }
 }
 
-impl Descriptions for Words {
+impl Descriptions for BuiltinDescriptions {
     fn kind(&self, name: &str) -> Option<&str> {
         self.field(name, "")
     }

@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn every_type_is_described_but_for_lists_and_options_of_calls() {
-    let words = Words::load();
+    let words = BuiltinDescriptions::load();
     let mut bare = Vec::new();
     for (_, of) in api::schema::builtin().types() {
         let is_extra = of.kinds.iter().any(|kind| {

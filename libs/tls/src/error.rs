@@ -156,10 +156,10 @@ fn words(error: &io::Error) -> String {
     }
 }
 
-/// Go's words for what went wrong with a stream, if that is of TLS: what the other side thinks of a
-/// certificate comes behind the handshake in TLS 1.3.
+/// Returns Go's message for a stream error if it is a TLS error. In TLS 1.3, the rejection of a client certificate
+/// arrives after the handshake.
 #[must_use]
-pub fn told(error: &io::Error) -> Option<String> {
+pub fn go_error_text(error: &io::Error) -> Option<String> {
     let inner = error.get_ref()?;
     inner.is::<rustls::Error>().then(|| handshake(error))
 }

@@ -16,6 +16,7 @@
 mod chain;
 mod client;
 mod curves;
+mod deprecated;
 mod error;
 mod files;
 mod keys;
@@ -32,7 +33,9 @@ mod verify;
 
 pub use chain::is_client_of;
 pub use client::{Client, ClientStream, Trust};
-pub use error::{Error, Rejected, told};
+#[allow(deprecated, reason = "alias of a released name")]
+pub use deprecated::in_root::*;
+pub use error::{Error, Rejected, go_error_text};
 pub use names::common_name_in;
 pub use server::{Server, ServerStream};
 pub use settings::{Allowed, Settings, Version};

@@ -19,111 +19,111 @@ use k8s_openapi::api::core::v1::Taint;
 use crate::settings::Settings;
 use crate::thresholds::Thresholds;
 
-/// Where the runtime listens if nothing else is said.
+/// The default container runtime endpoint.
 const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 
-/// Runs the pods of a node.
+/// Node agent: runs the pods assigned to this node through a CRI container runtime.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "kubelet", version = crate::machine::VERSION)]
 pub struct Flags {
-    /// How to reach the API server, and as whom
+    /// Kubeconfig with the API server's address and the kubelet's credentials (required)
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// A file with a KubeletConfiguration
+    /// KubeletConfiguration file; flags override its fields
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// The name of the node, if not that of the machine
+    /// Node name (default: the hostname)
     #[arg(long, value_name = "NAME")]
     pub hostname_override: Option<String>,
-    /// The addresses of the node
+    /// IP addresses to report in the Node's status, comma-separated (default: detected)
     #[arg(long, value_name = "IP", value_delimiter = ',')]
     pub node_ip: Vec<IpAddr>,
-    /// The socket of the container runtime
+    /// CRI socket of the container runtime (default: `unix:///run/containerd/containerd.sock`)
     #[arg(long, value_name = "URL")]
     pub container_runtime_endpoint: Option<String>,
-    /// Where volumes and the like are kept
-    #[arg(long, value_name = "FOLDER", default_value = "/var/lib/kubelet")]
+    /// Directory for pod volumes and other kubelet state
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet")]
     pub root_dir: PathBuf,
-    /// Name servers of the cluster
+    /// Cluster DNS server addresses written to the resolv.conf of pods, comma-separated
     #[arg(long, value_name = "IP", value_delimiter = ',')]
     pub cluster_dns: Vec<String>,
-    /// The domain of the cluster
+    /// Cluster DNS domain for the search path of pods, such as cluster.local
     #[arg(long, value_name = "DOMAIN")]
     pub cluster_domain: Option<String>,
-    /// The file with the name servers of the node
+    /// Host resolver configuration that the DNS settings of pods build on (default: /etc/resolv.conf)
     #[arg(long, value_name = "FILE")]
     pub resolv_conf: Option<PathBuf>,
-    /// A folder with manifests of static pods
-    #[arg(long, value_name = "FOLDER")]
+    /// Directory of static pod manifests
+    #[arg(long, value_name = "DIR")]
     pub pod_manifest_path: Option<PathBuf>,
-    /// Whether the node makes its own object
+    /// Create the Node object at startup (default: true)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub register_node: Option<bool>,
-    /// Taints that the node registers with: key=value:effect
+    /// Taints to set when registering the Node, as comma-separated key=value:effect
     #[arg(long, value_name = "TAINTS", value_delimiter = ',')]
     pub register_with_taints: Vec<String>,
-    /// Labels that the node registers with: key=value
+    /// Labels to set when registering the Node, as comma-separated key=value
     #[arg(long, value_name = "LABELS", value_delimiter = ',')]
     pub node_labels: Vec<String>,
-    /// Pods that may run at the same time
+    /// Maximum number of pods on this node (default: 110)
     #[arg(long, value_name = "NUMBER")]
     pub max_pods: Option<u32>,
-    /// Filter system calls of containers by the runtime's profile if nothing is said of them
+    /// Apply the RuntimeDefault seccomp profile to containers that specify none (default: false)
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub seccomp_default: Option<bool>,
-    /// What has to stay free: memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,pid.available<5%
+    /// Hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,pid.available<5%
     #[arg(long, value_name = "SIGNALS", value_parser = Thresholds::parse)]
     pub eviction_hard: Option<Thresholds>,
-    /// Addresses of pods, if the API server gives none
+    /// Pod CIDR to use if the Node has no spec.podCIDR
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<String>,
-    /// The cgroup below which those of pods are
+    /// Parent cgroup of the kubepods hierarchy (default: the root cgroup)
     #[arg(long, value_name = "PATH")]
     pub cgroup_root: Option<String>,
-    /// Whether pods have cgroups by their class of service
+    /// Create a cgroup for each QoS class and each pod (default: true)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub cgroups_per_qos: Option<bool>,
-    /// The port of the kubelet's own server
+    /// Port of the kubelet's HTTPS server (default: 10250)
     #[arg(long, value_name = "PORT")]
     pub port: Option<u16>,
-    /// The address that it listens on
+    /// Listen address of the HTTPS server (default: 0.0.0.0)
     #[arg(long, value_name = "IP")]
     pub address: Option<IpAddr>,
-    /// The port on the loopback where it says that it is well; 0 for none
+    /// Loopback port that serves /healthz over HTTP; 0 disables it (default: 10248)
     #[arg(long, value_name = "PORT")]
     pub healthz_port: Option<u16>,
-    /// Its certificate
+    /// PEM serving certificate of the HTTPS server (default: self-signed)
     #[arg(long, value_name = "FILE", requires = "tls_private_key_file")]
     pub tls_cert_file: Option<PathBuf>,
-    /// The key of that
+    /// PEM private key for --tls-cert-file
     #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
     pub tls_private_key_file: Option<PathBuf>,
-    /// The authorities of clients that show a certificate
+    /// CA bundle for verifying client certificates
     #[arg(long, value_name = "FILE")]
     pub client_ca_file: Option<PathBuf>,
-    /// Whether those who show nothing may ask as system:anonymous
+    /// Treat requests without credentials as user system:anonymous (default: false)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub anonymous_auth: Option<bool>,
-    /// How often the state of the node is looked at
+    /// Interval at which the node status is computed, and reported if it changed (default: 10s)
     #[arg(long, value_name = "DURATION", value_parser = gocompat::duration::parse_non_negative)]
     pub node_status_update_frequency: Option<Duration>,
-    /// Resources that pods do not get
+    /// Resources reserved for the OS, subtracted from allocatable
     #[arg(long, value_name = "name=quantity", value_delimiter = ',')]
     pub system_reserved: Vec<String>,
-    /// Resources that pods do not get, either
+    /// Resources reserved for Kubernetes daemons, subtracted from allocatable
     #[arg(long, value_name = "name=quantity", value_delimiter = ',')]
     pub kube_reserved: Vec<String>,
-    /// How much is told on stderr
+    /// Log verbosity; higher levels log more to stderr
     #[arg(short, long, value_name = "LEVEL", default_value_t = 0)]
     pub v: u8,
 }
 
 impl Flags {
-    /// What they say together with the file. `machine` is the name of this one.
+    /// Merges the flags over the config file. `machine` is the hostname.
     ///
     /// # Errors
     ///
-    /// The first flag that cannot be understood.
+    /// Returns a message about the first invalid flag.
     pub fn settings(&self, file: &File, machine: &str) -> Result<Settings, String> {
         let name = self.hostname_override.as_deref().unwrap_or(machine);
         let name = name.trim().to_lowercase();

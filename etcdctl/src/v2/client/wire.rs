@@ -119,7 +119,7 @@ fn broken(why: &hyper::Error, end: &str) -> Error {
     match inner {
         _ if why.is_incomplete_message() => Error::other(end),
         Some(inner) if inner.kind() == io::ErrorKind::UnexpectedEof => Error::other(end),
-        Some(inner) => match tls::told(inner) {
+        Some(inner) => match tls::go_error_text(inner) {
             Some(text) => untrusted(&text),
             None => Error::Connection(format!("read tcp: {}", dial::os_error(inner))),
         },

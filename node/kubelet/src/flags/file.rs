@@ -97,7 +97,7 @@ impl File {
             other => {
                 let kind = other.unwrap_or_default();
                 return Err(fail(format!(
-                    "it holds a {kind:?}, not a KubeletConfiguration"
+                    "expected kind KubeletConfiguration, found {kind:?}"
                 )));
             }
         }
@@ -156,7 +156,10 @@ impl File {
             (None, Some(_)) => "tlsPrivateKeyFile",
             _ => return warnings,
         };
-        warnings.add_field(half, "a certificate and its key are both needed");
+        warnings.add_field(
+            half,
+            "tlsCertFile and tlsPrivateKeyFile must be set together",
+        );
         warnings
     }
 
