@@ -1,5 +1,5 @@
-//! Servers found by SRV records of DNS (RFC 2782), under the names that etcd looks for:
-//! `_etcd-client._tcp`, `_etcd-client-ssl._tcp` and the same for members, `_etcd-server…`.
+//! DNS SRV discovery (RFC 2782) under etcd's service names: `_etcd-client._tcp` and `_etcd-client-ssl._tcp` for clients,
+//! and the `_etcd-server…` equivalents for peers.
 
 use hickory_resolver::TokioResolver;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
-/// See the module. Bytes and nanoseconds, since the machine was started.
+/// Node stats, in bytes and nanoseconds. Counters are cumulative since boot.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Node {
     /// When they were read.

@@ -10,7 +10,7 @@ use osutil::process::Stat;
 use super::super::container::statuses;
 use super::text::{Kind, Text, seconds};
 
-/// Writes it.
+/// Renders the metrics in the Prometheus text format.
 pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String {
     let mut text = Text::default();
     let help = "[ALPHA] The node's name. The count is always 1.";
