@@ -199,18 +199,18 @@ fn images_count_by_size_and_by_how_many_have_them() {
     assert_eq!(scores("ImageLocality", &pod("p", json!({})), &world), None);
 }
 
-/// Pods of an app on nodes in zones: upstream's own examples of spreading.
+/// A node's raw score is `round(pods * ln(nodes + 2) + maxSkew - 1)`, normalized to `100 * (max + min - raw) / max`.
 #[test]
 fn parts_with_fewer_pods_are_better() {
     let spread = |topology: &str, skew: i64| {
         json!({"maxSkew": skew, "topologyKey": topology, "whenUnsatisfiable": "ScheduleAnyway",
-               "labelSelector": {"matchLabels": {"foo": ""}}})
+               "labelSelector": {"matchLabels": {"app": "a"}}})
     };
     let host = "kubernetes.io/hostname";
     for (constraints, pods, expected) in [
-        (json!([spread(host, 1)]), [2, 1, 0, 3], [20, 60, 100, 0]),
-        (json!([spread(host, 2)]), [2, 1, 0, 3], [33, 66, 100, 16]),
-        (json!([spread(host, 3)]), [4, 3, 2, 1], [44, 66, 77, 100]),
+        (json!([spread(host, 1)]), [1, 5, 2, 0], [77, 0, 55, 100]),
+        (json!([spread(host, 4)]), [1, 5, 2, 0], [83, 25, 66, 100]),
+        (json!([spread(host, 2)]), [6, 2, 2, 3], [41, 100, 100, 91]),
         (json!([spread(host, 1)]), [0, 0, 0, 0], [100, 100, 100, 100]),
     ] {
         let nodes = ["a", "b", "c", "d"];
@@ -219,12 +219,12 @@ fn parts_with_fewer_pods_are_better() {
             for at in 0..count {
                 let spec = json!({"nodeName": node});
                 let name = format!("{node}{at}");
-                world.set_pod(Arc::new(labelled(&name, &json!({"foo": ""}), spec)));
+                world.set_pod(Arc::new(labelled(&name, &json!({"app": "a"}), spec)));
             }
         }
         let asking = labelled(
             "p",
-            &json!({"foo": ""}),
+            &json!({"app": "a"}),
             json!({"topologySpreadConstraints": constraints}),
         );
         let scores = scores("PodTopologySpread", &asking, &world);
