@@ -37,18 +37,18 @@ use get::Get as _;
 /// What of an object goes along with its row (`includeObject`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Include {
-    /// Nothing.
+    /// Rows carry no object.
     None,
-    /// Its metadata.
+    /// Rows carry the object's metadata.
     #[default]
     Metadata,
-    /// All of it.
+    /// Rows carry the whole object.
     Object,
 }
 
 impl Include {
     /// From the parameter `includeObject`; empty means the metadata. `None` of any other text, which the
-    /// API answers with 400.
+    /// API responds with 400.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text {
@@ -130,14 +130,14 @@ impl Printer {
     }
 
     /// Of a version of a custom resource with these `additionalPrinterColumns`; without any it shows its
-    /// age. If the path of a column cannot be read, that is told, and only the columns before it are there.
+    /// age. If the path of a column cannot be read, that is reported, and only the columns before it are there.
     #[must_use]
     pub fn custom(columns: &Value) -> (Self, Option<ColumnError>) {
         let (columns, wrong) = custom::read(columns);
         (Self(Kind::Custom(columns)), wrong)
     }
 
-    /// The columns.
+    /// Returns the column definitions.
     #[must_use]
     pub fn columns(&self) -> Vec<Column> {
         match &self.0 {

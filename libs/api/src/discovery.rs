@@ -37,7 +37,7 @@ pub fn versions(registry: &Registry, address: &str) -> Value {
     })
 }
 
-/// `/apis`.
+/// Builds the `APIGroupList` served at `/apis`.
 #[must_use]
 pub fn groups(registry: &Registry, extensions: &[&Extension]) -> Value {
     let named = registry.groups().iter().filter(|it| !it.name.is_empty());
@@ -149,13 +149,13 @@ fn put_list(into: &mut Map<String, Value>, key: &str, items: &[Box<str>]) {
     }
 }
 
-/// `/api`, aggregated.
+/// Builds the aggregated discovery document served at `/api`.
 #[must_use]
 pub fn aggregated_core(registry: &Registry, form: Aggregated) -> Value {
     aggregated(form, &aggregated_items(registry, true))
 }
 
-/// `/apis`, aggregated.
+/// Builds the aggregated discovery document served at `/apis`.
 #[must_use]
 pub fn aggregated_groups(
     registry: &Registry,

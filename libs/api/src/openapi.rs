@@ -23,7 +23,7 @@ pub use v2::document as v2;
 use crate::resources::{Registry, Resource};
 use crate::schema::TypeId;
 
-/// The media type of [`v2_protobuf`], as its answers name it.
+/// The media type of [`v2_protobuf`], as responses name it.
 pub const PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 
 /// What types and fields are for, in words.

@@ -9,7 +9,7 @@ mod depth;
 
 pub use depth::{MAX_DEPTH, is_deep};
 
-/// A patch that cannot be applied. The texts are those that upstream's API server answers.
+/// A patch that cannot be applied. The texts are those that upstream's API server returns.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PatchError {
     /// Not a patch at all: HTTP status 400.
@@ -21,13 +21,13 @@ pub enum PatchError {
     /// A patch that does not fit the object: HTTP status 422.
     #[error("{0}")]
     Unfit(String),
-    /// What upstream answers with HTTP status 500, among them faults of the client.
+    /// What Kubernetes responds with HTTP status 500, among them faults of the client.
     #[error("{0}")]
     Failed(String),
 }
 
 impl PatchError {
-    /// The HTTP status upstream answers with.
+    /// The HTTP status Kubernetes responds with.
     #[must_use]
     pub fn status(&self) -> u16 {
         match self {

@@ -76,7 +76,7 @@ impl Verbs {
         self.0 & (1 << verb as u8) != 0
     }
 
-    /// They, by name.
+    /// Iterates over the verbs, ordered by name.
     pub fn iter(self) -> impl Iterator<Item = Verb> {
         Verb::ALL.into_iter().filter(move |verb| self.has(*verb))
     }
@@ -139,9 +139,9 @@ impl Resource {
         api_version(&self.group, &self.version)
     }
 
-    /// Whether the answer to a deletion is the object that was deleted, instead of a `Status`.
+    /// Whether the response to a delete is the object that was deleted, instead of a `Status`.
     ///
-    /// Source: the answers of `delete` in upstream's OpenAPI documents.
+    /// Source: the responses of `delete` in upstream's OpenAPI documents.
     #[must_use]
     pub fn shows_deleted(&self) -> bool {
         let kinds: &[&str] = match &*self.group {
@@ -182,7 +182,7 @@ pub struct Subresource {
     pub group: Box<str>,
     /// The version of that kind.
     pub version: Box<str>,
-    /// That kind.
+    /// The kind that the subresource accepts and returns.
     pub kind: Box<str>,
     /// The kind is of another group or version than the resource.
     pub foreign: bool,
@@ -195,7 +195,7 @@ pub struct Subresource {
 /// A version of an API group.
 #[derive(Clone, Debug)]
 pub struct Version {
-    /// Its name.
+    /// The name of the version, such as `v1`.
     pub name: Box<str>,
     /// Its resources, by name.
     pub resources: Vec<Arc<Resource>>,

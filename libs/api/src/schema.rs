@@ -199,7 +199,7 @@ pub struct Field {
     /// The numbers of the messages that the field lies in in protobuf, outermost first, where JSON shows
     /// them inlined (Go's `json:",inline"`); mostly empty.
     pub within: Box<[u32]>,
-    /// What it holds.
+    /// The type and constraints of the field's value.
     pub slot: Slot,
     /// Has to be there (OpenAPI's `required`).
     pub required: bool,
@@ -249,7 +249,7 @@ pub enum Shape {
     Int64,
     /// A floating-point number.
     Double,
-    /// Text.
+    /// A string.
     String,
     /// Bytes, base64 in JSON.
     Bytes,
@@ -280,13 +280,13 @@ pub enum Shape {
     SchemaOrStrings(TypeId),
     /// An object of this type.
     Object(TypeId),
-    /// A list.
+    /// A list of values of one type.
     List(Box<List>),
-    /// Values by text.
+    /// A map with string keys.
     Map(Box<Map>),
 }
 
-/// A list.
+/// The item type and list type of a list.
 #[derive(Clone, Debug)]
 pub struct List {
     /// What its items are.
@@ -300,13 +300,13 @@ pub struct List {
 pub enum ListKind {
     /// Nothing: the list is one value.
     Atomic,
-    /// Their value.
+    /// Items are identified by their value (`set`).
     Set,
-    /// These fields.
+    /// Items are identified by these key fields (`map`).
     Map(Vec<Box<str>>),
 }
 
-/// Values by text.
+/// The value type and map type of a map with string keys.
 #[derive(Clone, Debug)]
 pub struct Map {
     /// What its values are.
@@ -331,14 +331,14 @@ pub struct Patch {
 /// What a value must fulfil besides its shape: the value validations of JSON schema.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
-    /// One of these.
+    /// The allowed values (`enum`).
     pub one_of: Vec<Value>,
     /// JSON schema as given, for what is checked value by value (custom resources).
     pub schema: Option<Value>,
 }
 
 impl Schema {
-    /// One without types.
+    /// Creates an empty schema.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -384,7 +384,7 @@ impl Schema {
         self.kinds.get(kind).copied()
     }
 
-    /// All types.
+    /// Iterates over all types with their IDs.
     pub fn types(&self) -> impl Iterator<Item = (TypeId, &Type)> {
         let numbered = self.types.iter().enumerate();
         numbered.filter_map(|(at, of)| Some((TypeId(u32::try_from(at).ok()?), of)))

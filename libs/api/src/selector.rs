@@ -11,7 +11,7 @@ pub use labels::{LabelSelector, Operator, Requirement};
 pub use selectable::Selectable;
 pub use syntax::{label_key, label_value};
 
-/// A selector that cannot be read, in upstream's words; the API answers 400 with them.
+/// A selector that cannot be read, with Kubernetes' messages; the API responds with 400.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SelectorError(String);

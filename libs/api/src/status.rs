@@ -18,7 +18,7 @@ pub use reason::Reason;
 pub struct Cause {
     /// Its kind, `FieldValueRequired` for example.
     pub reason: String,
-    /// For people.
+    /// A human-readable description of the cause.
     pub message: String,
     /// The path of the field it is about.
     pub field: String,
@@ -29,28 +29,28 @@ pub struct Cause {
 pub struct Details {
     /// The name of the object.
     pub name: String,
-    /// Its API group.
+    /// The object's API group.
     pub group: String,
     /// Its resource, or its kind where the object itself is at fault.
     pub kind: String,
-    /// Its UID.
+    /// The object's UID.
     pub uid: String,
     /// What led to it.
     pub causes: Vec<Cause>,
-    /// When to ask again, in seconds.
+    /// The delay before the client should retry, in seconds.
     pub retry_after_seconds: u32,
 }
 
-/// An answer that holds no object: a failure, or a success that has nothing to show.
+/// A response that holds no object: a failure, or a success without a result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The HTTP status; 0 is not written.
     pub code: u16,
     /// Whether the request did what it should.
     pub success: bool,
-    /// For programs.
+    /// The machine-readable reason.
     pub reason: Reason,
-    /// For people.
+    /// A human-readable description of the status.
     pub message: String,
     /// What it is about.
     pub details: Option<Box<Details>>,
@@ -92,14 +92,14 @@ impl Status {
         self
     }
 
-    /// The same, to be asked again after so many seconds.
+    /// Sets the delay in seconds after which the client should retry.
     #[must_use]
     pub fn retry_after(mut self, seconds: u32) -> Self {
         self.details.get_or_insert_default().retry_after_seconds = seconds;
         self
     }
 
-    /// The object of that name was deleted; the answer of kinds that do not show what they deleted.
+    /// The object of that name was deleted; the response for kinds that do not return the deleted object.
     #[must_use]
     pub fn deleted(group: &str, resource: &str, name: &str, uid: &str) -> Self {
         let details = Details {
@@ -145,7 +145,7 @@ impl Status {
         Self::about(Reason::AlreadyExists, group, resource, name, message).retry_after(retry)
     }
 
-    /// 401; without a reason `not authorized`. Requests without valid credentials are told
+    /// 401; without a reason `not authorized`. Requests without valid credentials get
     /// `Unauthorized`.
     #[must_use]
     pub fn unauthorized(reason: &str) -> Self {
@@ -195,13 +195,13 @@ impl Status {
         })
     }
 
-    /// 410: it is gone for good.
+    /// 410 Gone.
     #[must_use]
     pub fn gone(message: impl Into<String>) -> Self {
         Self::failure(Reason::Gone, message)
     }
 
-    /// 410: the resource version asked for is compacted.
+    /// 410: the requested resource version is compacted.
     #[must_use]
     pub fn expired(message: impl Into<String>) -> Self {
         Self::failure(Reason::Expired, message)
@@ -250,7 +250,7 @@ impl Status {
         Self::failure(Reason::NotAcceptable, message)
     }
 
-    /// 406: in none of the media types of the client can the answer be shown as `target`.
+    /// 406: in none of the media types of the client can the response be encoded as `target`.
     #[must_use]
     pub fn not_acceptable_conversion(target: &str, accepted: &[&str]) -> Self {
         let accepted = accepted.join(", ");
@@ -281,7 +281,7 @@ impl Status {
         Self::failure(Reason::Timeout, format!("Timeout: {message}")).retry_after(retry)
     }
 
-    /// 504: the resource version asked for lies in the future.
+    /// 504: the requested resource version lies in the future.
     #[must_use]
     pub fn resource_version_too_large(asked: u64, current: u64, retry: u32) -> Self {
         let message = format!("Too large resource version: {asked}, current: {current}");
@@ -295,7 +295,7 @@ impl Status {
         made
     }
 
-    /// 429: later, please.
+    /// 429 Too Many Requests.
     #[must_use]
     pub fn too_many_requests(message: impl Into<String>, retry: u32) -> Self {
         Self::failure(Reason::TooManyRequests, message).retry_after(retry)
@@ -327,7 +327,7 @@ impl Status {
         })
     }
 
-    /// 503: not now.
+    /// 503 Service Unavailable.
     #[must_use]
     pub fn unavailable(reason: impl Into<String>) -> Self {
         Self::failure(Reason::ServiceUnavailable, reason)

@@ -43,7 +43,7 @@ pub const MOST_NESTING: usize = 256;
 pub struct Read {
     /// The canonical tree.
     pub value: Value,
-    /// What a strict decoder says about it, in upstream's words and order, at most 100 of them: fields
+    /// What a strict decoder says about it, with Kubernetes' messages and order, at most 100 of them: fields
     /// that are unknown, and fields that are there twice.
     pub problems: Vec<String>,
 }

@@ -58,16 +58,16 @@ enum Start {
 pub(crate) fn run(arguments: &[String]) -> ExitCode {
     let (cli, mut warnings) = match unenforced::parse::<Cli>(arguments, &RULES) {
         Ok(parsed) => parsed,
-        Err(error) if error.use_stderr() => return refuse(error.render()),
+        Err(error) if error.use_stderr() => return fail(error.render()),
         Err(help) => {
             // Nobody is there to read it.
             let _ = write!(std::io::stdout(), "{}", help.render());
             return ExitCode::SUCCESS;
         }
     };
-    let is_loud = matches!(&cli.command, Command::GrpcProxy { flags, .. } if flags.debug);
+    let is_debug = matches!(&cli.command, Command::GrpcProxy { flags, .. } if flags.debug);
     let log = LogConfig {
-        level: if is_loud {
+        level: if is_debug {
             LogLevel::Debug
         } else {
             LogLevel::Info
@@ -75,7 +75,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         ..LogConfig::default()
     };
     if let Err(error) = logging::install(&log) {
-        return refuse(error);
+        return fail(error);
     }
     match &cli.command {
         Command::Gateway { .. } if !warnings.is_given("discovery-srv") => warnings.add_given(
@@ -97,7 +97,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         .build()
     {
         Ok(runtime) => runtime,
-        Err(error) => return refuse(error),
+        Err(error) => return fail(error),
     };
     let outcome = match cli.command {
         Command::Gateway { flags, start } => {
@@ -114,11 +114,11 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
     runtime.shutdown_background();
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(why) => refuse(why),
+        Err(why) => fail(why),
     }
 }
 
-fn refuse(why: impl Display) -> ExitCode {
+fn fail(why: impl Display) -> ExitCode {
     // The exit code says it too.
     let _ = writeln!(std::io::stderr(), "{}", why.to_string().trim_end());
     ExitCode::FAILURE

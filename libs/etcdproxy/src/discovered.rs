@@ -10,10 +10,10 @@ use tokio::time::timeout;
 
 use crate::flags::Members;
 
-/// How long a member that is tried may take.
-const TRIED_WITHIN: Duration = Duration::from_secs(5);
+/// Timeout for the TLS check of a discovered member.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The members that DNS names; none if it was not to be asked. Unless `--insecure-discovery` says
+/// The members that DNS names; none without `--discovery-srv`. Unless `--insecure-discovery` says
 /// otherwise, they are those that speak TLS and whose certificate is good for the domain.
 ///
 /// # Errors
@@ -80,7 +80,7 @@ async fn check(server: &Server, client: &tls::Client, domain: &str) -> Result<()
         let shaken = client.connect(domain, socket).await;
         shaken.map(drop).map_err(|why| why.to_string())
     };
-    let outcome = timeout(TRIED_WITHIN, dialled).await;
+    let outcome = timeout(DIAL_TIMEOUT, dialled).await;
     outcome
         .unwrap_or_else(|_| Err("i/o timeout".to_owned()))
         .map_err(|why| format!("{url:?} failed to dial ({why})"))

@@ -4,10 +4,10 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How the members are found.
+/// Flags that locate the members of the cluster.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Members {
-    /// comma separated etcd cluster endpoints
+    /// Members to forward to, as URLs or `host:port`, separated by commas
     #[arg(
         long,
         global = true,
@@ -15,13 +15,13 @@ pub(crate) struct Members {
         default_value = "127.0.0.1:2379"
     )]
     pub(crate) endpoints: Vec<String>,
-    /// DNS domain name to query for SRV records describing cluster endpoints
+    /// Look up the members in the SRV records of this domain instead of using --endpoints
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub(crate) discovery_srv: String,
-    /// service name to query when using DNS discovery
+    /// Suffix of the SRV service, for a domain with several clusters (`_etcd-client-NAME._tcp`)
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub(crate) discovery_srv_name: String,
-    /// accept insecure SRV records
+    /// Use the members found by --discovery-srv without verifying their TLS certificates
     #[arg(long, global = true, num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false", action = clap::ArgAction::Set)]
     pub(crate) insecure_discovery: bool,
 }

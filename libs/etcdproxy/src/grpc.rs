@@ -8,9 +8,9 @@
 //!                     forward ─ all else ─────┘
 //! ```
 //!
-//! Flags, answers and metrics are those of etcd's proxy. Better than there: a write that fails drops
-//! what the cache knows of its keys, streams that require a leader end when there is none, and a
-//! client that does not read its watch may come back to it.
+//! Flags, responses and metrics are those of etcd's proxy, with three differences: a failed write
+//! invalidates its keys in the cache, streams that require a leader end when there is none, and a
+//! client that is too slow to read its watch can resume it.
 
 mod cache;
 mod caller;
@@ -45,10 +45,10 @@ use self::kv::Kv;
 use self::leader::Leader;
 use self::namespace::Namespace;
 use self::register::Proxies;
-use self::upstream::{Upstream, Way};
+use self::upstream::{DialOptions, Upstream};
 use crate::discovered;
 
-/// Pings that practically never come: none are asked for.
+/// Pings that practically never come: keepalive is disabled.
 const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Serves until a signal ends it.
@@ -75,13 +75,13 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     let (upstream, tls) = members(&flags).await?;
     let proxies = register(&flags, &upstream);
     let itself = itself(&flags, listen_tls.as_ref())?;
-    let front = http::Front {
+    let state = http::HttpState {
         upstream: Arc::clone(&upstream),
         itself,
         tls,
         metrics: Arc::clone(&metrics),
     };
-    let paths = http::router(front);
+    let paths = http::router(state);
     let services = Services {
         routes: routes(&flags, &upstream, proxies, &metrics),
         http: paths.clone(),
@@ -136,7 +136,7 @@ fn listen_tls(flags: &Flags) -> Result<Option<tls::Settings>, String> {
     flags.with_rules(made).map(Some)
 }
 
-/// `--metrics-addr`.
+/// Binds the listener of `--metrics-addr`, if it is set.
 fn metrics_listener(
     flags: &Flags,
     settings: Option<&tls::Settings>,
@@ -199,11 +199,15 @@ async fn members(flags: &Flags) -> Result<(Arc<Upstream>, Option<tls::Client>), 
     }
     let tls = settings.map(|settings| tls::Client::new(&settings, trust));
     let tls = tls.transpose().map_err(|why| why.to_string())?;
-    let way = Way {
+    let options = DialOptions {
         tls: tls.clone(),
         pings: pings(flags),
     };
-    let upstream = Arc::new(Upstream::new(&endpoints, way, flags.message_bytes_max()));
+    let upstream = Arc::new(Upstream::new(
+        &endpoints,
+        options,
+        flags.message_bytes_max(),
+    ));
     if !flags.endpoints_auto_sync_interval.is_zero() {
         let pause = flags.endpoints_auto_sync_interval;
         tokio::spawn(upstream::sync(Arc::clone(&upstream), pause));
@@ -248,12 +252,12 @@ fn itself(
         return Ok(None);
     }
     let tls = settings.map(|settings| tls::Client::new(settings, tls::Trust::Checked));
-    let way = Way {
+    let options = DialOptions {
         tls: tls.transpose().map_err(|why| why.to_string())?,
         pings: pings(flags),
     };
     let endpoints = [flags.advertise_client_url.clone()];
-    let upstream = Upstream::new(&endpoints, way, flags.message_bytes_max());
+    let upstream = Upstream::new(&endpoints, options, flags.message_bytes_max());
     Ok(Some(Arc::new(upstream)))
 }
 

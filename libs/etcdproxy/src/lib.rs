@@ -3,7 +3,7 @@
 //! | command | what it does | where |
 //! |---|---|---|
 //! | `etcd [flags]` | a member | [`store::etcd`] |
-//! | `etcd gateway start` | carries TCP connections to members | [`tcp`] |
+//! | `etcd gateway start` | forwards TCP connections to members | [`tcp`] |
 //! | `etcd grpc-proxy start` | one server for many clients, who share watches and renewals | [`grpc`] |
 //!
 //! Flags, log lines and exit codes are those of etcd 3.7.

@@ -24,9 +24,9 @@ use crate::flags::{Members, duration, path};
 /// What Go's gateway takes for a retry delay of nothing.
 const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How long a member may take to accept a connection.
-const CONNECTED_WITHIN: Duration = Duration::from_secs(10);
-/// How long an accept that failed (no files left) waits for better times.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Backoff after a failed accept, such as when file descriptors run out.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Command-line flags of the gateway.
 #[derive(Debug, Clone, clap::Args)]
@@ -56,7 +56,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
             .map(|endpoint| server(endpoint))
             .collect::<Result<_, _>>()?;
     }
-    let listened = refuse_itself(&flags.listen_addr, &servers).await?;
+    let listened = listen_address(&flags.listen_addr, &servers).await?;
     if servers.is_empty() {
         return Err("no endpoints found".to_owned());
     }
@@ -80,7 +80,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
@@ -106,8 +106,8 @@ fn server(endpoint: &str) -> Result<Server, String> {
     })
 }
 
-/// Where to listen; refused if one of the members is there.
-async fn refuse_itself(listen: &str, servers: &[Server]) -> Result<SocketAddr, String> {
+/// Resolves the listen address, and rejects it if an endpoint points back at it.
+async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, String> {
     let Some((host, port)) = split_host_port(listen) else {
         return Err(format!("failed to validate listen address: {listen}"));
     };
@@ -171,7 +171,7 @@ async fn carry(mut client: TcpStream, remotes: Arc<Remotes>, delay: Duration) {
 async fn dial(remote: &Remote) -> Result<TcpStream, String> {
     let address = remote.address();
     let connecting = TcpStream::connect(address);
-    let connected = match tokio::time::timeout(CONNECTED_WITHIN, connecting).await {
+    let connected = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
         Ok(connected) => connected.map_err(|why| dial::os_error(&why)),
         Err(_) => Err("i/o timeout".to_owned()),
     };

@@ -53,7 +53,7 @@ pub struct Request<'a> {
     pub custom: bool,
 }
 
-/// Fields that nobody owns.
+/// Fields that no manager owns.
 static STRIPPED: LazyLock<FieldSet> = LazyLock::new(|| {
     FieldSet::of(&[
         "apiVersion",

@@ -216,7 +216,7 @@ fn of_replicas(object: &Value) -> Value {
     format!("{ready}/{}", object.int_or("spec.replicas", 1)).into()
 }
 
-/// `daemonset.apps/a`.
+/// Formats an owner reference as in `daemonset.apps/a`.
 fn owner_name(owner: &Value) -> String {
     let version = owner.text("apiVersion");
     let kind = owner.text("kind").to_lowercase();

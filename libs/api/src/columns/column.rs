@@ -13,9 +13,9 @@ pub struct Column {
     pub kind: Cow<'static, str>,
     /// The format of its cells; `name` is that of the column that names the object.
     pub format: Cow<'static, str>,
-    /// What it tells.
+    /// The description in the column definition.
     pub description: Cow<'static, str>,
-    /// 0 is always shown, more only where there is room for it.
+    /// Priority 0 is always shown, higher ones only with `-o wide`.
     pub priority: i32,
 }
 
@@ -32,7 +32,7 @@ impl Column {
         })
     }
 
-    /// The same, shown only where there is room.
+    /// Marks the column as shown only with `-o wide`.
     pub(super) const fn wide(mut self) -> Self {
         self.priority = 1;
         self

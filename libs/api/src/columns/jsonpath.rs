@@ -10,7 +10,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-/// A path.
+/// A parsed JSONPath expression.
 #[derive(Clone, Debug)]
 pub(super) struct Path(Vec<Node>);
 
@@ -50,7 +50,7 @@ enum Operator {
 
 type Found<'a> = Vec<Cow<'a, Value>>;
 
-/// What was found; else what the failing step was given, which is how upstream tells whether something is
+/// What was found; else what the failing step was given, which is how Kubernetes decides whether something is
 /// there at all.
 type Walk<'a> = Result<Found<'a>, Found<'a>>;
 

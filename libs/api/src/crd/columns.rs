@@ -9,7 +9,7 @@ use crate::columns::{ColumnError, Printer};
 use crate::selector::Selectable;
 
 /// The columns of a version of a definition; without any of its own, the age. If the path of a column
-/// cannot be read, that is told, and only the columns before it are there.
+/// cannot be read, that is reported, and only the columns before it are there.
 #[must_use]
 pub fn columns(version: &Value) -> (Printer, Option<ColumnError>) {
     Printer::custom(&version["additionalPrinterColumns"])

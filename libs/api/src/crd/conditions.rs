@@ -17,7 +17,7 @@ use crate::status::text::quote;
 pub const FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
 
 /// The status that a definition should have, given all definitions (its own may be among them) and the
-/// present moment in RFC 3339. Names that another definition of the group was given before are refused.
+/// present moment in RFC 3339. Names that another definition of the group was given before are rejected.
 /// Once all are accepted, it is established, and stays so. Equal to the present status if nothing changes.
 #[must_use]
 pub fn conditions(definition: &Value, others: &[&Value], now: &str) -> Value {
@@ -60,7 +60,7 @@ pub enum Termination {
     Pending,
     /// Its objects are being deleted.
     InProgress,
-    /// All are gone.
+    /// All custom resources have been deleted.
     Completed,
     /// There never were any.
     NeverEstablished,

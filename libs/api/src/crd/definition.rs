@@ -23,7 +23,7 @@ use crate::validate::name;
 const APPROVAL: &str = "api-approved.kubernetes.io";
 
 /// What is wrong with a definition that was prepared, new or in place of another one. Not validated: the
-/// parts of `metadata` that all kinds share, and rules in CEL. Conversion webhooks are refused, which
+/// parts of `metadata` that all kinds share, and rules in CEL. Conversion webhooks are rejected, which
 /// upstream allows. A kube-apiserver may have stored such a CRD, or one whose schema is not structural: it may keep
 /// its webhook, and versions are checked only where they change, or it could not even be deleted.
 #[must_use]

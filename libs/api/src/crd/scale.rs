@@ -20,15 +20,15 @@ pub struct ScalePaths {
     shown: String,
 }
 
-/// Why an object has no scale, or why one cannot be put into it; a bad request, in upstream's words.
+/// Why an object has no scale, or why one cannot be put into it; a bad request, with Kubernetes' messages.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScaleError {
     /// Something else stands where a value was expected.
     #[error("{path} accessor error: {value} is of the type {found}, expected {wanted}")]
     Type {
-        /// Where.
+        /// The JSON path of the field.
         path: String,
-        /// What stands there.
+        /// The value found at that path.
         value: String,
         /// Its type in Go.
         found: &'static str,

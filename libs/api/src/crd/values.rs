@@ -42,7 +42,7 @@ impl Validator {
             .map_err(|_| SchemaError::TooDeep(name.into()))
     }
 
-    /// What is wrong with a new object, in upstream's words; errors of one object stand in the order of
+    /// What is wrong with a new object, with Kubernetes' messages; errors of one object stand in the order of
     /// its fields, where upstream's order is that of Go's maps.
     #[must_use]
     pub fn validate(&self, object: &Value) -> Vec<Error> {
@@ -50,7 +50,7 @@ impl Validator {
     }
 
     /// What is wrong with an object that replaces another one. What is wrong with parts that did not
-    /// change is not told (`CRDValidationRatcheting`).
+    /// change is not reported (`CRDValidationRatcheting`).
     #[must_use]
     pub fn validate_update(&self, object: &Value, old: &Value) -> Vec<Error> {
         run::run(&self.node, object, Some(old))

@@ -106,7 +106,7 @@ fn pod(fields: &mut Fields) {
     }
 }
 
-/// What is limited is asked for, unless less is.
+/// A missing request defaults to the limit.
 fn requests(container: &mut Value) {
     let limits = container["resources"]["limits"].as_object().cloned();
     let Some(limits) = limits else {

@@ -6,12 +6,12 @@ use serde_json::{Map, Value, json};
 
 use crate::resources::{api_version, compare_versions, priorities, priority};
 
-/// A group version that another server answers for, as an APIService registers it.
+/// A group version that an extension API server serves, as an APIService registers it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Extension {
-    /// The group.
+    /// The API group that the extension server serves.
     pub group: String,
-    /// The version.
+    /// The API version that it serves.
     pub version: String,
     /// `groupPriorityMinimum`: where the group stands among others.
     pub group_priority: i64,
@@ -21,7 +21,7 @@ pub struct Extension {
     pub resources: Option<Vec<Value>>,
 }
 
-/// How documents tell of a group.
+/// The field names by which a discovery document describes a group.
 pub(super) struct Shape {
     /// Where its name stands.
     pub(super) name: &'static str,
@@ -33,7 +33,7 @@ pub(super) struct Shape {
     pub(super) version: fn(&Extension) -> Value,
 }
 
-/// As `APIGroup` does.
+/// The field names of `APIGroup`.
 pub(super) const PLAIN: Shape = Shape {
     name: "/name",
     has_preferred: true,
@@ -41,7 +41,7 @@ pub(super) const PLAIN: Shape = Shape {
     version: |it| json!({"groupVersion": api_version(&it.group, &it.version), "version": it.version}),
 };
 
-/// As `APIGroupDiscovery` does.
+/// The field names of `APIGroupDiscovery`.
 pub(super) const AGGREGATED: Shape = Shape {
     name: "/metadata/name",
     has_preferred: false,

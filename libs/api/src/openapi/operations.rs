@@ -59,7 +59,7 @@ pub(super) fn add(paths: &mut Map<String, Value>, parts: &mut Parts<'_>, resourc
         let body = parts_meta(parts, "DeleteOptions");
         let mut made = names.operation(&id, "deletecollection", of(Of::DeleteCollection));
         made.insert("requestBody".into(), names.body(&body, false));
-        made.insert("responses".into(), names.answers(&status, &["200"]));
+        made.insert("responses".into(), names.responses(&status, &["200"]));
         item.insert("delete".into(), made.into());
     }
     put(paths, &scoped, item, &resource.kind, true);
@@ -88,7 +88,10 @@ pub(super) fn add(paths: &mut Map<String, Value>, parts: &mut Parts<'_>, resourc
         let id = names.id("delete", "");
         let mut made = names.operation(&id, "delete", of(Of::Delete));
         made.insert("requestBody".into(), names.body(&body, false));
-        made.insert("responses".into(), names.answers(&status, &["200", "202"]));
+        made.insert(
+            "responses".into(),
+            names.responses(&status, &["200", "202"]),
+        );
         item.insert("delete".into(), made.into());
     }
     put(paths, &one, item, &resource.kind, true);
@@ -206,11 +209,11 @@ fn parts_meta(parts: &mut Parts<'_>, name: &str) -> String {
 struct Names {
     kind: Gvk,
     resource_kind: Box<str>,
-    /// `AppsV1`.
+    /// The group version in operation IDs, such as `AppsV1`.
     version: String,
     /// `Namespaced` or nothing.
     scope: &'static str,
-    /// `apps_v1`.
+    /// The tag of the operations, such as `apps_v1`.
     tag: String,
     /// The schema of an object, and that of a list of them.
     object: String,
@@ -287,7 +290,7 @@ impl Names {
         FORMS.into_iter().take(count)
     }
 
-    fn answers(&self, schema: &str, codes: &[&str]) -> Value {
+    fn responses(&self, schema: &str, codes: &[&str]) -> Value {
         let schema = json!({"schema": schemas::reference(schema)});
         let content: Map<String, Value> = self
             .forms()
@@ -321,20 +324,20 @@ impl Names {
 
     fn read(&self, sub: &str, object: &str) -> Value {
         let mut made = self.operation(&self.id("read", sub), "get", of(Of::Read));
-        made.insert("responses".into(), self.answers(object, &["200"]));
+        made.insert("responses".into(), self.responses(object, &["200"]));
         made.into()
     }
 
     fn list(&self, id: &str) -> Value {
         let mut made = self.operation(id, "list", of(Of::List));
-        let mut answers = self.answers(&self.list, &["200"]);
-        if let Some(content) = answers["200"]["content"].as_object_mut() {
+        let mut responses = self.responses(&self.list, &["200"]);
+        if let Some(content) = responses["200"]["content"].as_object_mut() {
             for stream in STREAMS.into_iter().take(if self.custom { 1 } else { 2 }) {
                 let schema = json!({"schema": schemas::reference(&self.list)});
                 content.insert(stream.into(), schema);
             }
         }
-        made.insert("responses".into(), answers);
+        made.insert("responses".into(), responses);
         made.into()
     }
 
@@ -351,7 +354,7 @@ impl Names {
         } else {
             &["200", "201"]
         };
-        made.insert("responses".into(), self.answers(object, codes));
+        made.insert("responses".into(), self.responses(object, codes));
         made.into()
     }
 
@@ -371,7 +374,7 @@ impl Names {
             "requestBody".into(),
             json!({"required": true, "content": content}),
         );
-        made.insert("responses".into(), self.answers(object, &["200", "201"]));
+        made.insert("responses".into(), self.responses(object, &["200", "201"]));
         made.into()
     }
 }

@@ -8,7 +8,7 @@ use super::{Source, group_version};
 /// How deep a schema is followed; below that anything is allowed.
 const DEPTH: usize = 128;
 
-/// `/openapi/v2`.
+/// Builds the document served at `/openapi/v2`.
 #[must_use]
 pub fn document(source: Source<'_>) -> Value {
     let mut paths = Map::new();
@@ -90,7 +90,7 @@ fn parameter(of: Value) -> Value {
     of.into()
 }
 
-/// The body is a parameter; the forms of bodies and answers are lists beside the schemas.
+/// The body is a parameter; the forms of requests and responses are lists beside the schemas.
 fn operation(mut of: Map<String, Value>) -> Value {
     let mut parameters = match of.remove("parameters") {
         Some(Value::Array(all)) => all.into_iter().map(parameter).collect(),

@@ -21,7 +21,7 @@ use serde_json::{Map, Value};
 
 use self::directive::{DELETE_FROM, DIRECTIVE, clean, retain_keys};
 use self::list::{Merging, merge_list};
-use self::lookup::{Place, Strategy};
+use self::lookup::{SchemaNode, Strategy};
 use super::depth::is_deep_patch;
 use super::{PatchError, is_deep};
 use crate::go;
@@ -31,7 +31,7 @@ use crate::wire::nesting::STORED_NESTING;
 /// The object of this type with the patch merged into it.
 ///
 /// # Errors
-/// Upstream's, with their texts and the status its API server answers with: a directive that is malformed, an
+/// Upstream's, with their texts and the status its API server returns: a directive that is malformed, an
 /// item of a merged list without its key, a field of the patch that has to be merged but is not in the schema,
 /// trees nested too deep.
 pub fn apply(
@@ -47,7 +47,11 @@ pub fn apply(
         Value::Object(map) => Ok(map.clone()),
         other => Err(not_an_object(other)),
     };
-    let merged = merge_map(object(original)?, object(patch)?, Place::root(schema, id))?;
+    let merged = merge_map(
+        object(original)?,
+        object(patch)?,
+        SchemaNode::root(schema, id),
+    )?;
     Ok(Value::Object(merged))
 }
 
@@ -55,7 +59,7 @@ pub fn apply(
 fn merge_map(
     mut original: Map<String, Value>,
     mut patch: Map<String, Value>,
-    place: Place<'_>,
+    node: SchemaNode<'_>,
 ) -> Result<Map<String, Value>, PatchError> {
     if let Some(directive) = patch.get(DIRECTIVE) {
         return match directive.as_str() {
@@ -68,7 +72,7 @@ fn merge_map(
         };
     }
     retain_keys(&mut original, &mut patch)?;
-    order::merge_ordered(&mut original, &mut patch, place)?;
+    order::merge_ordered(&mut original, &mut patch, node)?;
     for (key, value) in patch {
         let deletes = key.starts_with(DELETE_FROM);
         let key = if deletes {
@@ -76,7 +80,7 @@ fn merge_map(
         } else {
             key
         };
-        merge_field(&mut original, key, value, deletes, place)?;
+        merge_field(&mut original, key, value, deletes, node)?;
     }
     Ok(original)
 }
@@ -86,7 +90,7 @@ fn merge_field(
     key: String,
     value: Value,
     deletes: bool,
-    place: Place<'_>,
+    node: SchemaNode<'_>,
 ) -> Result<(), PatchError> {
     if value.is_null() {
         original.remove(&key);
@@ -100,18 +104,18 @@ fn merge_field(
     };
     match (old, value) {
         (Value::Object(old), Value::Object(new)) => {
-            let (place, strategy, _) = place.field(&key)?;
+            let (node, strategy, _) = node.field(&key)?;
             *old = if strategy == Strategy::Replace {
                 new
             } else {
-                merge_map(std::mem::take(old), new, place)?
+                merge_map(std::mem::take(old), new, node)?
             };
         }
         (Value::Array(old), Value::Array(new)) => {
-            let (place, strategy, merge_key) = place.items(&key)?;
+            let (node, strategy, merge_key) = node.items(&key)?;
             *old = if strategy == Strategy::Merge || deletes {
                 let how = Merging {
-                    place,
+                    node,
                     key: merge_key,
                     deletes,
                 };

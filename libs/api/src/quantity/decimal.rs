@@ -36,7 +36,7 @@ impl Decimal {
     }
 
     /// The number in units of `10^scale`: itself if it has no finer digits, otherwise rounded away from
-    /// zero. The second tells whether nothing was lost.
+    /// zero. The second value says whether nothing was lost.
     pub(super) fn rounded(self, scale: i32) -> (Self, bool) {
         if self.scale >= scale {
             return (self, true);

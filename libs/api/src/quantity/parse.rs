@@ -8,9 +8,9 @@ use super::{Format, Number, Quantity, QuantityError};
 
 /// So many digits of an `i64` are never too many.
 const SAFE_DIGITS: usize = 18;
-/// More digits than this are refused.
+/// More digits than this are rejected.
 const MOST_DIGITS: usize = 10_000;
-/// Exponents further from zero than this are refused.
+/// Exponents further from zero than this are rejected.
 const MOST_EXPONENT: i64 = 10_000;
 /// Finer digits than billionths are not kept.
 const NANO: i32 = -9;

@@ -12,7 +12,7 @@ use crate::status::text::quote;
 #[derive(Clone, Debug)]
 pub struct Selectable {
     fields: Vec<Field>,
-    refusal: Refusal,
+    error_style: ErrorStyle,
 }
 
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ struct Field {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Refusal {
+enum ErrorStyle {
     Known,
     Plain,
     Job,
@@ -108,35 +108,37 @@ impl Selectable {
     #[must_use]
     pub fn builtin(group: &str, kind: &str) -> Self {
         match (group, kind) {
-            ("", "Pod") => Self::of(&POD, Refusal::Plain),
-            ("", "Event") => Self::of(&EVENT, Refusal::Plain),
+            ("", "Pod") => Self::of(&POD, ErrorStyle::Plain),
+            ("", "Event") => Self::of(&EVENT, ErrorStyle::Plain),
             ("events.k8s.io", "Event") => Self::regarding(),
             ("", "Node") => Self::of(
                 &[("spec.unschedulable", "spec.unschedulable", "false")],
-                Refusal::Plain,
+                ErrorStyle::Plain,
             ),
             ("", "ReplicationController") => Self::of(
                 &[NAMESPACE, ("status.replicas", "status.replicas", "0")],
-                Refusal::Plain,
+                ErrorStyle::Plain,
             ),
-            ("", "Namespace") => Self::of(&[("status.phase", "status.phase", "")], Refusal::Plain),
-            ("", "Secret") => Self::of(&[NAMESPACE, ("type", "type", "")], Refusal::Plain),
+            ("", "Namespace") => {
+                Self::of(&[("status.phase", "status.phase", "")], ErrorStyle::Plain)
+            }
+            ("", "Secret") => Self::of(&[NAMESPACE, ("type", "type", "")], ErrorStyle::Plain),
             ("", "Service") => Self::of(
                 &[
                     NAMESPACE,
                     ("spec.clusterIP", "spec.clusterIP", ""),
                     ("spec.type", "spec.type", ""),
                 ],
-                Refusal::Plain,
+                ErrorStyle::Plain,
             ),
             ("batch", "Job") => Self::of(
                 &[NAMESPACE, ("status.successful", "status.succeeded", "0")],
-                Refusal::Job,
+                ErrorStyle::Job,
             ),
             ("certificates.k8s.io", "CertificateSigningRequest" | "ClusterTrustBundle") => {
                 Self::of(
                     &[("spec.signerName", "spec.signerName", "")],
-                    Refusal::Plain,
+                    ErrorStyle::Plain,
                 )
             }
             ("certificates.k8s.io", "PodCertificateRequest") => Self::of(
@@ -145,7 +147,7 @@ impl Selectable {
                     ("spec.podName", "spec.podName", ""),
                     ("spec.nodeName", "spec.nodeName", ""),
                 ],
-                Refusal::Plain,
+                ErrorStyle::Plain,
             ),
             ("resource.k8s.io", "ResourceSlice") => Self::of(
                 &[
@@ -153,9 +155,9 @@ impl Selectable {
                     ("spec.driver", "spec.driver", ""),
                     ("spec.pool.name", "spec.pool.name", ""),
                 ],
-                Refusal::Slice,
+                ErrorStyle::Slice,
             ),
-            _ => Self::of(&[NAMESPACE], Refusal::Known),
+            _ => Self::of(&[NAMESPACE], ErrorStyle::Known),
         }
     }
 
@@ -163,9 +165,9 @@ impl Selectable {
     #[must_use]
     pub fn custom<'a>(namespaced: bool, paths: impl IntoIterator<Item = &'a str>) -> Self {
         let mut made = if namespaced {
-            Self::of(&[NAMESPACE], Refusal::Plain)
+            Self::of(&[NAMESPACE], ErrorStyle::Plain)
         } else {
-            Self::of(&[], Refusal::Plain)
+            Self::of(&[], ErrorStyle::Plain)
         };
         for path in paths {
             let path = path.strip_prefix('.').unwrap_or(path);
@@ -174,18 +176,18 @@ impl Selectable {
         made
     }
 
-    fn of(rows: &[Row], refusal: Refusal) -> Self {
+    fn of(rows: &[Row], error_style: ErrorStyle) -> Self {
         let rows = [NAME].into_iter().chain(rows.iter().copied());
         Self {
             fields: rows
                 .map(|(label, paths, zero)| Field::of(label, paths, zero))
                 .collect(),
-            refusal,
+            error_style,
         }
     }
 
     fn regarding() -> Self {
-        let mut made = Self::of(&EVENT, Refusal::Plain);
+        let mut made = Self::of(&EVENT, ErrorStyle::Plain);
         made.fields.retain(|field| &*field.label != "source");
         for field in &mut made.fields {
             if let Some(rest) = field.label.strip_prefix("involvedObject") {
@@ -206,23 +208,23 @@ impl Selectable {
     ///
     /// # Errors
     ///
-    /// If the kind cannot be selected by it, in upstream's words.
+    /// If the kind cannot be selected by it, with Kubernetes' messages.
     pub fn find(&self, label: &str) -> Result<usize, SelectorError> {
         let mut labels = self.labels();
         labels
             .position(|it| it == label)
-            .ok_or_else(|| self.refuse(label))
+            .ok_or_else(|| self.unsupported(label))
     }
 
-    fn refuse(&self, label: &str) -> SelectorError {
-        SelectorError(match self.refusal {
-            Refusal::Known => format!(
+    fn unsupported(&self, label: &str) -> SelectorError {
+        SelectorError(match self.error_style {
+            ErrorStyle::Known => format!(
                 "{} is not a known field selector: only \"metadata.name\", \"metadata.namespace\"",
                 quote(label)
             ),
-            Refusal::Plain => format!("field label not supported: {label}"),
-            Refusal::Job => format!("field label {} not supported for Job", quote(label)),
-            Refusal::Slice => format!(
+            ErrorStyle::Plain => format!("field label not supported: {label}"),
+            ErrorStyle::Job => format!("field label {} not supported for Job", quote(label)),
+            ErrorStyle::Slice => format!(
                 "field label not supported for resource.k8s.io/v1, Kind=ResourceSlice: {label}"
             ),
         })

@@ -8,7 +8,7 @@ const SUBDOMAIN_TEXT: &str = "a lowercase RFC 1123 subdomain must consist of low
                               character (e.g. 'example.com', regex used for validation is \
                               '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
-/// What is wrong with the key of a label (or any qualified name), in upstream's words; nothing if it is
+/// What is wrong with the key of a label (or any qualified name), with Kubernetes' messages; nothing if it is
 /// well formed.
 #[must_use]
 pub fn label_key(key: &str) -> Vec<String> {
@@ -44,7 +44,7 @@ pub fn label_key(key: &str) -> Vec<String> {
     wrong
 }
 
-/// What is wrong with the value of a label, in upstream's words; nothing if it is well formed.
+/// What is wrong with the value of a label, with Kubernetes' messages; nothing if it is well formed.
 #[must_use]
 pub fn label_value(value: &str) -> Vec<String> {
     let mut wrong = Vec::new();

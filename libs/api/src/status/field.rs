@@ -109,7 +109,7 @@ pub enum Kind {
     Required,
     /// It has to be the only one.
     Duplicate,
-    /// It is malformed.
+    /// The value is malformed.
     Invalid,
     /// It is none of the known values.
     NotSupported,
@@ -178,7 +178,7 @@ impl Kind {
 pub struct Error {
     /// What kind of wrong it is.
     pub kind: Kind,
-    /// Where it lies.
+    /// The path of the field.
     pub path: String,
     /// What stands there; `None` leaves it out of the text. Not shown for some kinds.
     pub bad_value: Option<Value>,
@@ -189,7 +189,7 @@ pub struct Error {
 }
 
 impl Error {
-    /// Of all parts.
+    /// Creates an error from all of its parts.
     #[must_use]
     pub fn new(
         kind: Kind,
@@ -237,7 +237,7 @@ impl Error {
         Self::new(Kind::TypeInvalid, path, Some(value.into()), detail)
     }
 
-    /// A value that is none of these, told in this order (upstream sorts most of its sets).
+    /// A value that is none of these, reported in this order (upstream sorts most of its sets).
     #[must_use]
     pub fn not_supported<'a>(
         path: &Path<'_>,
@@ -295,7 +295,7 @@ impl Error {
         Self::new(Kind::TooShort, path, None, detail)
     }
 
-    /// A list of more than `max` items; without `actual` their number is not told.
+    /// A list of more than `max` items; without `actual` their number is not reported.
     #[must_use]
     pub fn too_many(path: &Path<'_>, actual: Option<usize>, max: usize) -> Self {
         let unit = plural(max, "item", "items");
@@ -303,7 +303,7 @@ impl Error {
         Self::new(Kind::TooMany, path, actual.map(Value::from), detail)
     }
 
-    /// A list of less than `min` items; without `actual` their number is not told.
+    /// A list of less than `min` items; without `actual` their number is not reported.
     #[must_use]
     pub fn too_few(path: &Path<'_>, actual: Option<usize>, min: usize) -> Self {
         let unit = plural(min, "item", "items");

@@ -15,7 +15,7 @@ impl Status {
         Self::generic(404, "", "", "", "", "", 0)
     }
 
-    /// What is known of an answer by its HTTP status alone. `verb` is the HTTP method; `said` is what a
+    /// A generic error for an HTTP status code. `verb` is the HTTP method; `said` is what a
     /// server said in its body.
     #[must_use]
     pub fn generic(

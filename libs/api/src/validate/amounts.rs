@@ -51,7 +51,7 @@ pub(super) fn is_native(name: &str) -> bool {
     !name.contains('/') || name.contains("kubernetes.io/")
 }
 
-/// Whether containers may ask for less than their limit.
+/// Whether containers may request less than their limit.
 pub(super) fn may_overcommit(name: &str) -> bool {
     is_native(name) && !is_huge(name)
 }
@@ -79,7 +79,7 @@ pub(super) fn resource(value: &str, path: &Path<'_>) -> Vec<Error> {
     wrong
 }
 
-/// The name of a resource that containers ask for.
+/// The name of a resource that containers request.
 pub(super) fn of_container(value: &str, path: &Path<'_>) -> Vec<Error> {
     let mut wrong = resource(value, path);
     if !value.contains('/') {

@@ -104,11 +104,11 @@ pub(super) fn status(object: &Value) -> Vec<Error> {
 /// What the version of an object that is referred to has to be.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
-    /// Not looked at.
+    /// `apiVersion` is not checked.
     Any,
-    /// Well formed.
+    /// `apiVersion` must be well formed.
     AnyGroup,
-    /// With a group.
+    /// `apiVersion` must also name a group.
     Group,
 }
 

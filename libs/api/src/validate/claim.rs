@@ -302,7 +302,7 @@ fn of_volume(name: &str, path: &Path<'_>) -> Vec<Error> {
     wrong
 }
 
-/// An amount that is not negative, told as a whole number.
+/// An amount that is not negative, reported as a whole number.
 pub(super) fn basic(value: &Value, path: &Path<'_>) -> Option<Error> {
     let number = amount(value).value();
     (number < 0).then(|| Error::invalid(path, number, "must be a valid resource quantity"))

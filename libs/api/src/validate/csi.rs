@@ -240,7 +240,7 @@ pub(super) fn attachment_status(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// A `CSIStorageCapacity`, in the place of another one (or of null): only how much room there is changes.
+/// A `CSIStorageCapacity`, in the place of another one (or of null): only the capacity may change.
 pub(super) fn capacity(object: &Value, old: &Value) -> Vec<Error> {
     let (topology, path) = (&object["nodeTopology"], Path::new("nodeTopology"));
     let had_odd = has_odd_value(&old["nodeTopology"]);

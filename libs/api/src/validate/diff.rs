@@ -13,7 +13,7 @@ use crate::quantity::Quantity;
 
 /// Lines around what is different.
 const AROUND: usize = 3;
-/// With more lines than that, the difference is not told: it would take too long.
+/// With more lines than that, the difference is not reported: it would take too long.
 const MOST: usize = 5_000;
 /// From so many lines on, those that come often do not count as equal by themselves.
 const MANY: usize = 200;

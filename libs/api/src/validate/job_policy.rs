@@ -24,7 +24,7 @@ fn listed(of: &[&str]) -> String {
     format!("valid values: [{}]", quoted.join(" "))
 }
 
-/// One of these.
+/// Validates that a value is one of `known`.
 fn one_of(value: &str, known: &[&str], path: &Path<'_>, errors: &mut Vec<Error>) {
     if value.is_empty() {
         errors.push(Error::required(path, listed(known)));

@@ -104,7 +104,7 @@ pub fn update(new: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> {
     errors
 }
 
-/// Labels.
+/// Validates the keys and values of labels.
 #[must_use]
 pub fn labels(labels: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -115,7 +115,7 @@ pub fn labels(labels: &Value, path: &Path<'_>) -> Vec<Error> {
     errors
 }
 
-/// Annotations.
+/// Validates the keys and total size of annotations.
 #[must_use]
 pub fn annotations(annotations: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -176,7 +176,7 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
     errors
 }
 
-/// Names of finalizers.
+/// Validates the names of finalizers.
 #[must_use]
 pub fn finalizers(finalizers: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -253,7 +253,7 @@ pub fn not_negative(number: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// A `LabelSelector`.
+/// Validates a `LabelSelector`.
 #[must_use]
 pub fn selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
     selector_with(of, false, path)

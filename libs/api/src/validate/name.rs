@@ -248,7 +248,7 @@ pub fn port_name(value: &str) -> Vec<String> {
     wrong
 }
 
-/// A share: `25%`.
+/// Validates a percentage such as `25%`.
 #[must_use]
 pub fn percent(value: &str) -> Vec<String> {
     let digits = value.strip_suffix('%').unwrap_or_default();

@@ -13,7 +13,7 @@ use crate::status::field::{Error, Path};
 const SPEC: Path<'static> = Path::new("spec");
 /// What kubelets listen on.
 const KUBELET: i64 = 10250;
-/// A day.
+/// The longest session affinity timeout, in seconds.
 const AFFINITY: i64 = 86_400;
 
 /// Whether a service has no address by choice.

@@ -16,7 +16,7 @@ pub(super) fn create(spec: &Value) -> Vec<Error> {
     check(spec, &Value::Null, true)
 }
 
-/// `with_template` tells whether its pods are looked at.
+/// `with_template` says whether its pods are looked at.
 fn check(spec: &Value, old: &Value, with_template: bool) -> Vec<Error> {
     let mut errors = Vec::new();
     let path = SPEC.child("podManagementPolicy");

@@ -28,7 +28,7 @@ fn provisioner(object: &Value, field: &str, errors: &mut Vec<Error>) {
     }
 }
 
-/// A `VolumeAttributesClass`.
+/// Validates a `VolumeAttributesClass`.
 pub(super) fn attributes(object: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     provisioner(object, "driverName", &mut errors);

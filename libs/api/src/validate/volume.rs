@@ -37,7 +37,7 @@ fn secret(source: &Value, fields: &[&str], path: &Path<'_>, errors: &mut Vec<Err
     }
 }
 
-/// A number that is none of many, told without naming it.
+/// A number that is none of many, reported without naming it.
 fn partition(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let number = super::tree::int(&source["partition"]);
     if !(0..=255).contains(&number) {

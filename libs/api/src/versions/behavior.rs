@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-/// With Go's names.
+/// Renames the fields of `behavior` to Go's field names.
 pub(super) fn to_go(behavior: &Value) -> Value {
     named(behavior, char::to_ascii_uppercase)
 }

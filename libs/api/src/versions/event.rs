@@ -22,7 +22,7 @@ pub(super) fn to_core(event: &mut Value) {
     }
 }
 
-/// One of `events.k8s.io`.
+/// Converts a core event to `events.k8s.io`.
 pub(super) fn to_events(event: &mut Value) {
     for (core, other) in NAMES {
         rename(event, core, other);

@@ -29,11 +29,11 @@ pub struct Envelope<'a> {
     pub content_type: &'a str,
 }
 
-/// Opens an envelope.
+/// Splits a protobuf envelope into its parts.
 ///
 /// # Errors
 ///
-/// In upstream's words, if the bytes are none.
+/// With Kubernetes' message, if the bytes are none.
 pub fn split(bytes: &[u8]) -> Result<Envelope<'_>, DecodeError> {
     if bytes.is_empty() {
         return Err(DecodeError::Protobuf("empty data".into()));

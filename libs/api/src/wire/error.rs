@@ -25,7 +25,7 @@ pub enum EncodeError {
     Mismatch {
         /// The field's JSON name.
         field: String,
-        /// What stands there.
+        /// The type of the value that was found.
         found: &'static str,
         /// What has to stand there.
         wanted: &'static str,

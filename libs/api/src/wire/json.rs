@@ -20,7 +20,7 @@ use crate::schema::{Schema, TypeId};
 ///
 /// # Errors
 ///
-/// In upstream's words: if the text is no JSON, which is told before all else, or if a value is not of
+/// With Kubernetes' message: if the text is no JSON, which is reported before all else, or if a value is not of
 /// its field's type.
 pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeError> {
     decode::read(schema, id, bytes)
@@ -30,7 +30,7 @@ pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeErr
 ///
 /// # Errors
 ///
-/// In upstream's words, if the text is no JSON.
+/// With Kubernetes' message, if the text is no JSON.
 pub fn read_any(bytes: &[u8]) -> Result<Read, DecodeError> {
     decode::read_any(bytes)
 }

@@ -36,13 +36,13 @@ impl Token<'_> {
 
 /// Why a token is no value of a shape.
 pub(super) enum LeafError {
-    /// It is not of the type; this is what it is. The first of these is told when all is read.
+    /// It is not of the type; this is what it is. The first of these is reported when all is read.
     Type(String),
-    /// It is not of the type that the value's own decoder wants; told at once.
+    /// It is not of the type that the value's own decoder wants; reported at once.
     Inner(String, &'static str),
-    /// It is of the type, but no value of it; told when all is read.
+    /// It is of the type, but no value of it; reported when all is read.
     Late(String),
-    /// The same, told at once.
+    /// The same, reported at once.
     Now(String),
 }
 

@@ -12,7 +12,7 @@ use crate::schema::{Schema, Shape, Slot, TypeId};
 ///
 /// # Errors
 ///
-/// If a value is not of its field's type, in upstream's words. The tree is damaged then.
+/// If a value is not of its field's type, with Kubernetes' messages. The tree is damaged then.
 pub fn normalize(schema: &Schema, id: TypeId, value: &mut Value) -> Result<(), DecodeError> {
     let mut normalizer = Normalizer {
         schema,

@@ -25,7 +25,7 @@ impl Moment {
         self.seconds == ZERO && self.nanos == 0
     }
 
-    /// `2006-01-02T15:04:05Z`.
+    /// Formats as `2006-01-02T15:04:05Z`.
     pub(super) fn print(self) -> String {
         let mut out = String::with_capacity(28);
         self.put(&mut out);
@@ -33,7 +33,7 @@ impl Moment {
         out
     }
 
-    /// `2006-01-02T15:04:05.000000Z`.
+    /// Formats as `2006-01-02T15:04:05.000000Z`.
     pub(super) fn print_micro(self) -> String {
         let mut out = String::with_capacity(28);
         self.put(&mut out);

@@ -20,11 +20,11 @@ use crate::schema::{Schema, TypeId};
 
 /// Reads an object of a type.
 ///
-/// A key that is there twice in one map is the first problem, in upstream's words; the last one counts.
+/// A key that is there twice in one map is the first problem, with Kubernetes' messages; the last one counts.
 ///
 /// # Errors
 ///
-/// In upstream's words: if the text is no YAML, if aliases expand beyond measure, and otherwise as
+/// With Kubernetes' message: if the text is no YAML, if aliases expand beyond measure, and otherwise as
 /// [`json::read`].
 pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeError> {
     strictly(bytes, |json| json::read(schema, id, json))

@@ -14,16 +14,16 @@ use prost::Message as _;
 use proto::etcdserverpb as pb;
 use tonic::Status;
 
-/// Answers that are kept; etcd keeps as many.
-const ANSWERS_MAX: NonZeroUsize = NonZeroUsize::new(2048).expect("not zero");
+/// The capacity of the cache, as in etcd.
+const MAX_ENTRIES: NonZeroUsize = NonZeroUsize::new(2048).expect("not zero");
 
-/// See the module.
+/// An LRU cache of Range responses, keyed by request.
 pub(super) struct Cache {
-    answers: LruCache<Vec<u8>, Answer>,
+    entries: LruCache<Vec<u8>, Entry>,
     compacted: i64,
 }
 
-struct Answer {
+struct Entry {
     key: Bytes,
     end: Bytes,
     /// What happened before an old revision does not change.
@@ -34,14 +34,14 @@ struct Answer {
 impl Default for Cache {
     fn default() -> Self {
         Self {
-            answers: LruCache::new(ANSWERS_MAX),
+            entries: LruCache::new(MAX_ENTRIES),
             compacted: -1,
         }
     }
 }
 
 impl Cache {
-    /// The answer to a serializable read, if it is kept.
+    /// Returns the cached response to a serializable read.
     ///
     /// # Errors
     /// The revision is known to be compacted.
@@ -51,36 +51,37 @@ impl Cache {
     ) -> Result<Option<pb::RangeResponse>, Status> {
         let name = name(request);
         if request.revision > 0 && request.revision < self.compacted {
-            self.answers.pop(&name);
+            self.entries.pop(&name);
             return Err(Status::out_of_range(
                 "etcdserver: mvcc: required revision has been compacted",
             ));
         }
-        Ok(self.answers.get(&name).map(|answer| answer.reply.clone()))
+        Ok(self.entries.get(&name).map(|entry| entry.reply.clone()))
     }
 
-    /// Keeps an answer.
+    /// Caches the response to a request.
     pub(super) fn add(&mut self, request: &pb::RangeRequest, reply: &pb::RangeResponse) {
         if request.revision <= self.compacted {
             return;
         }
-        let answer = Answer {
+        let entry = Entry {
             key: request.key.clone(),
             end: request.range_end.clone(),
             is_latest: request.revision == 0,
             reply: reply.clone(),
         };
-        self.answers.put(name(request), answer);
+        self.entries.put(name(request), entry);
     }
 
     /// Drops what a write to the range may have changed.
     pub(super) fn invalidate(&mut self, key: &[u8], end: &[u8]) {
-        let changed = self.answers.iter().filter(|(_, answer)| {
-            answer.is_latest && overlap((&answer.key, &answer.end), (key, end))
-        });
+        let changed = self
+            .entries
+            .iter()
+            .filter(|(_, entry)| entry.is_latest && overlap((&entry.key, &entry.end), (key, end)));
         let changed: Vec<Vec<u8>> = changed.map(|(name, _)| name.clone()).collect();
         for name in changed {
-            self.answers.pop(&name);
+            self.entries.pop(&name);
         }
     }
 
@@ -108,17 +109,17 @@ impl Cache {
         }
     }
 
-    /// History up to `revision` is gone.
+    /// Records that the history up to `revision` is compacted.
     pub(super) fn compact(&mut self, revision: i64) {
         self.compacted = self.compacted.max(revision);
     }
 
     pub(super) fn len(&self) -> usize {
-        self.answers.len()
+        self.entries.len()
     }
 }
 
-/// By what an answer is found again: linearizable reads answer serializable ones.
+/// The cache key of a request: responses to linearizable reads also serve serializable ones.
 fn name(request: &pb::RangeRequest) -> Vec<u8> {
     let mut request = request.clone();
     request.serializable = true;

@@ -12,14 +12,14 @@ const PASSED_ON: [&str; 5] = [
     "token",
 ];
 
-/// See the module.
+/// The metadata of a client's request that is forwarded to a member.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Caller {
     metadata: MetadataMap,
 }
 
 impl Caller {
-    /// Whoever sent a request.
+    /// Extracts the forwarded metadata from a request.
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         let mut metadata = MetadataMap::new();
         for name in PASSED_ON {
@@ -38,7 +38,7 @@ impl Caller {
         Self { metadata }
     }
 
-    /// Somebody without a name who wants a leader to be there.
+    /// An anonymous caller that requires a leader.
     pub(super) fn with_leader() -> Self {
         let mut metadata = MetadataMap::new();
         metadata.insert("hasleader", MetadataValue::from_static("true"));
@@ -51,7 +51,7 @@ impl Caller {
         value.is_some_and(|value| value == "true")
     }
 
-    /// By what a member knows who asks; renewals of the same asker go on one stream.
+    /// The auth token; keep-alives with the same token share one stream.
     pub(super) fn token(&self) -> Vec<u8> {
         let names = ["token", "authorization"];
         let token = names.iter().find_map(|name| self.metadata.get(*name));

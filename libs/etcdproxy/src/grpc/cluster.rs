@@ -12,7 +12,7 @@ use super::upstream::{Repeat, Upstream};
 /// Cluster as a service.
 pub(super) struct Service {
     pub(super) upstream: Arc<Upstream>,
-    /// `--advertise-client-url`; without it the members are told.
+    /// `--advertise-client-url`; without it the real members are returned.
     pub(super) advertised: String,
     /// Those that share `--resolver-prefix`.
     pub(super) proxies: Arc<Proxies>,

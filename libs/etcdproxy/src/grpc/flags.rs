@@ -121,7 +121,7 @@ pub(crate) struct Flags {
 }
 
 impl Flags {
-    /// Refuses what does not go together, in etcd's words and its order.
+    /// Rejects invalid combinations of flags, with etcd's messages and in its order.
     ///
     /// # Errors
     /// The first thing that is wrong.
@@ -193,7 +193,7 @@ impl Flags {
     /// TLS with clients, as far as files say; nothing if none are given.
     ///
     /// # Errors
-    /// A suite that nobody knows.
+    /// A cipher suite is unknown.
     pub(super) fn listen_tls(&self) -> Result<Option<Settings>, String> {
         let files = [&self.trusted_ca_file, &self.cert_file, &self.key_file];
         if files.iter().all(|file| file.as_os_str().is_empty()) {
@@ -208,10 +208,10 @@ impl Flags {
         self.with_rules(settings).map(Some)
     }
 
-    /// The rules for connections of clients, whoever made the certificate.
+    /// The rules for connections of clients, for given and generated certificates alike.
     ///
     /// # Errors
-    /// A suite that nobody knows.
+    /// A cipher suite is unknown.
     pub(super) fn with_rules(&self, settings: Settings) -> Result<Settings, String> {
         let names = self.listen_cipher_suites.iter().map(String::as_str);
         let suites = tls::parse_suites(names.filter(|name| !name.is_empty()));

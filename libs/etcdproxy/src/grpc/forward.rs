@@ -15,7 +15,7 @@ use tower::{Service as _, ServiceExt as _};
 
 use super::upstream::Upstream;
 
-/// Services that are carried; what else is asked for nobody offers.
+/// The services that are passed through; any other is unimplemented.
 const SERVICES: [&str; 5] = [
     "etcdserverpb.Auth",
     "etcdserverpb.Maintenance",
@@ -58,9 +58,9 @@ async fn try_to_carry(upstream: &Upstream, request: Request) -> Result<Response,
     let path = parts.uri.path_and_query().cloned();
     let path = path.unwrap_or_else(|| PathAndQuery::from_static("/"));
     for _ in 0..ATTEMPTS_MAX {
-        let mut seat = upstream.seat().await?;
-        let Ok(channel) = seat.channel.ready().await else {
-            seat.lost();
+        let mut connection = upstream.connection().await?;
+        let Ok(channel) = connection.channel.ready().await else {
+            connection.lost();
             continue;
         };
         let mut request = http::Request::new(tonic::body::Body::new(http_body_util::Full::new(
@@ -73,7 +73,7 @@ async fn try_to_carry(upstream: &Upstream, request: Request) -> Result<Response,
         return match channel.call(request).await {
             Ok(response) => Ok(response.map(Body::new)),
             Err(why) => {
-                seat.lost();
+                connection.lost();
                 Err(Status::unavailable(format!(
                     "error reading from server: {why}"
                 )))

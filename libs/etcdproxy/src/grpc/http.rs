@@ -1,11 +1,11 @@
 //! The gRPC proxy's HTTP endpoints for metrics and health checks.
 //!
-//! | path | answer |
+//! | path | response |
 //! |---|---|
 //! | `/metrics` | those of a member |
-//! | `/health` | whether the members answer a read |
+//! | `/health` | whether the members serve a read |
 //! | `/proxy/metrics` | the proxy's own |
-//! | `/proxy/health` | whether the proxy itself does, asked at the address that it advertises |
+//! | `/proxy/health` | whether the proxy itself does, checked at its advertised address |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,18 +27,18 @@ use tonic::Code;
 use super::caller::Caller;
 use super::upstream::{Repeat, Upstream};
 
-/// How long a read may take that asks for health.
-const READ_WITHIN: Duration = Duration::from_secs(1);
+/// Timeout of the read in a health check.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a watch may take to be created.
-const WATCH_WITHIN: Duration = Duration::from_secs(3);
-/// How long a member may take to tell its metrics.
-const METRICS_WITHIN: Duration = Duration::from_secs(10);
+const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for fetching a member's metrics.
+const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
 /// The key that is read.
 const KEY: &[u8] = b"a";
 
-/// What the answers need.
+/// The state shared by the HTTP handlers.
 #[derive(Clone)]
-pub(super) struct Front {
+pub(super) struct HttpState {
     pub(super) upstream: Arc<Upstream>,
     /// A client of the proxy itself; none if it advertises no address.
     pub(super) itself: Option<Arc<Upstream>>,
@@ -47,15 +47,15 @@ pub(super) struct Front {
     pub(super) metrics: Arc<Metrics>,
 }
 
-/// The paths.
-pub(super) fn router(front: Front) -> Router {
+/// Routes the metrics and health endpoints.
+pub(super) fn router(state: HttpState) -> Router {
     Router::new()
         .route("/metrics", any(members_metrics))
         .route("/health", any(health))
         .route("/proxy/metrics", any(own_metrics))
         .route("/proxy/health", any(own_health))
         .fallback(async || plain(StatusCode::NOT_FOUND, "404 page not found"))
-        .with_state(front)
+        .with_state(state)
 }
 
 fn plain(code: StatusCode, text: &str) -> Response {
@@ -66,30 +66,33 @@ fn plain(code: StatusCode, text: &str) -> Response {
     (code, headers, format!("{text}\n")).into_response()
 }
 
-async fn own_metrics(State(front): State<Front>) -> Response {
-    match front.metrics.render() {
+async fn own_metrics(State(state): State<HttpState>) -> Response {
+    match state.metrics.render() {
         Ok(text) => ([(CONTENT_TYPE, METRICS_TEXT)], text).into_response(),
         Err(error) => plain(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
     }
 }
 
-async fn health(State(front): State<Front>, method: Method) -> Response {
-    answer(method, read(&front.upstream)).await
+async fn health(State(state): State<HttpState>, method: Method) -> Response {
+    health_response(method, read(&state.upstream)).await
 }
 
-async fn own_health(State(front): State<Front>, method: Method) -> Response {
+async fn own_health(State(state): State<HttpState>, method: Method) -> Response {
     let check = async {
-        let Some(itself) = &front.itself else {
+        let Some(itself) = &state.itself else {
             return Err("no connection to proxy".to_owned());
         };
         read(itself).await?;
-        let watched = timeout(WATCH_WITHIN, watch(itself)).await;
+        let watched = timeout(WATCH_TIMEOUT, watch(itself)).await;
         watched.unwrap_or_else(|_| Err("WATCH TIMEOUT".to_owned()))
     };
-    answer(method, check).await
+    health_response(method, check).await
 }
 
-async fn answer(method: Method, check: impl Future<Output = Result<(), String>>) -> Response {
+async fn health_response(
+    method: Method,
+    check: impl Future<Output = Result<(), String>>,
+) -> Response {
     if method != Method::GET {
         let refused = plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
         return ([(ALLOW, "GET")], refused).into_response();
@@ -107,7 +110,7 @@ async fn answer(method: Method, check: impl Future<Output = Result<(), String>>)
     }
 }
 
-/// Reads a key; whoever may not read it has been answered too.
+/// Reads a key; a permission error also counts as healthy.
 async fn read(upstream: &Upstream) -> Result<(), String> {
     let request = pb::RangeRequest {
         key: KEY.into(),
@@ -116,7 +119,7 @@ async fn read(upstream: &Upstream) -> Result<(), String> {
     let path = "/etcdserverpb.KV/Range";
     let nobody = Caller::default();
     let asked = upstream.unary::<_, pb::RangeResponse>(&nobody, path, request, Repeat::Safe);
-    match timeout(READ_WITHIN, asked).await {
+    match timeout(READ_TIMEOUT, asked).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) if why.code() == Code::PermissionDenied => Ok(()),
         Ok(Err(why)) => Err(format!("GET ERROR:{}", why.message())),
@@ -137,14 +140,14 @@ async fn watch(upstream: &Upstream) -> Result<(), String> {
     Ok(())
 }
 
-async fn members_metrics(State(front): State<Front>) -> Response {
-    let endpoints = front.upstream.endpoints();
+async fn members_metrics(State(state): State<HttpState>) -> Response {
+    let endpoints = state.upstream.endpoints();
     let Some(endpoint) = endpoints.choose(&mut rand::rng()) else {
         return plain(StatusCode::INTERNAL_SERVER_ERROR, "Internal server error");
     };
     let target = dial::Target::parse(endpoint);
-    let fetched = dial::http::get(&target, front.tls.as_ref(), "/metrics");
-    match timeout(METRICS_WITHIN, fetched).await {
+    let fetched = dial::http::get(&target, state.tls.as_ref(), "/metrics");
+    match timeout(METRICS_TIMEOUT, fetched).await {
         Ok(Ok(body)) => {
             let headers = [(CONTENT_TYPE, "text/plain; version=0.0.4")];
             (headers, Body::from(body)).into_response()

@@ -13,10 +13,10 @@ use super::caller::Caller;
 use super::namespace::Namespace;
 use super::upstream::{Repeat, Upstream};
 
-/// Members asked for one read that must not go back in time, for each that there is.
+/// Attempts per member for a read whose revision must not go backwards.
 const ROUNDS: usize = 5;
 
-/// See the module.
+/// The KV path to the members: namespace, read cache and revision ordering.
 pub(super) struct Kv {
     pub(super) upstream: Arc<Upstream>,
     pub(super) namespace: Namespace,
@@ -77,7 +77,7 @@ impl Kv {
         }
     }
 
-    /// Changes the cache and tells how much it holds.
+    /// Changes the cache and updates its size metric.
     fn cache<T>(&self, change: impl FnOnce(&mut Cache) -> T) -> T {
         let mut cache = self.cache.lock();
         let outcome = change(&mut cache);

@@ -17,8 +17,8 @@ use super::upstream::{Upstream, settle};
 const KEY: &[u8] = b"__lostleader";
 /// A revision that never comes.
 const NEVER: i64 = i64::MAX - 2;
-/// Pause between attempts; etcd makes ten a second.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Delay between attempts; etcd makes ten a second.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How long members may know of no leader before it counts: an election is no loss. A member itself
 /// waits for three election time-outs before it ends a watch that is open.
 const GRACE: Duration = Duration::from_secs(3);
@@ -28,7 +28,7 @@ pub(super) struct Leader {
     has_one: watch::Receiver<bool>,
 }
 
-/// Tells when the leader is lost.
+/// A subscription to leader loss.
 pub(super) struct Lost(watch::Receiver<bool>);
 
 impl Lost {
@@ -47,7 +47,7 @@ impl Lost {
 }
 
 impl Leader {
-    /// Begins to watch.
+    /// Starts the task that watches for leader loss.
     pub(super) fn new(upstream: Arc<Upstream>) -> Self {
         let (sender, has_one) = watch::channel(false);
         tokio::spawn(async move {
@@ -66,7 +66,7 @@ impl Leader {
                 if is_lost {
                     sender.send_replace(false);
                 }
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
         });
         Self { has_one }
@@ -84,7 +84,7 @@ enum End {
     NoLeader,
     /// No member took it: there is no leader just now, or no member, which comes to the same.
     NotOpened,
-    /// The member went.
+    /// The connection to the member was lost.
     Lost,
 }
 
@@ -107,7 +107,7 @@ async fn follow(upstream: &Upstream, has_one: &watch::Sender<bool>) -> End {
             }
             Err(why) => {
                 let is_told = why.message() == no_leader().message();
-                settle(&watching.seat, why);
+                settle(&watching.connection, why);
                 return if is_told { End::NoLeader } else { End::Lost };
             }
         }

@@ -14,7 +14,7 @@ use super::leader::Leader;
 use super::renewals::Renewals;
 use super::upstream::Repeat;
 
-/// Answers that may wait for a client to read them.
+/// The number of responses buffered for a client.
 const WAITING_MAX: usize = 1024;
 
 /// Lease as a service.

@@ -44,7 +44,7 @@ impl Namespace {
         }
     }
 
-    /// Refuses a request without a key, which a prefix would give one.
+    /// Rejects a request without a key, which a prefix would give one.
     fn check(&self, key: &Bytes) -> Result<(), Status> {
         match key.is_empty() && !self.is_none() {
             true => Err(Status::invalid_argument("etcdserver: key is not provided")),

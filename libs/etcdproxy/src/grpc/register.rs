@@ -17,8 +17,8 @@ use tonic::Status;
 use super::caller::Caller;
 use super::upstream::{Repeat, Upstream};
 
-/// Pause between attempts; etcd makes one a second.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Delay between attempts; etcd makes one a second.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What stands under a proxy's key.
 #[derive(Debug, Serialize, Deserialize)]
@@ -73,16 +73,17 @@ pub(super) async fn register(upstream: Arc<Upstream>, prefix: String, address: S
             ),
             Err(error) => tracing::warn!(%error, "failed to create a session"),
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Registers it under a lease, and returns when that is gone.
+/// Registers it under a lease, and returns when the lease has expired.
 async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Result<(), Status> {
-    let nobody = Caller::default();
+    let anonymous = Caller::default();
     let grant = pb::LeaseGrantRequest { ttl, id: 0 };
     let path = "/etcdserverpb.Lease/LeaseGrant";
-    let granted = upstream.unary::<_, pb::LeaseGrantResponse>(&nobody, path, grant, Repeat::Never);
+    let granted =
+        upstream.unary::<_, pb::LeaseGrantResponse>(&anonymous, path, grant, Repeat::Never);
     let lease = granted.await?.into_inner().id;
     let metadata = serde_json::json!({ "name": hostname() }).to_string();
     let entry = Entry {
@@ -98,7 +99,7 @@ async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Res
         ..Default::default()
     };
     let path = "/etcdserverpb.KV/Put";
-    let put = upstream.unary::<_, pb::PutResponse>(&nobody, path, put, Repeat::Never);
+    let put = upstream.unary::<_, pb::PutResponse>(&anonymous, path, put, Repeat::Never);
     put.await?;
     tracing::info!(
         addr = address,
@@ -108,7 +109,7 @@ async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Res
     let (sender, receiver) = mpsc::channel(1);
     let path = "/etcdserverpb.Lease/LeaseKeepAlive";
     let requests = ReceiverStream::new(receiver);
-    let opened = upstream.stream::<_, pb::LeaseKeepAliveResponse>(&nobody, path, requests);
+    let opened = upstream.stream::<_, pb::LeaseKeepAliveResponse>(&anonymous, path, requests);
     let (_seat, mut answers) = opened.await?;
     let third = Duration::from_secs(u64::try_from(ttl).unwrap_or(1)) / 3;
     loop {
@@ -126,15 +127,19 @@ async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Res
 /// Keeps `proxies` true for as long as the process lives.
 pub(super) async fn follow(upstream: Arc<Upstream>, prefix: String, proxies: Arc<Proxies>) {
     loop {
-        if let Err(error) = look(&upstream, &prefix, &proxies).await {
+        if let Err(error) = list_and_watch(&upstream, &prefix, &proxies).await {
             tracing::warn!(prefix, %error, "failed to establish endpoint watch");
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
-async fn look(upstream: &Upstream, prefix: &str, proxies: &Proxies) -> Result<(), Status> {
-    let nobody = Caller::default();
+async fn list_and_watch(
+    upstream: &Upstream,
+    prefix: &str,
+    proxies: &Proxies,
+) -> Result<(), Status> {
+    let anonymous = Caller::default();
     let (key, end) = (format!("{prefix}/"), format!("{prefix}0"));
     let read = pb::RangeRequest {
         key: key.clone().into(),
@@ -142,8 +147,8 @@ async fn look(upstream: &Upstream, prefix: &str, proxies: &Proxies) -> Result<()
         ..Default::default()
     };
     let path = "/etcdserverpb.KV/Range";
-    let asked = upstream.unary::<_, pb::RangeResponse>(&nobody, path, read, Repeat::Safe);
-    let found = asked.await?.into_inner();
+    let pending = upstream.unary::<_, pb::RangeResponse>(&anonymous, path, read, Repeat::Safe);
+    let found = pending.await?.into_inner();
     proxies.0.write().clear();
     for pair in found.kvs {
         proxies.add(pair.key, &pair.value);
@@ -154,7 +159,7 @@ async fn look(upstream: &Upstream, prefix: &str, proxies: &Proxies) -> Result<()
         start_revision: found.header.map_or(0, |header| header.revision + 1),
         ..Default::default()
     };
-    let mut watching = upstream.watch(&nobody, create).await?;
+    let mut watching = upstream.watch(&anonymous, create).await?;
     while let Some(response) = watching.responses.next().await {
         for event in response?.events {
             let is_gone = event.r#type() == EventType::Delete;

@@ -13,22 +13,22 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
 use super::caller::Caller;
-use super::upstream::{Seat, Upstream, settle};
+use super::upstream::{MemberConnection, Upstream, settle};
 
 /// Renewals that may wait to be sent.
 const WAITING_MAX: usize = 1024;
-/// How long a stream stays open that nobody uses.
-const IDLE_WITHIN: Duration = Duration::from_secs(60);
-/// Pause before a lost stream is opened again.
-const PAUSE: Duration = Duration::from_millis(100);
+/// How long an unused stream stays open.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Delay before a lost stream is reopened.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Where an answer goes.
+/// The channel that receives a keep-alive response.
 pub(super) type Reply = mpsc::Sender<Result<pb::LeaseKeepAliveResponse, Status>>;
 
 /// A lease to be renewed, and for whom.
 type Renewal = (i64, Reply);
 
-/// See the module.
+/// The keep-alive streams to the members, shared between clients.
 pub(super) struct Renewals {
     upstream: Arc<Upstream>,
     streams: Mutex<HashMap<Vec<u8>, mpsc::Sender<Renewal>>>,
@@ -42,7 +42,7 @@ impl Renewals {
         }
     }
 
-    /// Renews a lease; the answer comes to `reply`.
+    /// Renews a lease; the response is sent to `reply`.
     pub(super) async fn renew(self: &Arc<Self>, caller: &Caller, lease: i64, reply: Reply) {
         let mut renewal = (lease, reply);
         loop {
@@ -105,12 +105,15 @@ impl Session {
             let requests = ReceiverStream::new(receiver);
             let opened = self.upstream.stream(&self.caller, path, requests).await;
             let end = match opened {
-                Ok((seat, answers)) => self.serve(&mut renewals, seat, answers, sender).await,
+                Ok((connection, responses)) => {
+                    self.serve(&mut renewals, connection, responses, sender)
+                        .await
+                }
                 Err(why) => End::Lost(why),
             };
             match end {
                 End::Idle => return,
-                End::Lost(why) if is_passing(&why) => tokio::time::sleep(PAUSE).await,
+                End::Lost(why) if is_passing(&why) => tokio::time::sleep(RETRY_INTERVAL).await,
                 End::Lost(why) => {
                     self.fail(&why);
                     renewals.close();
@@ -129,12 +132,12 @@ impl Session {
         }
     }
 
-    /// Sends and answers until the stream is lost, or nobody has used it for long.
+    /// Forwards keep-alives and their responses until the stream is lost or idle.
     async fn serve(
         &mut self,
         renewals: &mut mpsc::Receiver<Renewal>,
-        seat: Seat,
-        mut answers: Streaming<pb::LeaseKeepAliveResponse>,
+        connection: MemberConnection,
+        mut responses: Streaming<pb::LeaseKeepAliveResponse>,
         requests: mpsc::Sender<pb::LeaseKeepAliveRequest>,
     ) -> End {
         for lease in self.asked.keys() {
@@ -153,16 +156,16 @@ impl Session {
                         let _ = requests.send(pb::LeaseKeepAliveRequest { id: lease }).await;
                     }
                 }
-                answer = answers.next() => match answer {
+                answer = responses.next() => match answer {
                     Some(Ok(answer)) => {
                         for reply in self.asked.remove(&answer.id).unwrap_or_default() {
                             let _ = reply.try_send(Ok(answer));
                         }
                     }
-                    Some(Err(why)) => return End::Lost(settle(&seat, why)),
+                    Some(Err(why)) => return End::Lost(settle(&connection, why)),
                     None => return End::Lost(Status::unavailable("keep-alive stream closed by member")),
                 },
-                () = tokio::time::sleep(IDLE_WITHIN), if self.asked.is_empty() => return End::Idle,
+                () = tokio::time::sleep(IDLE_TIMEOUT), if self.asked.is_empty() => return End::Idle,
             }
         }
     }

@@ -21,29 +21,29 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::client::Grpc;
 use tonic::{Code, Response, Status, Streaming};
 
-pub(super) use self::member::{Seat, Way};
+pub(super) use self::member::{DialOptions, MemberConnection};
 pub(super) use self::sync::sync;
 use super::caller::Caller;
 
-/// How long a call waits for a member to be there.
-const MEMBER_WITHIN: Duration = Duration::from_secs(5);
+/// How long a request waits for a connected member.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Attempts of one call.
 const ATTEMPTS_MAX: usize = 10;
-/// Pause between attempts.
-const PAUSE: Duration = Duration::from_millis(25);
+/// Delay between attempts.
+const RETRY_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Whether a call may be sent twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Repeat {
-    /// It changes nothing.
+    /// The request is idempotent, so it may be retried.
     Safe,
-    /// It does.
+    /// The request is a write, which is not retried once it was sent.
     Never,
 }
 
-/// See the module.
+/// A load-balancing client of the cluster.
 pub(super) struct Upstream {
-    way: Way,
+    options: DialOptions,
     members: RwLock<Vec<Arc<member::Member>>>,
     turn: AtomicUsize,
     changed: watch::Sender<u64>,
@@ -53,9 +53,9 @@ pub(super) struct Upstream {
 
 impl Upstream {
     /// Connects to all endpoints; the limits are those of messages to members, and from them.
-    pub(super) fn new(endpoints: &[String], way: Way, limits: (usize, usize)) -> Self {
+    pub(super) fn new(endpoints: &[String], options: DialOptions, limits: (usize, usize)) -> Self {
         let upstream = Self {
-            way,
+            options,
             members: RwLock::default(),
             turn: AtomicUsize::new(0),
             changed: watch::Sender::new(0),
@@ -75,7 +75,7 @@ impl Upstream {
             same.cloned().unwrap_or_else(|| {
                 Arc::new(member::Member::new(
                     endpoint,
-                    &self.way,
+                    &self.options,
                     self.changed.clone(),
                 ))
             })
@@ -84,7 +84,7 @@ impl Upstream {
         *members = now;
     }
 
-    /// The endpoints.
+    /// Returns the current endpoints.
     pub(super) fn endpoints(&self) -> Vec<String> {
         let members = self.members.read();
         members
@@ -97,12 +97,12 @@ impl Upstream {
     ///
     /// # Errors
     /// Unavailable, if there is none for long.
-    pub(super) async fn seat(&self) -> Result<Seat, Status> {
-        let deadline = Instant::now() + MEMBER_WITHIN;
+    pub(super) async fn connection(&self) -> Result<MemberConnection, Status> {
+        let deadline = Instant::now() + CONNECT_TIMEOUT;
         let mut changed = self.changed.subscribe();
         loop {
-            if let Some(seat) = self.next() {
-                return Ok(seat);
+            if let Some(connection) = self.next() {
+                return Ok(connection);
             }
             match timeout_at(deadline, changed.changed()).await {
                 Ok(Ok(())) => {}
@@ -111,12 +111,12 @@ impl Upstream {
         }
     }
 
-    fn next(&self) -> Option<Seat> {
+    fn next(&self) -> Option<MemberConnection> {
         let members = self.members.read();
         let first = self.turn.fetch_add(1, Ordering::Relaxed);
         (0..members.len()).find_map(|step| {
             let at = first.wrapping_add(step) % members.len();
-            members.get(at).and_then(|member| member.seat())
+            members.get(at).and_then(|member| member.connection())
         })
     }
 
@@ -132,7 +132,7 @@ impl Upstream {
         self.send_max
     }
 
-    /// Refuses what no member would be sent.
+    /// Rejects a request that exceeds the send limit.
     ///
     /// # Errors
     /// `ResourceExhausted`, in the words of Go's library.
@@ -149,7 +149,7 @@ impl Upstream {
     /// One unary call on behalf of `caller`.
     ///
     /// # Errors
-    /// The member's answer, or Unavailable if none answers.
+    /// The member's error, or Unavailable if no member is reachable.
     pub(super) async fn unary<Q, R>(
         &self,
         caller: &Caller,
@@ -164,12 +164,12 @@ impl Upstream {
         self.check_size(request.encoded_len())?;
         let mut attempt = 1;
         loop {
-            let seat = self.seat().await?;
-            let mut grpc = self.grpc(&seat);
+            let connection = self.connection().await?;
+            let mut grpc = self.grpc(&connection);
             let is_sent = grpc.ready().await.is_ok();
             let why = match is_sent {
                 false => {
-                    seat.lost();
+                    connection.lost();
                     Status::unavailable("connection to member lost")
                 }
                 true => {
@@ -180,7 +180,7 @@ impl Upstream {
                         .await
                     {
                         Ok(reply) => return Ok(reply),
-                        Err(why) => settle(&seat, why),
+                        Err(why) => settle(&connection, why),
                     }
                 }
             };
@@ -189,7 +189,7 @@ impl Upstream {
                 return Err(why);
             }
             attempt += 1;
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
@@ -202,15 +202,15 @@ impl Upstream {
         caller: &Caller,
         path: &'static str,
         requests: impl tokio_stream::Stream<Item = Q> + Send + 'static,
-    ) -> Result<(Seat, Streaming<R>), Status>
+    ) -> Result<(MemberConnection, Streaming<R>), Status>
     where
         Q: Message + 'static,
         R: Message + Default + 'static,
     {
-        let seat = self.seat().await?;
-        let mut grpc = self.grpc(&seat);
+        let connection = self.connection().await?;
+        let mut grpc = self.grpc(&connection);
         if grpc.ready().await.is_err() {
-            seat.lost();
+            connection.lost();
             return Err(Status::unavailable("connection to member lost"));
         }
         let codec = FittingCodec::<Q, R>::default();
@@ -219,8 +219,8 @@ impl Upstream {
             .streaming(request, PathAndQuery::from_static(path), codec)
             .await;
         match opened {
-            Ok(reply) => Ok((seat, reply.into_inner())),
-            Err(why) => Err(settle(&seat, why)),
+            Ok(reply) => Ok((connection, reply.into_inner())),
+            Err(why) => Err(settle(&connection, why)),
         }
     }
 
@@ -241,34 +241,34 @@ impl Upstream {
         let _ = requests.try_send(request);
         let path = "/etcdserverpb.Watch/Watch";
         let opened = self.stream(caller, path, ReceiverStream::new(receiver));
-        let (seat, responses) = opened.await?;
+        let (connection, responses) = opened.await?;
         Ok(Watching {
-            seat,
+            connection,
             responses,
             _requests: requests,
         })
     }
 
-    fn grpc(&self, seat: &Seat) -> Grpc<tonic::transport::Channel> {
-        Grpc::new(seat.channel.clone()).max_decoding_message_size(self.receive_max)
+    fn grpc(&self, connection: &MemberConnection) -> Grpc<tonic::transport::Channel> {
+        Grpc::new(connection.channel.clone()).max_decoding_message_size(self.receive_max)
     }
 }
 
 /// A watch that is open.
 pub(super) struct Watching {
-    pub(super) seat: Seat,
+    pub(super) connection: MemberConnection,
     pub(super) responses: Streaming<pb::WatchResponse>,
     /// The stream ends when this does.
     _requests: mpsc::Sender<pb::WatchRequest>,
 }
 
 /// A failure as the caller shall see it; one that tonic made up itself means that the connection is lost.
-pub(super) fn settle(seat: &Seat, why: Status) -> Status {
+pub(super) fn settle(connection: &MemberConnection, why: Status) -> Status {
     use std::error::Error as _;
     let Some(mut cause) = why.source() else {
         return why;
     };
-    seat.lost();
+    connection.lost();
     while let Some(next) = cause.source() {
         cause = next;
     }

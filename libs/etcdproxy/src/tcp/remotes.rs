@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use dial::srv::Server;
 use rand::Rng as _;
 
-/// One member.
+/// A member that the gateway forwards to, and whether it is reachable.
 #[derive(Debug)]
 pub(super) struct Remote {
     address: String,
@@ -30,7 +30,7 @@ impl Remote {
     }
 }
 
-/// All members.
+/// The members that the gateway balances connections over.
 #[derive(Debug)]
 pub(super) struct Remotes {
     all: Vec<Arc<Remote>>,

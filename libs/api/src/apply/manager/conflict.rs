@@ -8,7 +8,7 @@ use crate::apply::element::show;
 use crate::apply::fields::FieldSet;
 use crate::go;
 
-/// Why an apply is refused.
+/// Why an apply is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
     /// Others own fields that it changes: HTTP status 409, reason `Conflict`, with a cause for each field.
@@ -17,7 +17,7 @@ pub enum ApplyError {
     /// What the request may not hold: HTTP status 400.
     #[error("{0}")]
     Malformed(String),
-    /// An object that does not follow the schema, and what else upstream answers with HTTP status 500.
+    /// An object that does not follow the schema, and what else Kubernetes responds with HTTP status 500.
     #[error("{0}")]
     Failed(String),
 }
@@ -46,7 +46,7 @@ impl Conflict {
 }
 
 impl Conflicts {
-    /// Each of them.
+    /// Iterates over the conflicts.
     pub fn iter(&self) -> impl Iterator<Item = &Conflict> {
         self.0.iter()
     }

@@ -67,7 +67,7 @@ pub(super) fn allowed(request: &Request<'_>, live: &Value) -> Option<FieldSet> {
     )
 }
 
-/// Puts the applied object into the annotation, unless there is no room for it.
+/// Puts the applied object into the annotation, unless the annotations would exceed their size limit.
 pub(super) fn refresh(object: &mut Value, applied: &Value) {
     let mut applied = applied.clone();
     if let Some(Value::Object(meta)) = applied.get_mut("metadata") {

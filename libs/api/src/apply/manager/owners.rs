@@ -46,14 +46,14 @@ pub(super) struct Owned {
     pub(super) set: FieldSet,
     /// The version the set is in.
     pub(super) version: String,
-    /// By apply.
+    /// Whether the operation was `Apply` rather than `Update`.
     pub(super) applied: bool,
 }
 
 /// All owners of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Managed {
-    /// By [`Owner::id`].
+    /// The entries, keyed by [`Owner::id`].
     pub(super) owners: BTreeMap<String, Owned>,
     /// When each of them wrote last; may speak of owners that own nothing any more.
     pub(super) times: BTreeMap<String, Option<String>>,

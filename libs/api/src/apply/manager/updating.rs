@@ -135,7 +135,7 @@ pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Ow
     }
 }
 
-/// Takes from an owner what nobody owns.
+/// Takes from an owner what no manager owns.
 pub(super) fn strip(managed: &mut Managed, id: &str) {
     if let Some(owned) = managed.owners.get_mut(id) {
         owned.set = owned.set.difference(&STRIPPED);

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::schema::{Field, ListKind, Schema, Shape, Type, TypeId};
 
-/// A place in the schema.
+/// A position in the schema.
 #[derive(Clone, Copy)]
 pub(in crate::apply) struct SchemaNode<'a> {
     schema: &'a Schema,
@@ -70,7 +70,7 @@ const GRANULAR: [(&str, &str); 1] = [("io.k8s.api.core.v1.PersistentVolumeSpec",
 const EMPTY: [(&str, &str); 1] = [("io.k8s.api.core.v1.LocalObjectReference", "name")];
 
 impl<'a> SchemaNode<'a> {
-    /// A whole object.
+    /// The node of a top-level object.
     pub(in crate::apply) fn root(schema: &'a Schema, id: TypeId) -> Self {
         Self {
             schema,

@@ -14,7 +14,7 @@ use crate::apply::fields::FieldSet;
 /// What is set at a place and below.
 #[derive(Default)]
 pub(super) struct Subtree {
-    /// The place itself.
+    /// Whether the value itself is in the set.
     member: bool,
     pub(super) set: FieldSet,
 }

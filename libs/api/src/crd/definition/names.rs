@@ -34,7 +34,7 @@ pub(super) fn check(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     list(&names["categories"], &path.child("categories"), errors);
 }
 
-/// What is missing was told before.
+/// What is missing was reported before.
 fn label(name: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !name.is_empty()
         && let Some(wrong) = label_1035(name)

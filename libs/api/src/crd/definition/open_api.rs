@@ -11,17 +11,17 @@ use crate::wire::MOST_NESTING;
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 
 pub(super) fn check(schema: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let place = Place {
+    let context = SchemaContext {
         root: true,
         meta: false,
         no_defaults: None,
         depth: 0,
     };
-    walk(schema, place, path, errors);
+    walk(schema, context, path, errors);
 }
 
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct SchemaContext<'a> {
     root: bool,
     /// Within the metadata of an object.
     meta: bool,
@@ -30,7 +30,7 @@ struct Place<'a> {
     depth: usize,
 }
 
-impl Place<'_> {
+impl SchemaContext<'_> {
     fn below(self) -> Self {
         Self {
             root: false,
@@ -40,15 +40,15 @@ impl Place<'_> {
     }
 }
 
-fn walk(schema: &Value, place: Place<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn walk(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !schema.is_object() {
         return;
     }
-    if place.depth >= MOST_NESTING {
+    if context.depth >= MOST_NESTING {
         errors.push(Error::forbidden(path, "nests too deeply"));
         return;
     }
-    plain(schema, place, path, errors);
+    plain(schema, context, path, errors);
     if schema["uniqueItems"] == true {
         let detail =
             "uniqueItems cannot be set to true since the runtime complexity becomes quadratic";
@@ -61,35 +61,35 @@ fn walk(schema: &Value, place: Place<'_>, path: &Path<'_>, errors: &mut Vec<Erro
             let detail = "additionalProperties and properties are mutual exclusive";
             errors.push(Error::forbidden(&path, detail));
         }
-        let mut place = place.below();
-        if place.meta {
-            place.no_defaults = Some("inside additionalProperties applying to object metadata");
+        let mut context = context.below();
+        if context.meta {
+            context.no_defaults = Some("inside additionalProperties applying to object metadata");
         }
-        walk(additional, place, &path, errors);
+        walk(additional, context, &path, errors);
     }
     for (key, property) in schema["properties"].as_object().into_iter().flatten() {
-        let mut below = place.below();
+        let mut below = context.below();
         let reason = format!("in top-level {key}");
-        let own = place.root || schema["x-kubernetes-embedded-resource"] == true;
+        let own = context.root || schema["x-kubernetes-embedded-resource"] == true;
         if own && matches!(key.as_str(), "apiVersion" | "kind" | "metadata") {
             below.meta = true;
-            if place.root {
+            if context.root {
                 below.no_defaults = Some(&reason);
             }
         }
         let path = path.child("properties");
         walk(property, below, &path.key(key), errors);
     }
-    walk(&schema["not"], place.below(), &path.child("not"), errors);
+    walk(&schema["not"], context.below(), &path.child("not"), errors);
     for key in ["allOf", "oneOf", "anyOf"] {
         let path = path.child(key);
         for (at, of) in items(&schema[key]).iter().enumerate() {
-            walk(of, place.below(), &path.index(at), errors);
+            walk(of, context.below(), &path.index(at), errors);
         }
     }
     walk(
         &schema["items"],
-        place.below(),
+        context.below(),
         &path.child("items"),
         errors,
     );
@@ -97,12 +97,12 @@ fn walk(schema: &Value, place: Place<'_>, path: &Path<'_>, errors: &mut Vec<Erro
 }
 
 /// What stands at a schema itself.
-fn plain(schema: &Value, place: Place<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn plain(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let of = text(&schema["type"]);
     if !of.is_empty() && !TYPES.contains(&of) {
         errors.push(Error::not_supported(&path.child("type"), of, TYPES));
     }
-    if let Some(reason) = place.no_defaults
+    if let Some(reason) = context.no_defaults
         && !schema["default"].is_null()
     {
         let detail = format!("must not be set {reason}");
@@ -134,7 +134,7 @@ fn plain(schema: &Value, place: Place<'_>, path: &Path<'_>, errors: &mut Vec<Err
         let detail = "items must be a schema object and not an array";
         errors.push(Error::forbidden(&path.child("items"), detail));
     }
-    if place.meta && schema["x-kubernetes-embedded-resource"] == true {
+    if context.meta && schema["x-kubernetes-embedded-resource"] == true {
         let detail = "must not be used inside of resource meta";
         let path = path.child("x-kubernetes-embedded-resource");
         errors.push(Error::forbidden(&path, detail));

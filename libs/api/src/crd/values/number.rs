@@ -55,7 +55,7 @@ enum Bound {
 }
 
 impl Bound {
-    /// One that the type cannot have is told, and compared as it is.
+    /// One that the type cannot have is reported, and compared as it is.
     fn new(
         node: &Node,
         name: &str,

@@ -13,7 +13,7 @@ use crate::status::text;
 #[derive(Default)]
 pub(super) struct Outcome {
     pub(super) errors: Vec<Error>,
-    /// How many checks were made: of schemas of which none fits, the one with the most is told.
+    /// How many checks were made: of schemas of which none fits, the one with the most is reported.
     matches: u32,
 }
 
@@ -39,11 +39,11 @@ impl Outcome {
     }
 
     pub(super) fn invalid(&mut self, name: &str, value: Value, rest: &str) {
-        self.add(Kind::Invalid, name, Some(value), told(name, rest));
+        self.add(Kind::Invalid, name, Some(value), in_body(name, rest));
     }
 
     fn type_invalid(&mut self, name: &str, wanted: &str, found: &str) {
-        let detail = told(
+        let detail = in_body(
             name,
             &format!("must be of type {wanted}: {}", text::quote(found)),
         );
@@ -57,7 +57,7 @@ impl Outcome {
     }
 }
 
-fn told(name: &str, rest: &str) -> String {
+fn in_body(name: &str, rest: &str) -> String {
     format!("{name} in body {rest}")
 }
 
@@ -237,7 +237,7 @@ fn schemas(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outco
     out
 }
 
-/// The first rule that a text breaks is told.
+/// The first rule that a text breaks is reported.
 fn string(node: &Node, name: &str, value: &str, out: &mut Outcome) {
     let length = i64::try_from(value.chars().count()).unwrap_or(i64::MAX);
     if let Some(most) = node.max_length.filter(|most| length > *most) {

@@ -36,7 +36,7 @@ impl Operation {
             .unwrap_or("unknown")
     }
 
-    /// Where it works.
+    /// The operation's `path`.
     pub(super) fn path(&self) -> Result<&str, String> {
         self.text("path", "operation missing path field")
     }

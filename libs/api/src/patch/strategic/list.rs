@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::directive::DIRECTIVE;
 use super::identity::Identity;
-use super::lookup::Place;
+use super::lookup::SchemaNode;
 use super::order::{self, Ranks, by_patch};
 use super::{as_map, merge_map, no_merge_key, unknown_directive};
 use crate::go;
@@ -15,7 +15,7 @@ use crate::patch::PatchError;
 /// How a list is merged.
 pub(super) struct Merging<'a> {
     /// The place of the items.
-    pub(super) place: Place<'a>,
+    pub(super) node: SchemaNode<'a>,
     /// The field an item is known by; empty if it has none.
     pub(super) key: &'a str,
     /// The patch lists what is to be taken away.
@@ -38,7 +38,7 @@ pub(super) fn merge_list(
         return merge_scalars(original, patch, how.key);
     }
     if how.key.is_empty() {
-        let kind = how.place.kind();
+        let kind = how.node.kind();
         return Err(PatchError::Failed(format!(
             "cannot merge lists without merge key for {kind}"
         )));
@@ -195,7 +195,7 @@ fn merge_objects(
                     Value::Object(old) => old,
                     _ => Map::new(),
                 };
-                merged[*at] = Value::Object(merge_map(old, item, how.place)?);
+                merged[*at] = Value::Object(merge_map(old, item, how.node)?);
             }
             None => {
                 places.insert(value, merged.len());

@@ -3,9 +3,9 @@
 use crate::patch::PatchError;
 use crate::schema::{Field, Schema, Shape, TypeId};
 
-/// A place in the schema, with what upstream knows of it: its Go type.
+/// A position in the schema, with its Go type, which errors show.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
+pub(super) struct SchemaNode<'a> {
     schema: &'a Schema,
     of: Of<'a>,
     /// A pointer in Go.
@@ -29,8 +29,8 @@ pub(super) enum Strategy {
     Replace,
 }
 
-impl<'a> Place<'a> {
-    /// A whole object.
+impl<'a> SchemaNode<'a> {
+    /// The node of a top-level object.
     pub(super) fn root(schema: &'a Schema, id: TypeId) -> Self {
         Self {
             schema,
@@ -42,7 +42,7 @@ impl<'a> Place<'a> {
     /// The place of a field, its strategy and its merge key (empty if none).
     pub(super) fn field(self, key: &str) -> Result<(Self, Strategy, &'a str), PatchError> {
         let field = self.lookup(key)?;
-        let place = Self {
+        let node = Self {
             of: Of::Shape(&field.slot.shape),
             ..self
         };
@@ -56,13 +56,13 @@ impl<'a> Place<'a> {
             _ => Strategy::None,
         };
         let merge_key = field.patch.key.as_deref().unwrap_or_default();
-        Ok((Self { pointer, ..place }, strategy, merge_key))
+        Ok((Self { pointer, ..node }, strategy, merge_key))
     }
 
     /// The place of the items of a list in a field, its strategy and its merge key.
     pub(super) fn items(self, key: &str) -> Result<(Self, Strategy, &'a str), PatchError> {
-        let (place, strategy, merge_key) = self.field(key)?;
-        let of = match place.of {
+        let (node, strategy, merge_key) = self.field(key)?;
+        let of = match node.of {
             Of::Shape(Shape::List(list)) => match list.item.shape {
                 Shape::List(_) | Shape::Bytes | Shape::Strings => {
                     return Err(failed("unexpected slice of slice".into()));
@@ -71,7 +71,7 @@ impl<'a> Place<'a> {
             },
             Of::Shape(Shape::Strings) => Of::Text,
             Of::Shape(Shape::Bytes) => Of::Byte,
-            of if place.pointer => of,
+            of if node.pointer => of,
             _ => {
                 let kind = self.kind();
                 return Err(failed(format!(
@@ -83,7 +83,7 @@ impl<'a> Place<'a> {
             Self {
                 of,
                 pointer: false,
-                ..place
+                ..node
             },
             strategy,
             merge_key,

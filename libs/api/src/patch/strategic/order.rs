@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::directive::{DIRECTIVE, SET_ORDER, clean, listed};
 use super::identity::Identity;
 use super::list::{Merging, merge_list, objects};
-use super::lookup::{Place, Strategy};
+use super::lookup::{SchemaNode, Strategy};
 use super::{LIST, as_map, no_merge_key, wrong_type};
 use crate::go;
 use crate::patch::PatchError;
@@ -196,7 +196,7 @@ fn less(left: Option<usize>, right: Option<usize>) -> bool {
 pub(super) fn merge_ordered(
     original: &mut Map<String, Value>,
     patch: &mut Map<String, Value>,
-    place: Place<'_>,
+    node: SchemaNode<'_>,
 ) -> Result<(), PatchError> {
     let directives: Vec<String> = patch
         .keys()
@@ -209,7 +209,7 @@ pub(super) fn merge_ordered(
             return Err(wrong_type(LIST, &order));
         };
         let key = listed(&directive, SET_ORDER)?;
-        merge_one(original, patch, &key, &order, place)?;
+        merge_one(original, patch, &key, &order, node)?;
     }
     Ok(())
 }
@@ -219,7 +219,7 @@ fn merge_one(
     patch: &mut Map<String, Value>,
     key: &str,
     order: &[Value],
-    place: Place<'_>,
+    node: SchemaNode<'_>,
 ) -> Result<(), PatchError> {
     let list = |value: Option<&Value>| match value {
         None => Ok(None),
@@ -228,7 +228,7 @@ fn merge_one(
     };
     let old = list(original.get(key))?;
     let new = list(patch.get(key))?;
-    let (items, strategy, merge_key) = place.items(key)?;
+    let (items, strategy, merge_key) = node.items(key)?;
     let empty = Vec::new();
     check(new.as_ref().unwrap_or(&empty), order, merge_key)?;
     if old.is_none() && new.is_none() {
@@ -245,7 +245,7 @@ fn merge_one(
         (None, Some(new)) => new.into_iter().filter_map(clean).collect(),
         (Some(old), Some(new)) if strategy == Strategy::Merge => {
             let how = Merging {
-                place: items,
+                node: items,
                 key: merge_key,
                 deletes: false,
             };

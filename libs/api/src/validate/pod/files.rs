@@ -55,7 +55,7 @@ pub(super) fn downward(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     }
 }
 
-/// Several together.
+/// Validates a projected volume.
 pub(super) fn projected(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     projected_over(source, &Value::Null, path, errors);
 }

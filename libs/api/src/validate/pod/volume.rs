@@ -235,7 +235,7 @@ pub(super) fn of_variables(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error
     });
 }
 
-/// Modes of files.
+/// Validates a file mode.
 pub(super) fn mode(source: &Value, field: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mode = int(&source[field]);
     if !(0..=0o777).contains(&mode) {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::super::tree::{is_set, text};
 use crate::status::field::{Error, Path};
 
-/// Never goes up.
+/// Validates that a path has no `..` element.
 pub(in crate::validate) fn no_backsteps(target: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if target.split('/').any(|step| step == "..") {
         errors.push(Error::invalid(path, target, "must not contain '..'"));

@@ -30,7 +30,7 @@ pub(super) struct Decoder<'s, 'a> {
     root: Option<TypeId>,
     pub(super) scan: Scanner<'a>,
     pub(super) path: Path<'s, 'a>,
-    /// The first error of those that are told when all is read.
+    /// The first error of those that are reported when all is read.
     saved: Option<String>,
     depth: usize,
     /// Within a loose type, values of another type stay.
@@ -101,7 +101,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         Ok(value)
     }
 
-    /// Keeps an error to tell when all is read; the first one counts.
+    /// Keeps an error to report when all is read; the first one counts.
     pub(super) fn save(&mut self, text: String) {
         self.saved.get_or_insert(text);
     }
@@ -214,7 +214,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         }
     }
 
-    /// An error to tell when all is read: the next value is not of the type that its place has.
+    /// An error to report when all is read: the next value is not of the type that its place has.
     fn wrong(&mut self, start: Start) -> Result<(), Fail> {
         if start != Start::Null {
             self.misplaced(start.word());

@@ -11,7 +11,7 @@ use crate::wire::DecodeError;
 ///
 /// # Errors
 ///
-/// In upstream's words, if the text is no JSON, no object, or if one of them is no text.
+/// With Kubernetes' message, if the text is no JSON, no object, or if one of them is no text.
 pub fn kind(bytes: &[u8]) -> Result<(String, String), DecodeError> {
     let mut finder = Finder {
         scan: Scanner::new(bytes),

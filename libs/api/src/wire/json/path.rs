@@ -8,7 +8,7 @@ use crate::schema::{Schema, TypeId};
 use crate::status::text::quote;
 use crate::wire::names::{self, Step};
 
-/// More problems than these are not told (upstream's bound).
+/// More problems than these are not reported (upstream's bound).
 const MOST_PROBLEMS: usize = 100;
 
 /// The way from the root, and what was found on it.

@@ -71,7 +71,7 @@ impl<'a> Scanner<'a> {
         })
     }
 
-    /// Enters an object or array; tells whether there is something in it. After it, an object's key or
+    /// Enters an object or array; returns whether there is something in it. After it, an object's key or
     /// an array's value is next.
     pub(super) fn enter(&mut self) -> Result<bool, SyntaxError> {
         let close = if self.bytes[self.at] == b'{' {
@@ -87,7 +87,7 @@ impl<'a> Scanner<'a> {
         Ok(true)
     }
 
-    /// After a value in an object or array: tells whether there is another one.
+    /// After a value in an object or array: returns whether there is another one.
     pub(super) fn more(&mut self, object: bool) -> Result<bool, SyntaxError> {
         let byte = self.peek()?;
         self.at += 1;
@@ -194,7 +194,7 @@ impl<'a> Scanner<'a> {
         Ok(Cow::Owned(super::unquote::unquote(raw)))
     }
 
-    /// Reads a text without looking at it; tells whether there are escapes in it.
+    /// Reads a text without looking at it; returns whether there are escapes in it.
     fn skip_text(&mut self) -> Result<bool, SyntaxError> {
         let mut escaped = false;
         self.at += 1;

@@ -18,7 +18,7 @@ impl Seen {
         }
     }
 
-    /// Notes a field; tells whether it was there before.
+    /// Notes a field; returns whether it was there before.
     pub(super) fn again(&mut self, at: usize) -> bool {
         if let Some(seen) = self.many.get_mut(at) {
             return std::mem::replace(seen, true);

@@ -44,7 +44,7 @@ struct Converter<'d> {
     depth: usize,
     made: u64,
     made_by_alias: u64,
-    /// What JSON has no form for is told when all is read: a key first, then a number.
+    /// What JSON has no form for is reported when all is read: a key first, then a number.
     key: Option<String>,
     number: Option<String>,
 }
@@ -103,8 +103,8 @@ impl<'d> Converter<'d> {
 
     /// Counts what is made, and stops where nearly all of it comes from aliases: go-yaml's rule.
     fn count(&mut self) -> Result<(), DecodeError> {
-        const FEW: f64 = 400_000.0;
-        const MANY: f64 = 4_000_000.0;
+        const ALIAS_RATIO_RANGE_LOW: f64 = 400_000.0;
+        const ALIAS_RATIO_RANGE_HIGH: f64 = 4_000_000.0;
         self.made += 1;
         if !self.aliases.is_empty() {
             self.made_by_alias += 1;
@@ -114,7 +114,11 @@ impl<'d> Converter<'d> {
         }
         #[allow(clippy::cast_precision_loss, reason = "a ratio of counts")]
         let (made, by_alias) = (self.made as f64, self.made_by_alias as f64);
-        let allowed = 0.99 - 0.89 * ((made - FEW) / (MANY - FEW)).clamp(0.0, 1.0);
+        let allowed = 0.99
+            - 0.89
+                * ((made - ALIAS_RATIO_RANGE_LOW)
+                    / (ALIAS_RATIO_RANGE_HIGH - ALIAS_RATIO_RANGE_LOW))
+                    .clamp(0.0, 1.0);
         if by_alias / made > allowed {
             return Err(fault("document contains excessive aliasing"));
         }

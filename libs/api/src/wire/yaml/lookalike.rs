@@ -12,7 +12,7 @@ fn needs_quotes(text: &str) -> bool {
     is_base_60(text) || is_timestamp(text)
 }
 
-/// `190:20:30.15`
+/// Whether a string is a YAML 1.1 sexagesimal number, such as `190:20:30.15`.
 fn is_base_60(text: &str) -> bool {
     let text = text.strip_prefix(['+', '-']).unwrap_or(text);
     if !text.starts_with(|first: char| first.is_ascii_digit()) {

@@ -18,7 +18,7 @@ pub(super) fn print(value: &Value) -> String {
         whitespace: true,
         indention: true,
     };
-    printer.node(value, Place::ROOT);
+    printer.node(value, Position::ROOT);
     if printer.column > 0 {
         printer.line();
     }
@@ -38,7 +38,7 @@ pub(super) struct Printer {
 
 /// Where a value stands.
 #[derive(Clone, Copy)]
-struct Place {
+struct Position {
     /// The indent of what holds it; nothing around the outermost one.
     indent: Option<usize>,
     /// It is a value, or a key, of a map.
@@ -47,7 +47,7 @@ struct Place {
     key: bool,
 }
 
-impl Place {
+impl Position {
     const ROOT: Self = Self {
         indent: None,
         in_map: false,
@@ -56,27 +56,27 @@ impl Place {
 }
 
 impl Printer {
-    fn node(&mut self, value: &Value, place: Place) {
+    fn node(&mut self, value: &Value, position: Position) {
         match value {
-            Value::Null => self.word("null", place),
-            Value::Bool(value) => self.word(if *value { "true" } else { "false" }, place),
-            Value::Number(number) => self.word(&number_text(number), place),
-            Value::String(text) => self.text(text, place),
+            Value::Null => self.word("null", position),
+            Value::Bool(value) => self.word(if *value { "true" } else { "false" }, position),
+            Value::Number(number) => self.word(&number_text(number), position),
+            Value::String(text) => self.text(text, position),
             Value::Array(items) if items.is_empty() => self.mark("[]", false),
-            Value::Array(items) => self.list(items, place),
+            Value::Array(items) => self.list(items, position),
             Value::Object(map) if map.is_empty() => self.mark("{}", false),
-            Value::Object(map) => self.map(map, place),
+            Value::Object(map) => self.map(map, position),
         }
     }
 
-    fn list(&mut self, items: &[Value], place: Place) {
-        let indent = match place.indent {
+    fn list(&mut self, items: &[Value], position: Position) {
+        let indent = match position.indent {
             None => 0,
             // Items stand under their key, not deeper.
-            Some(indent) if place.in_map && !self.indention => indent,
+            Some(indent) if position.in_map && !self.indention => indent,
             Some(indent) => indent + STEP,
         };
-        let place = Place {
+        let position = Position {
             indent: Some(indent),
             in_map: false,
             key: false,
@@ -84,13 +84,13 @@ impl Printer {
         for item in items {
             self.indent(indent);
             self.mark("-", true);
-            self.node(item, place);
+            self.node(item, position);
         }
     }
 
-    fn map(&mut self, map: &Map<String, Value>, place: Place) {
-        let indent = place.indent.map_or(0, |indent| indent + STEP);
-        let mut place = Place {
+    fn map(&mut self, map: &Map<String, Value>, position: Position) {
+        let indent = position.indent.map_or(0, |indent| indent + STEP);
+        let mut position = Position {
             indent: Some(indent),
             in_map: true,
             key: false,
@@ -99,20 +99,20 @@ impl Printer {
         entries.sort_by(|(a, _), (b, _)| order(a, b));
         for (key, value) in entries {
             self.indent(indent);
-            place.key = key.len() <= MOST_KEY && !key.contains(['\n', '\r']);
-            if place.key {
-                self.key(key, place);
-                place.key = false;
+            position.key = key.len() <= MOST_KEY && !key.contains(['\n', '\r']);
+            if position.key {
+                self.key(key, position);
+                position.key = false;
                 self.put(":");
                 self.whitespace = false;
                 self.indention = false;
             } else {
                 self.mark("?", true);
-                self.key(key, place);
+                self.key(key, position);
                 self.indent(indent);
                 self.mark(":", true);
             }
-            self.node(value, place);
+            self.node(value, position);
         }
     }
 
@@ -124,21 +124,21 @@ impl Printer {
         self.indention = self.indention && indention;
     }
 
-    fn word(&mut self, word: &str, place: Place) {
-        self.scalar(word, Style::Plain, place);
+    fn word(&mut self, word: &str, position: Position) {
+        self.scalar(word, Style::Plain, position);
     }
 
     /// A key, in one line with its value or not.
-    fn key(&mut self, key: &str, place: Place) {
+    fn key(&mut self, key: &str, position: Position) {
         if key == "<<" {
             // As it is, it would merge another map into this one.
-            self.scalar(key, Style::Double, place);
+            self.scalar(key, Style::Double, position);
         } else {
-            self.text(key, place);
+            self.text(key, position);
         }
     }
 
-    fn text(&mut self, text: &str, place: Place) {
+    fn text(&mut self, text: &str, position: Position) {
         let style = if text.contains('\n') {
             Style::Literal
         } else if lookalike::is_plainly_text(text) {
@@ -146,15 +146,15 @@ impl Printer {
         } else {
             Style::Double
         };
-        self.scalar(text, style, place);
+        self.scalar(text, style, position);
     }
 
-    fn scalar(&mut self, text: &str, wanted: Style, place: Place) {
-        let style = Analysis::of(text).style(wanted, place.key);
-        let indent = place.indent.map_or(STEP, |indent| indent + STEP);
+    fn scalar(&mut self, text: &str, wanted: Style, position: Position) {
+        let style = Analysis::of(text).style(wanted, position.key);
+        let indent = position.indent.map_or(STEP, |indent| indent + STEP);
         self.space();
         // A key is not broken into lines.
-        let breaks = (!place.key).then_some(indent);
+        let breaks = (!position.key).then_some(indent);
         match style {
             Style::Plain => self.plain(text, breaks),
             Style::Single => self.single(text, breaks),

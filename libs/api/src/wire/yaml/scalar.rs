@@ -8,9 +8,9 @@ const WIDTH: usize = 80;
 /// How a text is written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
-    /// As it is.
+    /// Unquoted.
     Plain,
-    /// `'…'`
+    /// Single-quoted.
     Single,
     /// `"…"`, with escapes.
     Double,

@@ -9,20 +9,20 @@ use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 use tonic::transport::Channel;
 
-/// First and longest pause between attempts.
-const PAUSE_FIRST: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_secs(3);
+/// Bounds of the reconnect backoff.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
+const MAX_BACKOFF: Duration = Duration::from_secs(3);
 
 /// How members are connected to.
 #[derive(Debug, Clone)]
-pub(crate) struct Way {
+pub(crate) struct DialOptions {
     /// TLS, if it is spoken.
     pub(crate) tls: Option<tls::Client>,
-    /// How silence is found out.
+    /// Keepalive pings, which detect a dead connection.
     pub(crate) pings: Pings,
 }
 
-/// See the module.
+/// An endpoint, and the task that keeps it connected.
 pub(super) struct Member {
     pub(super) endpoint: String,
     state: Arc<State>,
@@ -39,13 +39,13 @@ struct State {
 }
 
 /// A connection to be used for one call.
-pub(crate) struct Seat {
+pub(crate) struct MemberConnection {
     pub(crate) channel: Channel,
     number: u64,
     state: Arc<State>,
 }
 
-impl Seat {
+impl MemberConnection {
     /// The connection turned out to be lost.
     pub(crate) fn lost(&self) {
         let mut live = self.state.live.lock();
@@ -56,11 +56,11 @@ impl Seat {
 }
 
 impl Member {
-    /// Connects to `endpoint` and keeps it so; `changed` is told of each connection and each failure.
-    pub(super) fn new(endpoint: &str, way: &Way, changed: watch::Sender<u64>) -> Self {
+    /// Connects to `endpoint` and keeps it so; `changed` is notified of each connection and each failure.
+    pub(super) fn new(endpoint: &str, options: &DialOptions, changed: watch::Sender<u64>) -> Self {
         let state = Arc::new(State::default());
         let target = Target::parse(endpoint);
-        let kept = keep(Arc::clone(&state), target, way.clone(), changed);
+        let kept = keep(Arc::clone(&state), target, options.clone(), changed);
         Self {
             endpoint: endpoint.to_owned(),
             state,
@@ -68,9 +68,9 @@ impl Member {
         }
     }
 
-    pub(super) fn seat(&self) -> Option<Seat> {
+    pub(super) fn connection(&self) -> Option<MemberConnection> {
         let live = self.state.live.lock();
-        Some(Seat {
+        Some(MemberConnection {
             channel: live.1.clone()?,
             number: live.0,
             state: Arc::clone(&self.state),
@@ -89,12 +89,17 @@ impl Drop for Member {
     }
 }
 
-async fn keep(state: Arc<State>, target: Target, way: Way, changed: watch::Sender<u64>) {
-    let mut pause = PAUSE_FIRST;
+async fn keep(
+    state: Arc<State>,
+    target: Target,
+    options: DialOptions,
+    changed: watch::Sender<u64>,
+) {
+    let mut backoff = INITIAL_BACKOFF;
     loop {
-        match Connection::open(&target, way.tls.as_ref(), way.pings).await {
+        match Connection::open(&target, options.tls.as_ref(), options.pings).await {
             Ok(connection) => {
-                pause = PAUSE_FIRST;
+                backoff = INITIAL_BACKOFF;
                 *state.why.lock() = None;
                 {
                     let mut live = state.live.lock();
@@ -111,7 +116,7 @@ async fn keep(state: Arc<State>, target: Target, way: Way, changed: watch::Sende
                 changed.send_modify(|count| *count += 1);
             }
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        tokio::time::sleep(backoff).await;
+        backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::super::caller::Caller;
 use super::{Repeat, Upstream};
 
-/// Asks again and again, for as long as the process lives.
+/// Refreshes the endpoints periodically, forever.
 pub(crate) async fn sync(upstream: Arc<Upstream>, pause: Duration) {
     let nobody = Caller::default();
     let mut ticks = interval(pause);
@@ -28,7 +28,7 @@ pub(crate) async fn sync(upstream: Arc<Upstream>, pause: Duration) {
     }
 }
 
-/// Members that have not started, and those that only learn, answer no clients.
+/// Members that have not started, and learners, serve no clients.
 fn adopt(upstream: &Upstream, members: Vec<pb::Member>) {
     let serving = members
         .into_iter()

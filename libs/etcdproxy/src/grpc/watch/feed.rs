@@ -12,8 +12,8 @@ use super::super::upstream::{Watching, settle};
 use super::group::{Feed, Outcome};
 use super::ranges::{Range, Ranges};
 
-/// Pause before a lost watch is opened again.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Delay before a lost watch is reopened.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Feeds watchers for as long as there are any.
 pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: Caller) {
@@ -22,7 +22,7 @@ pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: C
             Ok(mut watching) => {
                 match pass_on(&ranges, &range, feed, &mut watching.responses).await {
                     None => return,
-                    Some(why) => settle(&watching.seat, why),
+                    Some(why) => settle(&watching.connection, why),
                 }
             }
             Err(why) => why,
@@ -39,7 +39,7 @@ pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: C
             ranges.deliver(&range, feed, &canceled);
             return;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -62,7 +62,7 @@ async fn open(
     ranges.kv.upstream.watch(caller, create).await
 }
 
-/// Passes responses on; gives why they ended, nothing if nobody needs them.
+/// Passes responses on; returns why they ended, or `None` if no watcher is left.
 async fn pass_on(
     ranges: &Ranges,
     range: &Range,

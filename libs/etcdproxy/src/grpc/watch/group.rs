@@ -19,15 +19,15 @@ pub(super) type Feed = u64;
 pub(super) struct Watcher {
     /// Its number on the client's stream.
     pub(super) watch_id: i64,
-    /// The first revision that it has not been told of; zero for whatever comes next.
+    /// The first revision that has not been sent to it; zero for whatever comes next.
     pub(super) next: i64,
-    /// Whether it wants to be told how far it is.
+    /// Whether it wants progress notifications.
     pub(super) wants_progress: bool,
     /// Whether it wants what was there before.
     pub(super) wants_previous: bool,
     /// Events that it does not want.
     pub(super) leaves_out: Vec<EventType>,
-    /// What it was told last.
+    /// The header that was last sent to it.
     pub(super) header: Option<pb::ResponseHeader>,
 }
 
@@ -82,15 +82,15 @@ struct Shared {
     watchers: HashMap<Id, Watcher>,
 }
 
-/// What a watcher shall be told.
-pub(super) type Told = Vec<(Id, pb::WatchResponse)>;
+/// The responses to send, each with its watcher.
+pub(super) type Deliveries = Vec<(Id, pb::WatchResponse)>;
 
 /// What has become of a watch.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// It goes on.
+    /// The upstream watch stays open.
     On,
-    /// It has nobody left.
+    /// The upstream watch has ended.
     Over,
 }
 
@@ -102,7 +102,7 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Adds a watcher. Either it shares a watch, and is told that it was created if that has begun; or
+    /// Adds a watcher. Either it shares a watch, and gets its created response if that has begun; or
     /// a new one has to be opened from its revision on.
     pub(super) fn add(
         &mut self,
@@ -133,14 +133,18 @@ impl Group {
         Err(self.feeds)
     }
 
-    /// Where a watch goes on after its member is lost.
+    /// The revision at which a watch resumes after its member is lost.
     pub(super) fn next(&self, feed: Feed) -> Option<i64> {
         let shared = self.shared.iter().find(|shared| shared.feed == feed);
         shared.map(|shared| shared.next)
     }
 
     /// Shares out a response.
-    pub(super) fn deliver(&mut self, feed: Feed, response: &pb::WatchResponse) -> (Told, Outcome) {
+    pub(super) fn deliver(
+        &mut self,
+        feed: Feed,
+        response: &pb::WatchResponse,
+    ) -> (Deliveries, Outcome) {
         let Some(at) = self.shared.iter().position(|shared| shared.feed == feed) else {
             return (Vec::new(), Outcome::Over);
         };
@@ -161,19 +165,19 @@ impl Group {
         }
         shared.has_begun = true;
         shared.header.clone_from(&response.header);
-        let told = shared
+        let deliveries = shared
             .watchers
             .iter_mut()
             .filter_map(|(id, watcher)| Some((*id, watcher.take(response)?)))
             .collect();
         if response.canceled {
             self.shared.swap_remove(at);
-            return (told, Outcome::Over);
+            return (deliveries, Outcome::Over);
         }
-        (told, self.merge(at))
+        (deliveries, self.merge(at))
     }
 
-    /// Has the watchers of a watch share one that is not ahead of it, and tells whether it did.
+    /// Has the watchers of a watch share one that is not ahead of it, and returns whether it did.
     fn merge(&mut self, at: usize) -> Outcome {
         let (next, feed) = (self.shared[at].next, self.shared[at].feed);
         if self.shared[at].watchers.len() >= MERGED_BELOW {
@@ -190,7 +194,7 @@ impl Group {
         Outcome::Over
     }
 
-    /// Removes a watcher; gives it, and the watch that is for nobody now.
+    /// Removes a watcher; returns it, and the upstream watch if that is now unused.
     pub(super) fn remove(&mut self, id: Id) -> (Option<Watcher>, Option<Feed>) {
         for at in 0..self.shared.len() {
             if let Some(watcher) = self.shared[at].watchers.remove(&id) {
@@ -219,7 +223,7 @@ impl Group {
     }
 }
 
-/// A response that tells nothing but a revision.
+/// Whether a response is a progress notification.
 fn is_progress(response: &pb::WatchResponse) -> bool {
     response.events.is_empty()
         && !response.canceled

@@ -31,14 +31,14 @@ impl Range {
 
 /// Where a watcher's responses go.
 #[derive(Clone)]
-pub(super) struct Way {
+pub(super) struct ClientSender {
     /// The client's stream.
     pub(super) responses: mpsc::Sender<pb::WatchResponse>,
-    /// Told when that is full: a client that does not read loses its stream.
+    /// Notified when the channel is full: a client that does not read loses its stream.
     pub(super) full: Arc<Notify>,
 }
 
-impl Way {
+impl ClientSender {
     pub(super) fn send(&self, response: pb::WatchResponse) {
         if let Err(mpsc::error::TrySendError::Full(_)) = self.responses.try_send(response) {
             self.full.notify_one();
@@ -46,7 +46,7 @@ impl Way {
     }
 }
 
-/// See the module.
+/// All watch groups of the proxy, by key range.
 pub(super) struct Ranges {
     pub(super) kv: Arc<Kv>,
     metrics: Arc<Metrics>,
@@ -57,7 +57,7 @@ pub(super) struct Ranges {
 struct State {
     groups: HashMap<Range, Group>,
     feeds: HashMap<(Range, Feed), AbortHandle>,
-    ways: HashMap<Id, Way>,
+    senders: HashMap<Id, ClientSender>,
     ids: Id,
 }
 
@@ -75,7 +75,7 @@ impl Ranges {
         self: &Arc<Self>,
         range: &Range,
         watcher: Watcher,
-        way: Way,
+        sender: ClientSender,
         caller: &Caller,
     ) -> Id {
         let mut state = self.state.lock();
@@ -86,7 +86,7 @@ impl Ranges {
         let added = group.add(id, watcher);
         self.count(before, group.sharing());
         match added {
-            Ok(Some(created)) => way.send(created),
+            Ok(Some(created)) => sender.send(created),
             Ok(None) => {}
             Err(feed) => {
                 let fed = feed::run(Arc::clone(self), range.clone(), feed, caller.clone());
@@ -94,14 +94,14 @@ impl Ranges {
                 state.feeds.insert((range.clone(), feed), task);
             }
         }
-        state.ways.insert(id, way);
+        state.senders.insert(id, sender);
         id
     }
 
-    /// Removes a watcher; gives what it was told last.
+    /// Removes a watcher; returns the header that was last sent to it.
     pub(super) fn remove(&self, range: &Range, id: Id) -> Option<pb::ResponseHeader> {
         let mut state = self.state.lock();
-        state.ways.remove(&id);
+        state.senders.remove(&id);
         let group = state.groups.get_mut(range)?;
         let before = group.sharing();
         let (watcher, over) = group.remove(id);
@@ -112,7 +112,7 @@ impl Ranges {
         watcher.and_then(|watcher| watcher.header)
     }
 
-    /// Where a watch goes on; nothing if nobody needs it any more.
+    /// The revision at which a watch resumes; `None` if it has no watchers.
     pub(super) fn next(&self, range: &Range, feed: Feed) -> Option<i64> {
         let state = self.state.lock();
         state.groups.get(range)?.next(feed)
@@ -126,7 +126,9 @@ impl Ranges {
         response: &pb::WatchResponse,
     ) -> Outcome {
         let mut state = self.state.lock();
-        let State { groups, ways, .. } = &mut *state;
+        let State {
+            groups, senders, ..
+        } = &mut *state;
         let Some(group) = groups.get_mut(range) else {
             return Outcome::Over;
         };
@@ -136,11 +138,11 @@ impl Ranges {
             let others = u64::try_from(others).unwrap_or(u64::MAX);
             self.metrics.proxy.events_coalescing.inc_by(others);
         }
-        let (told, outcome) = group.deliver(feed, response);
+        let (deliveries, outcome) = group.deliver(feed, response);
         self.count(before, group.sharing());
-        for (id, response) in told {
-            if let Some(way) = ways.get(&id) {
-                way.send(response);
+        for (id, response) in deliveries {
+            if let Some(sender) = senders.get(&id) {
+                sender.send(response);
             }
         }
         if outcome == Outcome::Over {
@@ -156,7 +158,7 @@ impl Ranges {
 }
 
 impl State {
-    /// Ends a watch that nobody needs.
+    /// Stops an upstream watch without watchers.
     fn end(&mut self, range: &Range, feed: Feed) {
         if let Some(task) = self.feeds.get(&(range.clone(), feed)) {
             task.abort();

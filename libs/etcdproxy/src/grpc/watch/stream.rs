@@ -16,14 +16,14 @@ use super::super::caller::{Caller, no_leader};
 use super::super::kv::Kv;
 use super::super::leader::Lost;
 use super::group::{Id, Watcher};
-use super::ranges::{Range, Ranges, Way};
+use super::ranges::{ClientSender, Range, Ranges};
 
 /// Responses that may wait for a client to read them.
 const WAITING_MAX: usize = 1024;
 /// The number of a watch that was not created.
 const NO_WATCH: i64 = -1;
 
-/// Serves the requests of a stream until the client ends it, or does not read what it is told.
+/// Serves the requests of a stream until the client ends it, or stops reading responses.
 pub(super) fn serve(
     kv: Arc<Kv>,
     ranges: Arc<Ranges>,
@@ -33,16 +33,16 @@ pub(super) fn serve(
 ) -> Responses {
     let (sender, receiver) = mpsc::channel(WAITING_MAX);
     let (end, ended) = oneshot::channel();
-    let way = Way {
+    let sender = ClientSender {
         responses: sender,
         full: Arc::new(Notify::new()),
     };
-    let full = Arc::clone(&way.full);
+    let full = Arc::clone(&sender.full);
     let mut watches = Watches {
         kv,
         ranges,
         caller,
-        way,
+        sender,
         watchers: HashMap::new(),
         next: 0,
     };
@@ -53,7 +53,7 @@ pub(super) fn serve(
                 None => std::future::pending().await,
             }
         };
-        let gone = watches.way.responses.clone();
+        let gone = watches.sender.responses.clone();
         let why = tokio::select! {
             why = watches.serve(requests) => why,
             () = gone.closed() => None,
@@ -101,7 +101,7 @@ struct Watches {
     kv: Arc<Kv>,
     ranges: Arc<Ranges>,
     caller: Caller,
-    way: Way,
+    sender: ClientSender,
     watchers: HashMap<i64, (Range, Id)>,
     next: i64,
 }
@@ -134,7 +134,7 @@ impl Watches {
         };
         if create.start_revision < 0 {
             let why = "etcdserver: mvcc: required revision has been compacted";
-            self.refuse(why);
+            self.reject(why);
             return Ok(());
         }
         if let Err(why) = self.check(&range).await {
@@ -142,11 +142,11 @@ impl Watches {
             if why.code() == Code::Unavailable {
                 return Err(why);
             }
-            self.refuse(why.message());
+            self.reject(why.message());
             return Ok(());
         }
         if !range.is_valid() {
-            self.refuse("");
+            self.reject("");
             return Ok(());
         }
         let filter = |filter: &i32| match pb::watch_create_request::FilterType::try_from(*filter) {
@@ -166,7 +166,7 @@ impl Watches {
         let watch_id = watcher.watch_id;
         let id = self
             .ranges
-            .add(&range, watcher, self.way.clone(), &self.caller);
+            .add(&range, watcher, self.sender.clone(), &self.caller);
         self.watchers.insert(watch_id, (range, id));
         Ok(())
     }
@@ -193,7 +193,7 @@ impl Watches {
             return;
         };
         let header = self.ranges.remove(&range, id);
-        self.way.send(pb::WatchResponse {
+        self.sender.send(pb::WatchResponse {
             header,
             watch_id,
             canceled: true,
@@ -201,8 +201,8 @@ impl Watches {
         });
     }
 
-    fn refuse(&self, why: &str) {
-        self.way.send(pb::WatchResponse {
+    fn reject(&self, why: &str) {
+        self.sender.send(pb::WatchResponse {
             header: Some(pb::ResponseHeader::default()),
             watch_id: NO_WATCH,
             created: true,

@@ -44,9 +44,9 @@ fn from(next: i64) -> Watcher {
 }
 
 /// What the watchers were told: who, and the revisions of events.
-fn told((told, _): &(Told, Outcome)) -> Vec<(Id, Vec<i64>)> {
+fn deliveries((deliveries, _): &(Deliveries, Outcome)) -> Vec<(Id, Vec<i64>)> {
     let revision = |event: &Event| event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
-    let mut all: Vec<(Id, Vec<i64>)> = told
+    let mut all: Vec<(Id, Vec<i64>)> = deliveries
         .iter()
         .map(|(id, response)| (*id, response.events.iter().map(revision).collect()))
         .collect();
@@ -65,11 +65,11 @@ fn a_watcher_shares_a_watch_that_is_not_ahead_of_it() {
     assert!(answered.created);
     assert_eq!((answered.watch_id, answered.header), (6, at(9)));
     assert_eq!(
-        told(&group.deliver(1, &events(&[5, 6]))),
+        deliveries(&group.deliver(1, &events(&[5, 6]))),
         [(1, vec![5, 6]), (4, vec![6])]
     );
     assert_eq!(
-        told(&group.deliver(1, &events(&[7]))),
+        deliveries(&group.deliver(1, &events(&[7]))),
         [(1, vec![7]), (2, vec![7]), (4, vec![7])]
     );
 }
@@ -84,7 +84,7 @@ fn whoever_watches_from_now_on_joins_a_watch_that_runs_once_it_knows_its_revisio
     assert_eq!((told_now.len(), outcome), (1, Outcome::Over));
     assert_eq!(group.sharing(), 1);
     assert_eq!(
-        told(&group.deliver(1, &events(&[10]))),
+        deliveries(&group.deliver(1, &events(&[10]))),
         [(1, vec![10]), (2, vec![10])]
     );
     assert_eq!(group.deliver(2, &events(&[10])), (vec![], Outcome::Over));
@@ -97,14 +97,17 @@ fn a_watch_that_is_ahead_is_joined_only_by_being_caught_up_with() {
     group.deliver(1, &created(9));
     assert_eq!(group.add(2, from(3)), Err(2));
     assert_eq!(group.deliver(2, &created(9)).1, Outcome::On);
-    assert_eq!(told(&group.deliver(2, &events(&[3, 8]))), [(2, vec![3, 8])]);
+    assert_eq!(
+        deliveries(&group.deliver(2, &events(&[3, 8]))),
+        [(2, vec![3, 8])]
+    );
     // The first one is not behind the second yet.
     assert_eq!(group.next(1), Some(10));
     let (_, outcome) = group.deliver(2, &events(&[11]));
     assert_eq!(outcome, Outcome::Over);
     // What the second was told already is not told again.
     assert_eq!(
-        told(&group.deliver(1, &events(&[11, 12]))),
+        deliveries(&group.deliver(1, &events(&[11, 12]))),
         [(1, vec![11, 12]), (2, vec![12])]
     );
 }
@@ -133,7 +136,7 @@ fn filters_and_wishes_are_each_watcher_s_own() {
         header: at(4),
         ..Default::default()
     };
-    assert_eq!(told(&group.deliver(1, &progress)), [(1, vec![])]);
+    assert_eq!(deliveries(&group.deliver(1, &progress)), [(1, vec![])]);
 }
 
 #[test]
