@@ -1,4 +1,4 @@
-//! Addresses and blocks of them (apimachinery's `util/validation/ip.go`, strict as since 1.36).
+//! Validation of IP addresses and CIDRs (apimachinery's `util/validation/ip.go`, strict as since 1.36).
 
 #[cfg(test)]
 mod tests;

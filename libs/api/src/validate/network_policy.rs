@@ -1,4 +1,4 @@
-//! Network policies.
+//! NetworkPolicy validation.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Nodes.
+//! Node validation.
 
 use std::collections::HashSet;
 
