@@ -16,8 +16,8 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use store::apply::{Meta, State};
 use store::backend::LazyBackend;
-use store::catchup::{self, Folder, Greeting, Inbox, Options};
 use store::mvcc::{self, PutOptions, Store};
+use store::snapshot_transfer::{self, DiskStaging, Greeting, Inbox, Options};
 use tokio::sync::mpsc;
 
 const VALUE_BYTES: usize = 256;
@@ -52,10 +52,10 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
     let dir = tempfile::tempdir()?;
     let state = fill(dir.path(), keys)?;
     let state = Arc::new(RwLock::new(state));
-    tell(&format!("{keys} keys: RSS {} MiB", memory("VmRSS")?))?;
+    print_line(&format!("{keys} keys: RSS {} MiB", memory("VmRSS")?))?;
     let stop = AtomicBool::new(false);
     let alone = write_until(&state, &stop, Some(Duration::from_secs(5)));
-    tell(&format!("writes alone: {}", percentiles(alone)))?;
+    print_line(&format!("writes alone: {}", percentiles(alone)))?;
 
     // Forgets the peak so far.
     std::fs::write("/proc/self/clear_refs", "5")?;
@@ -94,11 +94,11 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
         cluster_id: 1,
         message: Bytes::new(),
     };
-    let source: Arc<dyn catchup::ViewSource> = state.clone();
+    let source: Arc<dyn snapshot_transfer::ViewSource> = state.clone();
     let (sent, writes) = std::thread::scope(|scope| {
         let writer = scope.spawn(|| write_until(&state, &stop, None));
         let sent = tokio::task::block_in_place(|| {
-            let sending = catchup::send(source, greeting, options, out, arriving);
+            let sending = snapshot_transfer::send(source, greeting, options, out, arriving);
             tokio::runtime::Handle::current().block_on(sending)
         });
         stop.store(true, Ordering::Relaxed);
@@ -107,8 +107,8 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
     let sent = sent.map_err(io::Error::other)?;
     let writes = writes.map_err(|_| io::Error::other("the writer failed"))?;
     let took = before.2.elapsed();
-    tell(&format!("writes meanwhile: {}", percentiles(writes)))?;
-    tell(&format!(
+    print_line(&format!("writes meanwhile: {}", percentiles(writes)))?;
+    print_line(&format!(
         "sent {} records, {} MiB in {took:.1?}, {} views; processor {:.2} s, writes included; RSS {} MiB, at most {} MiB",
         sent.records.0,
         sent.bytes >> 20,
@@ -123,7 +123,7 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
 
 async fn receive(dir: &Path) -> io::Result<()> {
     std::fs::create_dir_all(dir)?;
-    let inbox = Inbox::new(1, Arc::new(Folder::new(dir)));
+    let inbox = Inbox::new(1, Arc::new(DiskStaging::new(dir)));
     let (arriving, frames_in) = mpsc::channel::<Bytes>(FRAMES);
     let (frames_out, mut leaving) = mpsc::channel::<Bytes>(FRAMES);
     std::thread::spawn(move || {
@@ -142,7 +142,7 @@ async fn receive(dir: &Path) -> io::Result<()> {
             }
         }
     });
-    let received = catchup::receive(&inbox, frames_in, frames_out).await;
+    let received = snapshot_transfer::receive(&inbox, frames_in, frames_out).await;
     let received = received.map_err(io::Error::other)?;
     // The verdict is to be read before this process ends.
     let _ = writer.join();
@@ -271,6 +271,6 @@ fn read_frame(from: &mut impl Read) -> io::Result<Bytes> {
     Ok(frame.into())
 }
 
-fn tell(line: &str) -> io::Result<()> {
+fn print_line(line: &str) -> io::Result<()> {
     writeln!(io::stdout().lock(), "{line}")
 }

@@ -77,7 +77,7 @@ async fn serve(start: Start) -> Result<(), Failure> {
         apart: Threads::for_writers(),
     };
     let options = Options::new(&start.config);
-    start.ready.tell();
+    start.ready.notify();
     run(start.bound, services, options, start.stop).await;
     Ok(())
 }

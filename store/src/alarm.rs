@@ -35,7 +35,7 @@ pub struct Space {
     live: AtomicU64,
     /// Bytes that commands under way may add. A command is counted here until its outcome is
     /// known, so there is a moment when it counts twice, but none when it does not count.
-    under_way: AtomicU64,
+    in_flight: AtomicU64,
     /// Told of refusals by a full store.
     full: Notify,
 }
@@ -57,7 +57,7 @@ impl Space {
         Self {
             quota: quota.unwrap_or(u64::MAX),
             live: AtomicU64::new(live),
-            under_way: AtomicU64::new(0),
+            in_flight: AtomicU64::new(0),
             full: Notify::new(),
         }
     }
@@ -74,7 +74,7 @@ impl Space {
     /// They do not fit.
     pub fn reserve(&self, bytes: u64) -> Result<Reserved<'_>, NoSpace> {
         // In this order: what has left the sum of those under way is seen in the data.
-        let others = self.under_way.fetch_add(bytes, Ordering::AcqRel);
+        let others = self.in_flight.fetch_add(bytes, Ordering::AcqRel);
         let reserved = Reserved { space: self, bytes };
         let live = self.live.load(Ordering::Acquire);
         if bytes == 0 || live.saturating_add(others).saturating_add(bytes) < self.quota {
@@ -141,14 +141,14 @@ impl std::fmt::Debug for Space {
         f.debug_struct("Space")
             .field("quota", &self.quota)
             .field("live", &self.live)
-            .field("under_way", &self.under_way)
+            .field("under_way", &self.in_flight)
             .finish_non_exhaustive()
     }
 }
 
 impl Drop for Reserved<'_> {
     fn drop(&mut self) {
-        self.space.under_way.fetch_sub(self.bytes, Ordering::AcqRel);
+        self.space.in_flight.fetch_sub(self.bytes, Ordering::AcqRel);
     }
 }
 

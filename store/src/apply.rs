@@ -4,7 +4,6 @@
 //! reads a clock, draws a random number or asks the disk for anything but values. What has to
 //! happen besides (events for watchers, deadlines of leases) comes back as [`Effects`].
 
-mod account;
 mod alarm;
 mod auth;
 mod checkpoint;
@@ -13,10 +12,11 @@ mod kv;
 mod lease;
 pub mod machine;
 mod member;
+mod metrics;
 pub mod permit;
 mod retry;
 mod state;
-mod tally;
+mod stats;
 mod txn;
 mod values;
 mod version;
@@ -26,7 +26,7 @@ pub use alarm::Alarms;
 pub use checkpoint::{AlarmMeta, AuthMeta, Identity, LeaseMeta, META_KEY, Meta, MetaError};
 pub use member::leave_joint;
 pub use state::{Shared, State};
-pub use tally::{Kind as CommandKind, Tally};
+pub use stats::{ApplyStats, Kind as CommandKind};
 pub use txn::{execute_readonly, is_readonly, is_serializable};
 
 use proto::etcdserverpb as pb;
@@ -35,6 +35,9 @@ use proto::mvccpb;
 use crate::auth::Caller;
 use crate::command::Command;
 use crate::{mvcc, v2};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_apply::*;
 
 /// What a command answers; the header holds at most the revision.
 #[derive(Clone, Debug, PartialEq)]
@@ -127,7 +130,7 @@ pub type Effects = Vec<Effect>;
 
 /// Where a command stands in the log.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'a> {
+pub struct EntryContext<'a> {
     /// Its index.
     pub index: u64,
     /// Its term.
@@ -143,7 +146,7 @@ pub struct Place<'a> {
 /// Carries out one command.
 pub fn apply(
     state: &mut State,
-    place: Place<'_>,
+    place: EntryContext<'_>,
     command: Command,
     effects: &mut Effects,
 ) -> Outcome {
@@ -180,7 +183,7 @@ pub fn apply(
             Ok(Reply::Done)
         }
         Command::V2(request) => {
-            let event = state.v2.carry_out(&request)?;
+            let event = state.v2.execute(&request)?;
             Ok(event.map_or(Reply::Done, |event| Reply::V2(Box::new(event))))
         }
     }

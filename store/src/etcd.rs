@@ -10,10 +10,10 @@
 //!
 //! What runs as the member is handed in, so this module knows nothing of raft.
 
-mod broken;
 mod certificates;
+mod exit;
+mod panic_hook;
 mod ready;
-mod refuse;
 
 pub use ready::Ready;
 
@@ -31,10 +31,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
 /// How long threads of the runtime may take to end after the member did.
-const RUNTIME_STOPS_WITHIN: Duration = Duration::from_secs(1);
+const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// A busy thread looks after so many turns what has come meanwhile. Each may be a list that takes a millisecond; with
 /// tokio's 61 of them, whoever asks for one key would wait for as many.
-const TURNS_PER_LOOK: u32 = 8;
+const EVENT_INTERVAL: u32 = 8;
 
 /// What ends a member that ends on its own; the text is logged.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -70,31 +70,31 @@ where
     let config = match parsed.result {
         Ok(config) => config,
         Err(error) => {
-            return refuse::configuration(&error, &parsed.log, &parsed.notices, arguments);
+            return exit::configuration(&error, &parsed.log, &parsed.notices, arguments);
         }
     };
     if let Err(error) = logging::install(&config.log) {
         let error = config::Error::Invalid(error.to_string());
-        return refuse::configuration(&error, &LogConfig::default(), &parsed.notices, arguments);
+        return exit::configuration(&error, &LogConfig::default(), &parsed.notices, arguments);
     }
-    broken::install(config.data_dir.clone());
-    tell(&parsed.notices);
+    panic_hook::install(config.data_dir.clone());
+    log_notices(&parsed.notices);
     tracing::info!(args = ?Json(arguments), "Running: ");
     let runtime = match tokio::runtime::Builder::new_multi_thread()
-        .event_interval(TURNS_PER_LOOK)
+        .event_interval(EVENT_INTERVAL)
         .enable_all()
         .build()
     {
         Ok(runtime) => runtime,
-        Err(error) => return refuse::start(&error.to_string()),
+        Err(error) => return exit::start(&error.to_string()),
     };
     let outcome = runtime.block_on(supervise(config, member));
-    runtime.shutdown_timeout(RUNTIME_STOPS_WITHIN);
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     match outcome {
         Ok(None) => ExitCode::SUCCESS,
         Ok(Some(signal)) => end_by(signal),
-        Err(Ended::Start(error)) => refuse::start(&error.to_string()),
-        Err(Ended::Running(error)) => refuse::running(&error.to_string()),
+        Err(Ended::Start(error)) => exit::start(&error.to_string()),
+        Err(Ended::Running(error)) => exit::running(&error.to_string()),
     }
 }
 
@@ -107,7 +107,7 @@ enum Ended {
 }
 
 /// Logs what was found out before there was a log.
-fn tell(notices: &[Notice]) {
+fn log_notices(notices: &[Notice]) {
     for notice in notices {
         let fields: serde_json::Map<String, serde_json::Value> = notice
             .fields
@@ -254,6 +254,6 @@ fn end_by(signal: i32) -> ExitCode {
     }
     match signal_hook::low_level::emulate_default_handler(signal) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => refuse::start(&error.to_string()),
+        Err(error) => exit::start(&error.to_string()),
     }
 }

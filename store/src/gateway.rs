@@ -82,7 +82,7 @@ impl Gateway {
         if request.method() != Method::POST {
             return error::answer(&Status::new(Code::Unimplemented, "Method Not Allowed"));
         }
-        let outcome = call::carry_out(self.grpc.clone(), call, request, self.bytes_max).await;
+        let outcome = call::execute(self.grpc.clone(), call, request, self.bytes_max).await;
         outcome.unwrap_or_else(|status| error::answer(&status))
     }
 }

@@ -16,12 +16,12 @@
 //! of etcd 3.7. The module asks the member through [`Probe`] and knows nothing else of it.
 
 mod access;
-mod answer;
 mod health;
 mod peer;
 mod percent;
 mod probe;
 mod ready;
+mod response;
 pub mod v2;
 
 pub use access::Access;
@@ -30,12 +30,12 @@ pub use probe::{Alarm, Probe};
 
 use crate::metrics::{self, Metrics};
 use crate::version;
-use answer::{not_allowed, page_not_found, plain, typed};
 use axum::Router;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use axum::routing::any;
+use response::{not_allowed, page_not_found, plain, typed};
 use std::sync::Arc;
 
 /// What the handlers share.

@@ -11,25 +11,25 @@ pub mod discovery;
 pub mod etcd;
 pub mod gateway;
 pub mod http;
+pub mod inline_executor;
 pub mod logging;
 pub mod metrics;
-mod seldom;
+mod poll_gate;
 pub mod serve;
 pub mod spans;
 pub mod threads;
-pub mod together;
 pub mod v2;
 pub mod version;
 
 pub mod alarm;
-pub mod answers;
+pub mod combining_queue;
 pub mod command;
-pub mod desk;
 pub mod peer;
 pub mod propose;
 pub mod quota;
 pub mod raft;
 pub mod read;
+pub mod responder;
 pub mod rpc;
 
 pub mod member;
@@ -41,13 +41,17 @@ pub mod apply;
 pub mod archive;
 pub mod auth;
 pub mod backend;
-pub mod catchup;
 pub mod cluster;
 pub mod corrupt;
 pub mod lease;
 pub mod mvcc;
-mod pace;
+pub mod snapshot_transfer;
+mod throttle;
 pub mod watch;
 
 pub mod bolt;
 pub mod snapshot;
+
+mod deprecated;
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_root::*;

@@ -80,7 +80,7 @@ pub enum Error {
     },
     /// The checkpoint cannot be chosen among several.
     #[error(transparent)]
-    Catchup(#[from] crate::catchup::Error),
+    Catchup(#[from] crate::snapshot_transfer::Error),
     /// The checkpoint's other state cannot be read.
     #[error(transparent)]
     Meta(#[from] crate::apply::MetaError),

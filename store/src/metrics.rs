@@ -31,7 +31,7 @@ pub use latency::Latency;
 pub use lease::Lease;
 pub use mvcc::Mvcc;
 pub use network::Network;
-pub use peer::{Peer, PeerFigures, SnapshotFigures};
+pub use peer::{Peer, PeerMetrics, SnapshotMetrics};
 pub use proxy::Proxy;
 pub use requests::Requests;
 pub use server::Server;
@@ -39,6 +39,9 @@ pub use watch::Watch;
 
 use prometheus::{Registry, TextEncoder};
 use register::Register;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_metrics::*;
 
 /// The content type of [`Metrics::render`], as Go's exporter writes it.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";

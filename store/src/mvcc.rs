@@ -32,11 +32,11 @@ mod entry;
 mod error;
 mod events;
 mod hash;
-mod intake;
 mod load;
 mod long;
 mod manifest;
 mod packed;
+mod piece_import;
 mod pieces;
 mod range;
 mod recent;
@@ -53,9 +53,9 @@ pub use self::checkpoint::{CheckpointDone, CheckpointJob};
 pub use self::error::Error;
 pub use self::events::History;
 pub use self::hash::{Begun, HashJob, HashKv, HashPlan, Planned};
-pub use self::intake::{Intake, IntakeError};
 pub use self::long::LongRange;
-pub use self::pieces::{Piece, Pieces, Roll};
+pub use self::piece_import::{PieceImportError, PieceImporter};
+pub use self::pieces::{LiveRevisions, Piece, Pieces};
 pub use self::range::{RangeQuery, RangeResult, Slice};
 pub use self::recent::{LogRef, ValueCursor, ValueSource};
 pub use self::revision::Revision;
@@ -63,6 +63,9 @@ pub use self::state::{KeyMeta, Options, Store};
 pub use self::transfer::{ExportJob, Import};
 pub use self::txn::{Committed, Deleted, PutOptions, WriteTxn};
 pub use self::values::Unread;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_mvcc::*;
 
 #[cfg(test)]
 mod tests;

@@ -22,7 +22,6 @@
 //!
 //! The wire contract is `proto/proto/pintle/peer.proto`.
 
-mod ask;
 mod dial;
 mod greeting;
 mod kind;
@@ -31,16 +30,17 @@ mod link;
 mod local;
 mod peers;
 mod queue;
+mod remote_cluster;
 mod renew;
 mod service;
 mod snapshot;
 mod status;
 
-pub use ask::{AskError, members};
 pub use dial::{Caller, Client, DialError, Dialer};
 pub use greeting::{Refusal, brings_entries};
 pub use local::{Frames, Local};
 pub use peers::{Peers, Settings};
+pub use remote_cluster::{AskError, members};
 
 #[cfg(test)]
 mod tests;

@@ -12,13 +12,13 @@ pub mod driver;
 mod engine;
 mod entry;
 mod error;
+mod fast_path;
 mod handle;
 mod link;
 mod log;
 mod logger;
 mod outbox;
 mod persist;
-mod spot;
 mod thread;
 
 pub use change::Change;

@@ -6,10 +6,10 @@ mod check;
 mod cluster;
 mod credentials;
 mod downgrade;
-mod driven;
 mod election;
 mod header;
 mod health;
+mod inline_stream;
 mod kv;
 mod leaderless;
 mod lease;
@@ -18,18 +18,18 @@ mod lock;
 mod long;
 mod maintenance;
 mod membership;
+mod memory_budget;
 mod metadata;
 mod others;
 mod range;
-mod room;
 mod session;
 pub(crate) mod status;
 mod timeouts;
 mod watch;
 
 pub use credentials::CommonName;
+pub use memory_budget::{MemoryBudget, MemoryPermit};
 pub use others::Others;
-pub use room::{Held, Room};
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -46,7 +46,7 @@ use crate::apply::{Identity, Reply, Shared};
 use crate::auth::{Passwords, Tokens};
 use crate::cluster::Members;
 use crate::command::Command;
-use crate::lease::Keeper;
+use crate::lease::Lessor;
 use crate::metrics::Metrics;
 use crate::propose::Proposer;
 use crate::raft::ProposeError;
@@ -55,6 +55,9 @@ use crate::{quota, raft, read};
 
 use self::credentials::Credentials;
 use self::metadata::Learners;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_rpc::*;
 
 /// A read index that takes longer is counted as slow; etcd asks again after as long.
 const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
@@ -105,7 +108,7 @@ pub struct Member {
     /// The way of events.
     pub hub: Arc<Hub>,
     /// Leases' deadlines.
-    pub leases: Arc<Keeper>,
+    pub leases: Arc<Lessor>,
     /// How it finds out who a request comes from.
     pub tokens: Arc<Tokens>,
     /// How it checks passwords.
@@ -113,7 +116,7 @@ pub struct Member {
     /// How many passwords may be checked at once.
     pub hashing: Arc<Semaphore>,
     /// Room for long answers.
-    pub room: Room,
+    pub room: MemoryBudget,
     /// What the quota leaves.
     pub space: Arc<Space>,
     /// Whether history is being removed.
@@ -140,7 +143,7 @@ impl Member {
                 let check = metadata::Check::new(self.clone(), $learners);
                 routes = std::mem::take(&mut routes).add_service(
                     tonic::service::interceptor::InterceptedService::new(
-                        long::Answers(server),
+                        long::LongResponses(server),
                         check,
                     ),
                 );

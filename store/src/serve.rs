@@ -15,18 +15,18 @@
 //! `FILES_RESERVED`, so that the log can always be opened; what one connection may make the
 //! server hold is bounded by `CONNECTION_WINDOW_BYTES`; a stop ends within its given time.
 
-mod arriving;
 mod authority;
+mod coalesce;
 mod connection;
-mod few;
-mod gather;
+mod executor;
 mod godebug;
 mod handshake;
 mod lanes;
 mod listen;
 mod measured;
 mod messages;
-mod refuse;
+mod receive_budget;
+mod reject;
 mod slow;
 mod sniff;
 mod socket;
@@ -60,9 +60,9 @@ const PEER_FRAME_BYTES: u32 = 1024 * 1024;
 const PEER_STREAMS_MAX: u32 = 1024;
 /// How long requests under way may take after a stop was asked for. Streams that would last for as
 /// long as their client likes end at once.
-const STOP_WITHIN: Duration = Duration::from_secs(4);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long an accept that failed (no files left) waits for better times.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How often a listener warns that the limit on open files is reached.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -100,7 +100,7 @@ impl Options {
             max_concurrent_streams: config.max_concurrent_streams,
             keepalive_interval: config.keepalive.interval,
             keepalive_timeout: config.keepalive.timeout,
-            stop_within: STOP_WITHIN,
+            stop_within: SHUTDOWN_TIMEOUT,
             windows: (STREAM_WINDOW_BYTES, CONNECTION_WINDOW_BYTES),
             frame_bytes: None,
             checks_address: false,
@@ -117,7 +117,7 @@ impl Options {
             max_concurrent_streams: streams_max,
             keepalive_interval: keepalive.interval,
             keepalive_timeout: keepalive.timeout,
-            stop_within: STOP_WITHIN,
+            stop_within: SHUTDOWN_TIMEOUT,
             windows: (STREAM_WINDOW_BYTES, CONNECTION_WINDOW_BYTES),
             frame_bytes: None,
             checks_address: false,
@@ -136,7 +136,7 @@ impl Options {
             max_concurrent_streams: PEER_STREAMS_MAX,
             keepalive_interval: Some(half),
             keepalive_timeout: half,
-            stop_within: STOP_WITHIN,
+            stop_within: SHUTDOWN_TIMEOUT,
             windows: (PEER_WINDOW_BYTES, PEER_WINDOW_BYTES),
             frame_bytes: Some(PEER_FRAME_BYTES),
             checks_address: !config.peer_security.tls.skip_client_san,
@@ -241,7 +241,7 @@ async fn accept(
             }
             Err(error) => {
                 tracing::warn!(%error, address = listener.address(), "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_INTERVAL).await;
             }
         }
     }

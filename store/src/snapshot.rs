@@ -36,13 +36,13 @@ mod error;
 mod export;
 mod hash;
 mod import;
+mod load;
 mod rebuild;
 mod record;
 mod restore;
 mod spool;
 mod state;
 mod status;
-mod taken;
 mod target;
 mod values;
 

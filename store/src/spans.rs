@@ -26,7 +26,7 @@ const SCOPE: &str = "pintle";
 /// The settings count by the million.
 const MILLION: f64 = 1_000_000.0;
 /// How long a stop waits for what is not sent yet.
-const STOP_WITHIN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// See the module.
 pub struct Spans {
@@ -97,7 +97,7 @@ impl Spans {
 
     /// Sends what is left.
     pub fn stop(&self) {
-        if let Err(error) = self.provider.shutdown_with_timeout(STOP_WITHIN) {
+        if let Err(error) = self.provider.shutdown_with_timeout(SHUTDOWN_TIMEOUT) {
             tracing::warn!(%error, "failed to flush spans at shutdown");
         }
     }

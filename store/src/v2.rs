@@ -17,8 +17,8 @@
 mod error;
 mod event;
 mod history;
-mod kept;
 pub mod path;
+mod persisted;
 mod request;
 mod stats;
 mod store;
@@ -27,7 +27,7 @@ mod watchers;
 
 pub use error::{Code, Error};
 pub use event::{Action, Event, Shown};
-pub use kept::Kept;
+pub use persisted::Kept;
 pub use request::{Method, Request};
 pub use stats::Stats;
 pub use store::Store;

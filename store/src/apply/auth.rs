@@ -1,6 +1,6 @@
 //! Changes of who may do what.
 
-use super::{Effect, Effects, Error, Place, Reply, State};
+use super::{Effect, Effects, EntryContext, Error, Reply, State};
 use crate::auth::{self, Notice, Tables};
 use crate::command::{Assign, Auth, AuthChange};
 
@@ -8,7 +8,7 @@ use crate::command::{Assign, Auth, AuthChange};
 /// for with a password.
 pub(super) fn change(
     state: &mut State,
-    place: Place<'_>,
+    place: EntryContext<'_>,
     request: &Auth,
     effects: &mut Effects,
 ) -> Result<Reply, Error> {
@@ -23,7 +23,7 @@ pub(super) fn change(
         }
         Some(change) => {
             tables.may_administer(place.caller)?;
-            if let Some(notice) = carry_out(tables, change)? {
+            if let Some(notice) = execute(tables, change)? {
                 effects.push(Effect::Auth(notice));
             }
         }
@@ -38,7 +38,7 @@ fn assign(tables: &Tables, index: u64, request: &Assign) -> Result<String, auth:
     Ok(auth::simple(&request.letters, index))
 }
 
-fn carry_out(tables: &mut Tables, change: &AuthChange) -> Result<Option<Notice>, auth::Error> {
+fn execute(tables: &mut Tables, change: &AuthChange) -> Result<Option<Notice>, auth::Error> {
     let mut notice = None;
     match change {
         AuthChange::Enable(_) => {

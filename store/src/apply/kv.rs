@@ -4,7 +4,7 @@ use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use proto::mvccpb::event::EventType;
 
-use super::{Effect, Effects, Error, Place, State, header};
+use super::{Effect, Effects, EntryContext, Error, State, header};
 use crate::lease::{self, Table};
 use crate::mvcc::{LogRef, PutOptions, WriteTxn};
 use crate::wal::Position;
@@ -12,7 +12,7 @@ use crate::wal::Position;
 /// Puts one key.
 pub(super) fn put(
     state: &mut State,
-    place: Place<'_>,
+    place: EntryContext<'_>,
     request: &pb::PutRequest,
     effects: &mut Effects,
 ) -> Result<pb::PutResponse, Error> {
@@ -66,7 +66,7 @@ pub(super) fn check_put(state: &State, request: &pb::PutRequest) -> Result<(), E
 /// Puts within a transaction.
 pub(super) fn put_in(
     txn: &mut WriteTxn<'_>,
-    place: Place<'_>,
+    place: EntryContext<'_>,
     request: &pb::PutRequest,
 ) -> Result<pb::PutResponse, Error> {
     let options = PutOptions {
@@ -115,7 +115,7 @@ pub(super) fn finish(txn: WriteTxn<'_>, leases: &mut Table, effects: &mut Effect
 }
 
 /// Where the WAL holds a value that is a slice of the entry at `place`.
-fn log_ref(place: Place<'_>, value: &Bytes) -> Option<LogRef> {
+fn log_ref(place: EntryContext<'_>, value: &Bytes) -> Option<LogRef> {
     let entry = place.position?;
     let start = (value.as_ptr() as usize).checked_sub(place.entry.as_ptr() as usize)?;
     if start + value.len() > place.entry.len() {

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use parking_lot::RwLockWriteGuard;
 use prost::Message;
 
-use super::{Effect, Effects, Error, META_KEY, Meta, Outcome, Place, Shared, State, Tally, apply};
+use super::{
+    ApplyStats, Effect, Effects, EntryContext, Error, META_KEY, Meta, Outcome, Shared, State, apply,
+};
 use crate::auth::Notice;
 use crate::cluster::Conf;
 use crate::command::Command;
@@ -16,6 +18,9 @@ use crate::mvcc::Begun;
 use crate::raft::{Committed, Kind};
 use crate::wal::SnapshotMark;
 use crate::{mvcc, propose, read};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_apply_machine::*;
 
 /// Bytes of the log after which a checkpoint is taken. What it costs is paid once for as many
 /// bytes, revisions that die meanwhile never reach it, and a restart replays about as much.
@@ -72,7 +77,7 @@ pub struct Applied {
     /// The revision of users and roles now.
     pub auth_revision: u64,
     /// What was done.
-    pub tally: Tally,
+    pub tally: ApplyStats,
 }
 
 /// One slice of the removal of compacted history.
@@ -113,13 +118,13 @@ impl Machine {
         let mut effects = Effects::new();
         let mut changed = Vec::new();
         let mut answers = Vec::with_capacity(batch.len());
-        let mut tally = Tally::default();
+        let mut tally = ApplyStats::default();
         let mut state = self.state.write();
         for entry in batch {
             self.entries_since_checkpoint += 1;
             self.bytes_since_checkpoint += entry.data.len() + LOG_OVERHEAD;
             let before = effects.len();
-            let outcome = carry_out(&mut state, &entry, &mut effects);
+            let outcome = execute(&mut state, &entry, &mut effects);
             if let Some(outcome) = &outcome {
                 tally.note(&entry.data, outcome, &effects[before..]);
             }
@@ -346,7 +351,7 @@ impl Machine {
 /// # Panics
 /// When a committed command cannot be read, or what it needs cannot be read from the disk: going on
 /// would make this member differ from others.
-pub fn carry_out(state: &mut State, entry: &Committed, effects: &mut Effects) -> Option<Outcome> {
+pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> Option<Outcome> {
     assert!(
         entry.index == state.applied.0 + 1,
         "entry {} does not follow the applied index {}",
@@ -364,7 +369,7 @@ pub fn carry_out(state: &mut State, entry: &Committed, effects: &mut Effects) ->
     }
     let (_, caller, command) = Command::decode_by(&entry.data)
         .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
-    let place = Place {
+    let place = EntryContext {
         index: entry.index,
         term: entry.term,
         entry: &entry.data,

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 /// The first pause.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// The longest: what kept it from working may end at any time, and nothing else tells.
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
 /// Failures in a row, and when the next attempt is due.
 #[derive(Debug, Default)]
@@ -18,8 +18,8 @@ impl Retry {
     /// An attempt failed.
     pub(super) fn failed(&mut self, now: Instant) {
         let pause = match self.pause {
-            None => PAUSE_MIN,
-            Some((pause, _)) => (pause * 2).min(PAUSE_MAX),
+            None => BACKOFF_MIN,
+            Some((pause, _)) => (pause * 2).min(BACKOFF_MAX),
         };
         self.pause = Some((pause, now + pause));
     }

@@ -52,7 +52,7 @@ impl Fixture {
     fn apply(&mut self, command: Command) -> Outcome {
         let entry = Bytes::new();
         self.index += 1;
-        let place = Place {
+        let place = EntryContext {
             index: self.index,
             term: TERM,
             entry: &entry,
@@ -863,7 +863,7 @@ fn apply_on_damage(request: pb::TxnRequest) {
         position: None,
         waiter: None,
     };
-    machine::carry_out(&mut fixture.state, &entry, &mut fixture.effects);
+    machine::execute(&mut fixture.state, &entry, &mut fixture.effects);
 }
 
 #[test]

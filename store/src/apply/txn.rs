@@ -12,7 +12,7 @@ use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::response_op::Response;
 use proto::mvccpb::KeyValue;
 
-use super::{Effects, Error, Place, State, header, kv};
+use super::{Effects, EntryContext, Error, State, header, kv};
 use crate::mvcc::{self, RangeQuery, Store, WriteTxn};
 
 /// Whether no branch writes. Nested transactions count as writing, as in etcd.
@@ -37,7 +37,7 @@ fn all_ops(txn: &pb::TxnRequest, test: impl Fn(&pb::RequestOp) -> bool) -> bool 
 /// Carries out a transaction that writes.
 pub(super) fn apply(
     state: &mut State,
-    place: Place<'_>,
+    place: EntryContext<'_>,
     request: &pb::TxnRequest,
     effects: &mut Effects,
 ) -> Result<pb::TxnResponse, Error> {
@@ -133,7 +133,7 @@ fn check(state: &State, plan: &Plan<'_>) -> Result<(), Error> {
 
 fn execute(
     txn: &mut WriteTxn<'_>,
-    place: Place<'_>,
+    place: EntryContext<'_>,
     plan: &Plan<'_>,
 ) -> Result<pb::TxnResponse, Error> {
     let mut responses = Vec::with_capacity(plan.steps.len());

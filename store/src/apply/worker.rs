@@ -1,4 +1,4 @@
-//! Who runs the state machine ([`crate::desk`]): changes the state batch by batch, tells the watchers,
+//! Who runs the state machine ([`crate::combining_queue`]): changes the state batch by batch, tells the watchers,
 //! then answers who waits. It also starts checkpoints, clears away compacted history between
 //! commands, and puts a received snapshot in the state's place.
 
@@ -8,19 +8,19 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::account::Account;
 use super::machine::{Compaction, Machine};
+use super::metrics::ApplyMetrics;
 use super::retry::Retry;
 use super::{Effect, Effects, State};
 use crate::alarm::Space;
-use crate::answers::Answers;
 use crate::archive::{self, Archive};
 use crate::clock;
 use crate::cluster::Members;
-use crate::desk::{Desk, HEAVY, Hand, Inbox, Work};
+use crate::combining_queue::{CombiningQueue, Consumer, HEAVY, Inbox, Work};
 use crate::metrics::Metrics;
-use crate::pace::Pace;
 use crate::raft::{Committed, Handle, Received};
+use crate::responder::Responder;
+use crate::throttle::Throttle;
 use crate::wal::SnapshotMark;
 use crate::{auth, lease, mvcc, read, watch};
 
@@ -88,15 +88,15 @@ pub struct Worker {
     /// Work.
     pub tasks: Inbox<Task>,
     /// Where it is left.
-    pub desk: Arc<Desk<Task>>,
+    pub desk: Arc<CombiningQueue<Task>>,
     /// To tell raft how far this got.
     pub raft: Handle,
     /// Where answers go.
-    pub answers: Answers,
+    pub answers: Responder,
     /// Who is told of changes.
     pub hub: Arc<watch::Hub>,
     /// Where leases get their deadlines.
-    pub leases: Arc<lease::Keeper>,
+    pub leases: Arc<lease::Lessor>,
     /// Who is told how many bytes the data has.
     pub space: Arc<Space>,
     /// The store's revision, for whoever need not see the state.
@@ -120,11 +120,11 @@ pub struct Worker {
 struct Run {
     worker: Worker,
     /// How fast history is removed, and when its next slice is due.
-    pace: Pace,
+    throttle: Throttle,
     next_slice: Instant,
     /// When a checkpoint that failed is tried again.
     checkpoint_retry: Retry,
-    account: Account,
+    metrics_recorder: ApplyMetrics,
     /// When the removal of history began, and how many revisions there were.
     compaction_since: Option<Instant>,
 }
@@ -137,8 +137,8 @@ impl Worker {
     pub fn start(self) -> std::io::Result<JoinHandle<()>> {
         let desk = self.desk.clone();
         let run = Run {
-            account: Account::new(self.metrics.clone(), self.warn_after),
-            pace: Pace::between_commands(self.raft.link().applied_index()),
+            metrics_recorder: ApplyMetrics::new(self.metrics.clone(), self.warn_after),
+            throttle: Throttle::between_commands(self.raft.link().applied_index()),
             worker: self,
             next_slice: Instant::now(),
             checkpoint_retry: Retry::default(),
@@ -150,7 +150,7 @@ impl Worker {
     }
 }
 
-impl Hand for Run {
+impl Consumer for Run {
     fn work(&mut self) -> bool {
         for _ in 0..TASKS_PER_TURN_MAX {
             let Some(task) = self.worker.tasks.next() else {
@@ -205,7 +205,8 @@ impl Run {
         self.archive(&batch);
         let started = Instant::now();
         let applied = self.worker.machine.apply(batch);
-        self.account.note(&applied.tally, started.elapsed());
+        self.metrics_recorder
+            .note(&applied.tally, started.elapsed());
         self.worker.space.set_live(applied.live_bytes);
         self.worker
             .revision
@@ -250,9 +251,9 @@ impl Run {
                     self.compaction_since.get_or_insert_with(Instant::now);
                     self.worker.compacting.send_replace(true);
                     // Whoever is at work here may have no time for it.
-                    self.worker.desk.rouse();
+                    self.worker.desk.unpark();
                 }
-                Effect::Membership(_) => self.tell_members(),
+                Effect::Membership(_) => self.publish_members(),
                 Effect::Auth(notice) => self.worker.tokens.notice(notice, Instant::now()),
             }
         }
@@ -261,7 +262,7 @@ impl Run {
         }
     }
 
-    fn tell_members(&self) {
+    fn publish_members(&self) {
         let members = self.worker.machine.state.read().members.clone();
         self.worker.members.send_replace(members);
     }
@@ -281,14 +282,15 @@ impl Run {
         self.start_hash();
         let outcome = self.worker.machine.compact();
         let worked = slice.elapsed();
-        self.account.slice(worked);
+        self.metrics_recorder.slice(worked);
         let applied = self.worker.raft.link().applied_index();
-        self.next_slice = slice + worked + self.pace.rest(worked, applied);
+        self.next_slice = slice + worked + self.throttle.delay(worked, applied);
         match outcome {
             Compaction::Idle => return,
             Compaction::More => {}
             Compaction::Done => {
-                self.account.compacted(self.compaction_since.take());
+                self.metrics_recorder
+                    .compacted(self.compaction_since.take());
                 self.worker.compacting.send_replace(false);
                 tracing::info!("finished scheduled compaction");
             }
@@ -310,7 +312,7 @@ impl Run {
                     |error| tracing::warn!(%error, "failed to compute compaction hash"),
                 );
                 // The worker is gone when the member stops.
-                desk.tell(Task::Hashed(hash.ok()));
+                desk.push_and_wake(Task::Hashed(hash.ok()));
             });
         if let Err(error) = spawned {
             tracing::warn!(%error, "failed to start compaction hash thread");
@@ -338,7 +340,7 @@ impl Run {
                 metrics.disk.backend_commit.observe(took);
                 metrics.disk.snap_save_total.observe(took);
                 // The worker is gone when the member stops; what is durable stays so.
-                desk.tell(Task::Checkpointed(result, mark));
+                desk.push_and_wake(Task::Checkpointed(result, mark));
             });
         if let Err(error) = spawned {
             tracing::error!(%error, "failed to start checkpoint");
@@ -397,7 +399,7 @@ impl Run {
         }
         worker.hub.jumped();
         worker.compacting.send_replace(true);
-        self.tell_members();
+        self.publish_members();
         self.applied(last);
         worker.raft.checkpointed(SnapshotMark {
             index: last.0,

@@ -18,7 +18,7 @@ const BATCHES_MAX: usize = 256;
 /// A file is closed when it has as many bytes, so that old ones can be taken away.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// How long what was written may wait to be made durable.
-const DURABLE_WITHIN: Duration = Duration::from_secs(1);
+const FSYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 enum Task {
     Append(Vec<Entry>),
@@ -144,8 +144,8 @@ impl Writer {
     fn run(mut self, tasks: &Receiver<Task>) {
         loop {
             let wait = match self.unsynced_since {
-                Some(since) => DURABLE_WITHIN.saturating_sub(since.elapsed()),
-                None => DURABLE_WITHIN,
+                Some(since) => FSYNC_INTERVAL.saturating_sub(since.elapsed()),
+                None => FSYNC_INTERVAL,
             };
             match tasks.recv_timeout(wait) {
                 Ok(Task::Append(entries)) => self.take(&entries),
@@ -160,7 +160,7 @@ impl Writer {
                     return;
                 }
             }
-            let is_due = |since: Instant| since.elapsed() >= DURABLE_WITHIN;
+            let is_due = |since: Instant| since.elapsed() >= FSYNC_INTERVAL;
             if self.unsynced_since.is_some_and(is_due) {
                 self.make_durable();
             }

@@ -58,7 +58,7 @@ impl Conf {
             next.auto_leave = true;
         }
         for change in changes {
-            next.carry_out(*change);
+            next.execute(*change);
         }
         if next.voters.is_empty() {
             return Err(ConfError::NoVoters);
@@ -85,7 +85,7 @@ impl Conf {
         Ok(next)
     }
 
-    fn carry_out(&mut self, change: Change) {
+    fn execute(&mut self, change: Change) {
         match change {
             Change::AddVoter(id) => {
                 self.forget(id);

@@ -18,8 +18,8 @@ use super::registry::{Registry, member_key, members_prefix, parse_size, size_key
 use crate::config::discovery::Service;
 
 /// The pause before the first try again is twice this; it doubles so many times.
-const PAUSE: Duration = Duration::from_secs(1);
-const PAUSES_DOUBLE: u32 = 8;
+const BACKOFF_BASE: Duration = Duration::from_secs(1);
+const BACKOFF_DOUBLINGS_MAX: u32 = 8;
 
 /// What the service says that cannot be helped by asking again.
 #[derive(Debug, thiserror::Error)]
@@ -78,7 +78,7 @@ struct Session<'a> {
 }
 
 /// What the service knows.
-struct Known {
+struct ClusterInfo {
     size: usize,
     registry: Registry,
     revision: i64,
@@ -123,7 +123,7 @@ impl Session<'_> {
     }
 
     /// How many members there are to be, and who has come.
-    async fn check(&mut self) -> Result<Known, Failed> {
+    async fn check(&mut self) -> Result<ClusterInfo, Failed> {
         loop {
             match self.look().await {
                 Ok(Ok(known)) => {
@@ -144,7 +144,7 @@ impl Session<'_> {
         }
     }
 
-    async fn look(&self) -> Result<Result<Known, Failed>, Again> {
+    async fn look(&self) -> Result<Result<ClusterInfo, Failed>, Again> {
         let (channel, token) = self.connect().await?;
         let size = range(size_key(&self.settings.token), Vec::new());
         let size = self.read(&channel, token.as_ref(), size).await?;
@@ -158,7 +158,7 @@ impl Session<'_> {
         let found = self
             .read(&channel, token.as_ref(), range(prefix, end))
             .await?;
-        let mut known = Known {
+        let mut known = ClusterInfo {
             size,
             registry: Registry::default(),
             revision: found.header.map_or(0, |header| header.revision),
@@ -191,7 +191,7 @@ impl Session<'_> {
     }
 
     /// Waits for members that are not there yet.
-    async fn follow(&self, known: &mut Known) -> Result<(), Again> {
+    async fn follow(&self, known: &mut ClusterInfo) -> Result<(), Again> {
         let (channel, token) = self.connect().await?;
         let (prefix, end) = self.members();
         let create = pb::WatchCreateRequest {
@@ -283,8 +283,8 @@ impl Session<'_> {
     }
 
     async fn back_off(&mut self, reason: &str) {
-        self.retries = (self.retries + 1).min(PAUSES_DOUBLE);
-        let backoff = PAUSE * 2_u32.pow(self.retries);
+        self.retries = (self.retries + 1).min(BACKOFF_DOUBLINGS_MAX);
+        let backoff = BACKOFF_BASE * 2_u32.pow(self.retries);
         tracing::warn!(reason, backoff = ?backoff, "retry connecting to discovery service");
         sleep(backoff).await;
     }

@@ -13,7 +13,7 @@ pub(super) fn for_peers(config: &mut Config) -> Result<(), tls::Error> {
     let dir = config.data_dir.join("fixtures").join("peer");
     let security = &mut config.peer_security;
     make("peer", security, &dir, &hosts, config.self_signed_years)?;
-    tell("starting with peer TLS", security);
+    log_tls("starting with peer TLS", security);
     Ok(())
 }
 
@@ -27,7 +27,7 @@ pub(super) fn for_clients(config: &mut Config) -> Result<(), tls::Error> {
     let dir = config.data_dir.join("fixtures").join("client");
     let security = &mut config.client_security;
     make("client", security, &dir, &hosts, config.self_signed_years)?;
-    tell("starting with client TLS", security);
+    log_tls("starting with client TLS", security);
     Ok(())
 }
 
@@ -61,7 +61,7 @@ fn make(
     Ok(())
 }
 
-fn tell(message: &str, Security { tls, .. }: &Security) {
+fn log_tls(message: &str, Security { tls, .. }: &Security) {
     if tls.is_empty() {
         return;
     }

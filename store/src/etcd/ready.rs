@@ -20,7 +20,7 @@ impl Ready {
     }
 
     /// To be called once there is a leader, the log is replayed and requests are answered.
-    pub fn tell(self) {
+    pub fn notify(self) {
         for (traffic, address, (is_plain, is_secure)) in self.listeners {
             if traffic == "metrics" {
                 tracing::info!(address, "serving metrics");

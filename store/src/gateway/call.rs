@@ -27,7 +27,7 @@ const METADATA: &str = "grpc-metadata-";
 ///
 /// # Errors
 /// The call failed before anything was answered.
-pub(super) async fn carry_out(
+pub(super) async fn execute(
     mut grpc: Router,
     call: &MethodDescriptor,
     request: Request<Body>,

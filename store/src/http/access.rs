@@ -1,6 +1,6 @@
 //! Who may call over plain HTTP: `--host-whitelist` against DNS rebinding, and `--cors`.
 
-use super::answer::plain;
+use super::response::plain;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::{

@@ -2,7 +2,7 @@
 //!
 //! `?serializable=true` asks for this member alone; `?exclude=NOSPACE` passes over an alarm.
 
-use super::answer::{TEXT, not_allowed, plain, query, typed};
+use super::response::{TEXT, not_allowed, plain, query, typed};
 use super::{Alarm, Probe, Shared};
 use axum::extract::State;
 use axum::http::{Method, StatusCode, Uri};

@@ -10,7 +10,7 @@
 //! Everything else, health and metrics included, is `404 page not found`, as it is in etcd. Members
 //! themselves speak gRPC with each other: `proto/proto/pintle/peer.proto`.
 
-use super::answer::{TEXT, not_allowed, page_not_found, plain, typed};
+use super::response::{TEXT, not_allowed, page_not_found, plain, typed};
 use super::{Probe, version_text};
 use axum::Router;
 use axum::extract::State;

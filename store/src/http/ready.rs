@@ -7,7 +7,7 @@
 //! [-]linearizable_read failed: etcdserver: no leader
 //! ```
 
-use super::answer::{not_allowed, plain, query, sure_text};
+use super::response::{not_allowed, plain, query, sure_text};
 use super::{Alarm, Probe, Shared};
 use axum::Router;
 use axum::extract::State;

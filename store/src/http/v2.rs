@@ -31,8 +31,8 @@ use axum::routing::any;
 use serde::Serialize;
 use tonic::Status;
 
-use super::answer::{page_not_found, plain, typed};
 use super::percent;
+use super::response::{page_not_found, plain, typed};
 use crate::apply::{self, Reply};
 use crate::clock;
 use crate::command::Command;
@@ -45,7 +45,7 @@ const JSON: &str = "application/json";
 const BODY_BYTES_MAX: usize = 10 * 1024 * 1024;
 
 /// What all requests share.
-struct Second {
+struct V2Api {
     member: Arc<Member>,
     /// When it began to serve.
     began: Instant,
@@ -54,13 +54,13 @@ struct Second {
 /// The paths below `/v2/`.
 pub fn router(member: Arc<Member>) -> Router {
     let began = Instant::now();
-    let second = Arc::new(Second { member, began });
+    let api = Arc::new(V2Api { member, began });
     Router::new()
         .route("/v2/{*path}", any(answer))
-        .with_state(second)
+        .with_state(api)
 }
 
-async fn answer(State(second): State<Arc<Second>>, request: Request) -> Response {
+async fn answer(State(api): State<Arc<V2Api>>, request: Request) -> Response {
     let Ok(path) = percent::decode_path(request.uri().path()) else {
         return plain(StatusCode::BAD_REQUEST, "400 Bad Request");
     };
@@ -71,20 +71,20 @@ async fn answer(State(second): State<Arc<Second>>, request: Request) -> Response
     }
     let is_key = |rest: &&str| rest.is_empty() || rest.starts_with('/');
     if let Some(key) = path.strip_prefix("/v2/keys").filter(is_key) {
-        return keys::answer(&second, key, request).await;
+        return keys::answer(&api, key, request).await;
     }
     if let Some(rest) = path.strip_prefix("/v2/auth/") {
-        return auth::answer(&second, rest, request).await;
+        return auth::answer(&api, rest, request).await;
     }
     if let Some(rest) = path.strip_prefix("/v2/members/") {
-        return members::answer(&second, rest, request).await;
+        return members::answer(&api, rest, request).await;
     }
     match path.as_str() {
-        "/v2/machines" => members::machines(&second, &request),
-        "/v2/members" => members::answer(&second, "", request).await,
-        "/v2/stats/store" => stats::of_keys(&second, &request),
-        "/v2/stats/self" => stats::of_member(&second, &request),
-        "/v2/stats/leader" => stats::of_leader(&second, &request),
+        "/v2/machines" => members::machines(&api, &request),
+        "/v2/members" => members::answer(&api, "", request).await,
+        "/v2/stats/store" => stats::of_keys(&api, &request),
+        "/v2/stats/self" => stats::of_member(&api, &request),
+        "/v2/stats/leader" => stats::of_leader(&api, &request),
         _ => page_not_found(),
     }
 }
@@ -148,10 +148,10 @@ impl Refusal {
 
     fn answer(&self) -> Response {
         #[derive(Serialize)]
-        struct Told<'a> {
+        struct ErrorJson<'a> {
             message: &'a str,
         }
-        let told = Told {
+        let told = ErrorJson {
             message: &self.text,
         };
         typed(self.status, JSON, json::text(&told))
@@ -175,7 +175,7 @@ impl From<Status> for Failure {
     }
 }
 
-impl Second {
+impl V2Api {
     /// Reads a key; with the agreement of the cluster if `quorum`.
     async fn get(&self, path: &str, recursive: bool, quorum: bool) -> Result<Event, Failure> {
         if quorum {

@@ -11,19 +11,19 @@ use super::Error;
 use crate::apply::worker::Snapshots;
 use crate::apply::{META_KEY, Meta, State};
 use crate::backend::{Backend, LazyBackend, await_closed};
-use crate::catchup::{Folder, Site};
 use crate::mvcc::{Options, Store, ValueSource};
 use crate::raft::Received;
+use crate::snapshot_transfer::{DiskStaging, Staging};
 
 /// How long whoever still reads a checkpoint that was replaced may take.
-const CLOSES_WITHIN: Duration = Duration::from_secs(60);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// See the module.
 pub struct Checkpoints {
     /// Where values are read that are only in the log.
     pub(super) values: Arc<dyn ValueSource>,
     /// Where received state lies.
-    pub(super) folder: Arc<Folder>,
+    pub(super) folder: Arc<DiskStaging>,
     /// The checkpoint of the present state.
     pub(super) current: Mutex<PathBuf>,
 }
@@ -81,7 +81,7 @@ impl Snapshots for Checkpoints {
             .name("remove".into())
             .spawn(move || {
                 // Otherwise the next start removes it.
-                if await_closed(&replaced, CLOSES_WITHIN).is_ok() {
+                if await_closed(&replaced, CLOSE_TIMEOUT).is_ok() {
                     folder.discard(&replaced);
                 }
             });

@@ -200,7 +200,7 @@ impl Copy<'_> {
         } = opened;
         let mut effects = Effects::new();
         for (entry, _) in boot.tail {
-            machine::carry_out(&mut state, &Committed::read(&entry), &mut effects);
+            machine::execute(&mut state, &Committed::read(&entry), &mut effects);
             effects.clear();
         }
         if !self.with_v3 {

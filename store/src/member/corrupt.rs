@@ -19,9 +19,9 @@ use crate::rpc::Member;
 
 /// How long a member that starts asks again those who are not connected yet, or not as far as it
 /// is: the start is not to wait longer for one that is down.
-const PATIENCE: Duration = Duration::from_secs(1);
+const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long it waits before it asks again.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Compares this member, which has caught up, with all others that answer.
 ///
@@ -45,7 +45,7 @@ pub(super) async fn initial(member: &Arc<Member>) -> Result<(), Error> {
     }
     let unreadable = |error: Status| Error::Unhashed(own, error.message().to_owned());
     let hash = member.hash_kv(0).await.map_err(unreadable)?;
-    let peers = ask(member, hash.hash_revision, PATIENCE).await;
+    let peers = ask(member, hash.hash_revision, INITIAL_CHECK_TIMEOUT).await;
     for peer in &peers {
         if let Some(answer) = peer.answer
             && answer.compact_revision != hash.compact_revision
@@ -275,8 +275,8 @@ fn others(member: &Member) -> Vec<u64> {
 
 /// Asks all others at once for their hash of `revision`; those who are not connected or not so far
 /// again and again for as long as the patience lasts.
-async fn ask(member: &Member, revision: i64, patience: Duration) -> Vec<Peer> {
-    let until = Instant::now() + patience;
+async fn ask(member: &Member, revision: i64, retry_for: Duration) -> Vec<Peer> {
+    let until = Instant::now() + retry_for;
     let asking = others(member).into_iter().map(|id| async move {
         loop {
             let failed = match ask_one(member, id, revision).await {
@@ -287,8 +287,8 @@ async fn ask(member: &Member, revision: i64, patience: Duration) -> Vec<Peer> {
                 Err(status) => status,
             };
             let is_early = failed.code() == tonic::Code::Unavailable || is_slow(&failed);
-            if is_early && Instant::now() + PAUSE < until {
-                tokio::time::sleep(PAUSE).await;
+            if is_early && Instant::now() + RETRY_INTERVAL < until {
+                tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
             }
             tracing::warn!(

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use crate::raft::Handle;
 
 /// Looks, one election time-out apart, that find no leader before it counts; etcd's number.
-const LOOKS: u32 = 3;
+const LEADERLESS_CHECKS: u32 = 3;
 
 /// Looks for as long as somebody wants to know.
 pub(super) async fn run(raft: Handle, election_timeout: Duration, told: watch::Sender<bool>) {
@@ -18,7 +18,7 @@ pub(super) async fn run(raft: Handle, election_timeout: Duration, told: watch::S
             0 => without + 1,
             _ => 0,
         };
-        let is_leaderless = without >= LOOKS;
+        let is_leaderless = without >= LEADERLESS_CHECKS;
         told.send_if_modified(|known| std::mem::replace(known, is_leaderless) != is_leaderless);
     }
 }

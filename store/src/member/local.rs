@@ -14,15 +14,15 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
-use crate::catchup::{self, Greeting, Inbox};
 use crate::peer::{self, Frames};
 use crate::raft;
 use crate::rpc::Member;
+use crate::snapshot_transfer::{self, Greeting, Inbox};
 
 /// How long the raft of a member that received a snapshot may take to say so.
-const SAYS_SO_WITHIN: Duration = Duration::from_secs(30);
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to look whether it did.
-const LOOK: Duration = Duration::from_millis(10);
+const INSTALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// See the module.
 pub(super) struct Local {
@@ -76,10 +76,10 @@ impl peer::Local for Local {
             cluster_id: self.member.identity.cluster_id,
             message,
         };
-        let sending = catchup::send(
+        let sending = snapshot_transfer::send(
             self.member.state.clone(),
             greeting,
-            catchup::Options::default(),
+            snapshot_transfer::Options::default(),
             frames.outgoing,
             frames.incoming,
         );
@@ -87,20 +87,20 @@ impl peer::Local for Local {
             let sent = sending.await.map_err(|error| error.to_string())?;
             // Told at once, raft would go on from where the transfer began, find the log cut there,
             // and begin another one. The receiver's own raft says where it is, a moment later.
-            let deadline = Instant::now() + SAYS_SO_WITHIN;
+            let deadline = Instant::now() + INSTALL_TIMEOUT;
             while Instant::now() < deadline {
                 let progress = self.member.raft.progress().await;
                 if progress.get(&to).is_none_or(|to| to.matched >= sent.index) {
                     break;
                 }
-                sleep(LOOK).await;
+                sleep(INSTALL_POLL_INTERVAL).await;
             }
             Ok(())
         })
     }
 
     fn receive_snapshot(&self, _from: u64, frames: Frames) -> Result<(), String> {
-        let receiving = catchup::receive(&self.inbox, frames.incoming, frames.outgoing);
+        let receiving = snapshot_transfer::receive(&self.inbox, frames.incoming, frames.outgoing);
         let received = Handle::current()
             .block_on(receiving)
             .map_err(|error| error.to_string())?;

@@ -11,11 +11,11 @@ use super::bootstrap::{self, Ask};
 use super::checkpoints::{Checkpoints, read_meta};
 use crate::apply::{Identity, Meta, State};
 use crate::backend::{Backend, LazyBackend};
-use crate::catchup::{self, Folder};
 use crate::config::Config;
 use crate::datadir;
 use crate::disk::Disk;
 use crate::raft::Boot;
+use crate::snapshot_transfer::{self, DiskStaging};
 use crate::wal::{self, Wal};
 
 /// What a data directory holds.
@@ -100,7 +100,7 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
     }
     let checkpoints = Checkpoints {
         values: Arc::new(wal.reader()),
-        folder: Arc::new(Folder::new(&directory)),
+        folder: Arc::new(DiskStaging::new(&directory)),
         current: Mutex::new(sled.clone()),
     };
     let store = checkpoints.store(&sled, backend)?;
@@ -132,8 +132,8 @@ fn checkpoint(member: &Path, mark: Option<&wal::SnapshotMark>) -> Result<PathBuf
         let backend = LazyBackend::open(path).ok()?;
         Some(read_meta(&backend).ok()??.applied_index)
     };
-    let current = catchup::current(member, mark.map_or(0, |mark| mark.index), applied)?;
-    catchup::remove_others(member, &current)?;
+    let current = snapshot_transfer::current(member, mark.map_or(0, |mark| mark.index), applied)?;
+    snapshot_transfer::remove_others(member, &current)?;
     Ok(current)
 }
 

@@ -18,22 +18,22 @@ use tokio::task::JoinSet;
 
 use super::{Error, Opened, compactor, corrupt, expiry, leaderless, versions};
 use crate::alarm::Space;
-use crate::answers::Answers;
 use crate::apply::Shared;
 use crate::apply::machine::Machine;
 use crate::apply::worker::{Task, Worker};
 use crate::archive::Archive;
 use crate::auth::{Passwords, Scheme, Tokens};
 use crate::cluster::Members;
+use crate::combining_queue::CombiningQueue;
 use crate::command::Command;
 use crate::config::Config;
-use crate::desk::Desk;
-use crate::lease::Keeper;
+use crate::lease::Lessor;
 use crate::metrics::Metrics;
 use crate::propose::Proposer;
 use crate::raft::{self, Outbox, Progress, ProposeError, ReadError, Settings};
 use crate::read;
-use crate::rpc::{Limits, Member, Others, Room};
+use crate::responder::Responder;
+use crate::rpc::{Limits, Member, MemoryBudget, Others};
 use crate::threads::Threads;
 use crate::watch::Hub;
 
@@ -53,7 +53,7 @@ pub struct Running {
     /// What its services are made of.
     pub member: Arc<Member>,
     raft: raft::Handle,
-    desk: Arc<Desk<Task>>,
+    desk: Arc<CombiningQueue<Task>>,
     driver: JoinHandle<()>,
     persister: JoinHandle<Result<(), crate::wal::Error>>,
     worker: JoinHandle<()>,
@@ -91,7 +91,7 @@ pub fn start(
     let space = Arc::new(Space::new(limits.quota_bytes, state.store.live_bytes()));
     let revision = Arc::new(AtomicI64::new(state.store.revision()));
     let state: Shared = Arc::new(RwLock::new(state));
-    let (desk, tasks) = Desk::new();
+    let (desk, tasks) = CombiningQueue::new();
     let (members_sender, members) = watch::channel(state.read().members.clone());
     let settings = Settings {
         id: identity.member_id,
@@ -103,7 +103,7 @@ pub fn start(
     };
     let (failed_sender, failed) = tokio::sync::oneshot::channel();
     let writers = Threads::for_writers();
-    let answers = Answers::start(&tokio::runtime::Handle::current(), writers.clone());
+    let answers = Responder::start(&tokio::runtime::Handle::current(), writers.clone());
     let start = raft::Start {
         settings,
         tick: config.heartbeat_interval,
@@ -121,7 +121,7 @@ pub fn start(
     drop(boot);
     let raft = started.handle;
     let hub = Arc::new(Hub::new(state.clone(), metrics.clone()));
-    let leases = Arc::new(Keeper::new(metrics.clone()));
+    let leases = Arc::new(Lessor::new(metrics.clone()));
     leases.replaced(&state.read().leases);
     let is_enabled = state.read().auth.is_enabled();
     let tokens = Arc::new(Tokens::new(scheme, config.auth_token_ttl, is_enabled));
@@ -164,7 +164,7 @@ pub fn start(
         metrics.clone(),
     );
     let member = Arc::new(Member {
-        room: Room::of_machine(limits.request_timeout),
+        room: MemoryBudget::of_machine(limits.request_timeout),
         identity,
         limits,
         state,
@@ -315,7 +315,7 @@ impl Running {
         // A thread that panicked has said so itself.
         let _ = self.driver.join();
         let persisted = self.persister.join();
-        self.desk.tell(Task::Stop);
+        self.desk.push_and_wake(Task::Stop);
         let _ = self.worker.join();
         match persisted {
             Ok(result) => Ok(result?),

@@ -10,7 +10,6 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use super::local::Local;
 use super::{Error, Running, bootstrap, corrupt, open, start};
-use crate::catchup::Inbox;
 use crate::cluster::Members;
 use crate::config::Config;
 use crate::disk::Real;
@@ -21,6 +20,7 @@ use crate::metrics::Metrics;
 use crate::peer::{self, Dialer, Peers};
 use crate::rpc::Member;
 use crate::serve::{self, Bound, Options, Services};
+use crate::snapshot_transfer::Inbox;
 use crate::spans::Spans;
 
 /// How long a connection to another member may take to come about: what etcd gives it, which is
@@ -28,8 +28,8 @@ use crate::spans::Spans;
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often a member that starts looks whether it is connected, and how many times.
-const HURRY_INTERVAL: Duration = Duration::from_millis(50);
-const HURRY_LOOKS: usize = 100;
+const CONNECT_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const CONNECT_POLLS_MAX: usize = 100;
 
 /// How long a member that finds itself removed goes on, as etcd's does: the others may still need its
 /// vote to learn of it.
@@ -188,8 +188,8 @@ async fn hurry(peers: Arc<Peers>, member: Arc<Member>, config: Arc<Config>) {
         return;
     }
     let own = member.identity.member_id;
-    for _ in 0..HURRY_LOOKS {
-        tokio::time::sleep(HURRY_INTERVAL).await;
+    for _ in 0..CONNECT_POLLS_MAX {
+        tokio::time::sleep(CONNECT_POLL_INTERVAL).await;
         let (connected, voters) = {
             let members = member.members.borrow();
             let connected = members
@@ -259,7 +259,7 @@ async fn serve_clients(
         spans,
         apart: running.writers.clone(),
     };
-    ready.tell();
+    ready.notify();
     let (stop, stopped) = watch::channel(false);
     let mut served = pin!(serve::run(bound, services, Options::new(config), stopped));
     let end = async {

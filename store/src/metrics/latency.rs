@@ -49,7 +49,7 @@ impl Serialize for Latency {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]
         #[serde(rename_all = "camelCase")]
-        struct Told {
+        struct LatencyJson {
             current: f64,
             average: f64,
             standard_deviation: f64,
@@ -57,7 +57,7 @@ impl Serialize for Latency {
             maximum: f64,
         }
         let (average, standard_deviation) = self.spread();
-        Told {
+        LatencyJson {
             current: self.current,
             average,
             standard_deviation,

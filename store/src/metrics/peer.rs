@@ -33,7 +33,7 @@ pub struct Peer {
 
 /// What is counted of one other member all the time.
 #[derive(Clone)]
-pub struct PeerFigures {
+pub struct PeerMetrics {
     /// 1 while it is reached.
     pub active: IntGauge,
     /// Times it was reached no more.
@@ -49,7 +49,7 @@ pub struct PeerFigures {
 }
 
 /// What is counted of the transfers of snapshots in one direction with one member.
-pub struct SnapshotFigures {
+pub struct SnapshotMetrics {
     /// Transfers that went well.
     pub success: IntCounter,
     /// Transfers under way.
@@ -149,11 +149,11 @@ impl Peer {
     }
 
     /// The figures of another member, `remote`, as seen by this one.
-    pub fn figures(&self, local: u64, remote: u64) -> PeerFigures {
+    pub fn for_peer(&self, local: u64, remote: u64) -> PeerMetrics {
         let (local, remote) = (format!("{local:x}"), format!("{remote:x}"));
         let pair = [local.as_str(), remote.as_str()];
         let to = [remote.as_str()];
-        PeerFigures {
+        PeerMetrics {
             active: self.active.with_label_values(&pair),
             disconnected: self.disconnected.with_label_values(&pair),
             sent_bytes: self.sent_bytes.with_label_values(&to),
@@ -176,10 +176,10 @@ impl Peer {
     }
 
     /// Snapshots to a member.
-    pub fn snapshots_to(&self, to: u64) -> SnapshotFigures {
+    pub fn snapshots_to(&self, to: u64) -> SnapshotMetrics {
         let to = format!("{to:x}");
         let to = [to.as_str()];
-        SnapshotFigures {
+        SnapshotMetrics {
             success: self.snapshot_sent.with_label_values(&to),
             inflight: self.snapshot_sending.with_label_values(&to),
             failures: self.snapshot_send_failures.with_label_values(&to),
@@ -188,10 +188,10 @@ impl Peer {
     }
 
     /// Snapshots from a member.
-    pub fn snapshots_from(&self, from: u64) -> SnapshotFigures {
+    pub fn snapshots_from(&self, from: u64) -> SnapshotMetrics {
         let from = format!("{from:x}");
         let from = [from.as_str()];
-        SnapshotFigures {
+        SnapshotMetrics {
             success: self.snapshot_received.with_label_values(&from),
             inflight: self.snapshot_receiving.with_label_values(&from),
             failures: self.snapshot_receive_failures.with_label_values(&from),

@@ -71,7 +71,7 @@ enum Step {
 
 /// What the store notes of the job under way.
 #[derive(Debug, Default)]
-pub(super) struct Underway {
+pub(super) struct PendingCheckpoint {
     /// Empty on both sides before the first job, and after a finished one.
     token: Token,
     /// Records that died meanwhile, with their bytes.
@@ -80,7 +80,7 @@ pub(super) struct Underway {
     leaked: BTreeSet<u32>,
 }
 
-impl Underway {
+impl PendingCheckpoint {
     pub(super) fn is_running(&self) -> bool {
         Arc::strong_count(&self.token) > 1
     }

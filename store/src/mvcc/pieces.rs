@@ -56,7 +56,7 @@ impl Piece {
 /// present: | count | (main - main before | sub, minus the one before if the main is the same) * count |
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Roll {
+pub struct LiveRevisions {
     /// Up to where.
     pub upto: Revision,
     /// The places of the records.
@@ -108,7 +108,7 @@ impl Pieces {
     }
 
     /// The next roll call; nothing when all records up to the place have been called.
-    pub fn next_roll(&mut self) -> Result<Option<Roll>, Error> {
+    pub fn next_roll(&mut self) -> Result<Option<LiveRevisions>, Error> {
         if self.called >= self.after {
             return Ok(None);
         }
@@ -137,7 +137,7 @@ impl Pieces {
         }
         let last = present.last().copied();
         self.called = last.filter(|_| more).unwrap_or(self.after);
-        Ok(Some(Roll {
+        Ok(Some(LiveRevisions {
             upto: self.called,
             present: encode(&present),
         }))

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use proto::mvccpb::KeyValue;
 
-use super::checkpoint::Underway;
+use super::checkpoint::PendingCheckpoint;
 use super::chunks::Chunks;
 use super::compact::Progress;
 use super::error::Error;
@@ -66,7 +66,7 @@ pub struct Store {
     pub(super) live_bytes: u64,
     /// Set while a compaction has keys left to visit.
     pub(super) compaction: Option<Progress>,
-    pub(super) underway: Underway,
+    pub(super) underway: PendingCheckpoint,
     /// Alive while an export is.
     pub(super) exporting: Weak<()>,
     /// What [`Recents::written_bytes`] said when the last checkpoint began.
@@ -101,7 +101,7 @@ impl Store {
             live_bytes,
             // What the last compaction left undone is found again.
             compaction: (compacted > 0).then(Progress::default),
-            underway: Underway::default(),
+            underway: PendingCheckpoint::default(),
             exporting: Weak::new(),
             saved_at: 0,
             removed: 0,

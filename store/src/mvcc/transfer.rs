@@ -32,10 +32,10 @@ use super::revision::Revision;
 use super::state::Store;
 use super::values::ValueReader;
 use crate::backend::{Backend, Batch};
-use crate::pace::Pacer;
+use crate::throttle::ThreadThrottle;
 
 /// Bytes that may be written before an export stops giving way: the log grows for as long as it lasts.
-const PATIENCE_BYTES: u64 = 128 << 20;
+const THROTTLED_BYTES_MAX: u64 = 128 << 20;
 
 /// A view of all records, for [`ExportJob::run`] on any thread.
 pub struct ExportJob {
@@ -111,10 +111,10 @@ impl ExportJob {
         self,
         mut visit: impl FnMut(Revision, bool, KeyValue) -> Result<(), E>,
     ) -> Result<(), E> {
-        let writes = || self.written_since().min(PATIENCE_BYTES);
-        let mut pacer = Pacer::new(writes());
+        let writes = || self.written_since().min(THROTTLED_BYTES_MAX);
+        let mut throttle = ThreadThrottle::new(writes());
         for chunk in &self.directory {
-            pacer.give_way(writes());
+            throttle.pause_if_due(writes());
             for (header, value) in live_records(chunk, &*self.backend)? {
                 let (rev, tombstone) = (header.rev, header.tombstone);
                 visit(rev, tombstone, pair(header, value))?;
@@ -122,7 +122,7 @@ impl ExportJob {
         }
         let mut values = ValueReader::new(self.values.as_deref());
         for record in self.sealed.records().filter(|record| !record.is_dead()) {
-            pacer.give_way(writes());
+            throttle.pause_if_due(writes());
             let value = values.read(&record)?;
             let pair = pair_of(&record, value);
             visit(record.rev, record.tombstone, pair)?;

@@ -23,7 +23,7 @@ use tonic::body::Body;
 
 use super::greeting::Greeting;
 use crate::config::Url;
-use crate::together::Together;
+use crate::inline_executor::InlineExecutor;
 
 /// What the other end may send on one stream before it was read: answers are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
@@ -35,7 +35,7 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 /// How long the other end may take.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Patience {
+pub(super) struct Timeouts {
     /// To take a connection.
     pub(super) dial: Duration,
     /// To answer a ping.
@@ -156,7 +156,7 @@ impl Dialer {
         }
     }
 
-    /// Connects to a member; `together` is for the tasks of the connection. Must run inside the
+    /// Connects to a member; `executor` is for the tasks of the connection. Must run inside the
     /// runtime.
     ///
     /// # Errors
@@ -164,13 +164,13 @@ impl Dialer {
     pub(super) async fn dial(
         &self,
         url: &Url,
-        patience: Patience,
+        timeouts: Timeouts,
         greeting: Option<Greeting>,
-        together: Together,
+        executor: InlineExecutor,
     ) -> Result<Connection, DialError> {
         let (network, address) = (network(url), url.address());
-        let connecting = self.connect(url, patience, greeting, together);
-        let dialling = tokio::time::timeout(patience.dial, connecting);
+        let connecting = self.connect(url, timeouts, greeting, executor);
+        let dialling = tokio::time::timeout(timeouts.dial, connecting);
         dialling.await.unwrap_or_else(|_| {
             let source = io::Error::new(io::ErrorKind::TimedOut, "i/o timeout");
             Err(DialError::Socket {
@@ -184,9 +184,9 @@ impl Dialer {
     async fn connect(
         &self,
         url: &Url,
-        patience: Patience,
+        timeouts: Timeouts,
         greeting: Option<Greeting>,
-        together: Together,
+        executor: InlineExecutor,
     ) -> Result<Connection, DialError> {
         let address = url.address();
         let opened = match url.is_unix() {
@@ -204,14 +204,14 @@ impl Dialer {
             }
         };
         if !url.is_tls() {
-            return speak(socket, url, patience, greeting, together).await;
+            return speak(socket, url, timeouts, greeting, executor).await;
         }
         let tls = self.tls.get_or_init(|| {
             tls::Client::new(&self.settings, Trust::Checked).map_err(|error| error.to_string())
         });
         let tls = tls.as_ref().map_err(|why| DialError::Setup(why.clone()))?;
         match tls.connect(url.host(), socket).await {
-            Ok(socket) => speak(socket, url, patience, greeting, together).await,
+            Ok(socket) => speak(socket, url, timeouts, greeting, executor).await,
             Err(source) => Err(DialError::Tls { address, source }),
         }
     }
@@ -228,15 +228,15 @@ fn network(url: &Url) -> &'static str {
 async fn speak(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     url: &Url,
-    patience: Patience,
+    timeouts: Timeouts,
     greeting: Option<Greeting>,
-    together: Together,
+    executor: InlineExecutor,
 ) -> Result<Connection, DialError> {
     let address = url.authority.clone();
     // A stopped process keeps its sockets open: only silence tells. The ping goes out after half
     // of the time and must be answered within the other half.
-    let half = patience.silence / 2;
-    let mut builder = http2::Builder::new(together.clone());
+    let half = timeouts.silence / 2;
+    let mut builder = http2::Builder::new(executor.clone());
     builder
         .timer(TokioTimer::new())
         .adaptive_window(false)
@@ -251,7 +251,7 @@ async fn speak(
         Ok(made) => made,
         Err(source) => return Err(DialError::Http { address, source }),
     };
-    let task = tokio::spawn(together.run(async move {
+    let task = tokio::spawn(executor.run(async move {
         if let Err(error) = connection.await {
             tracing::debug!(%error, "peer connection closed with an error");
         }

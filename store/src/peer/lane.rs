@@ -28,12 +28,12 @@ use super::link::Link;
 use super::peers::Shared;
 use crate::clock;
 use crate::config::Url;
-use crate::together::Together;
+use crate::inline_executor::InlineExecutor;
 
 /// The first pause after a failure; each further one is twice as long.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
+const BACKOFF_MIN: Duration = Duration::from_millis(10);
 /// The longest pause.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// How long an attempt may have gone on before word from the other side begins a new one: packets
 /// lost in a cut are repeated more slowly than a new attempt is made.
 const ATTEMPT_FRESH_FOR: Duration = Duration::from_millis(50);
@@ -79,7 +79,7 @@ impl Lane {
     pub(super) async fn run(self) {
         let mut urls = self.link.urls.subscribe();
         let mut heard = self.link.heard.subscribe();
-        let mut pause = PAUSE_MIN;
+        let mut pause = BACKOFF_MIN;
         let mut attempt = 0_usize;
         // Connections in a row that found nobody, since the member was last reached.
         let mut found_nobody = 0;
@@ -140,18 +140,18 @@ impl Lane {
             match lost {
                 // Neither is a failure of the other side.
                 Lost::Moved | Lost::Heard => {
-                    pause = PAUSE_MIN;
+                    pause = BACKOFF_MIN;
                     continue;
                 }
-                Lost::Refused(_) => pause = PAUSE_MAX,
-                _ if was_up && began.elapsed() > PAUSE_MAX => pause = PAUSE_MIN,
+                Lost::Refused(_) => pause = BACKOFF_MAX,
+                _ if was_up && began.elapsed() > BACKOFF_MAX => pause = BACKOFF_MIN,
                 _ => {}
             }
             attempt = attempt.wrapping_add(1);
             tokio::select! {
-                () = tokio::time::sleep(pause) => pause = (pause * 2).min(PAUSE_MAX),
-                _ = heard.changed() => pause = PAUSE_MIN,
-                _ = urls.changed() => pause = PAUSE_MIN,
+                () = tokio::time::sleep(pause) => pause = (pause * 2).min(BACKOFF_MAX),
+                _ = heard.changed() => pause = BACKOFF_MIN,
+                _ = urls.changed() => pause = BACKOFF_MIN,
             }
         }
     }
@@ -164,7 +164,7 @@ impl Lane {
         let dialling =
             settings
                 .dialer
-                .dial(url, settings.patience(), Some(greeting), self.together());
+                .dial(url, settings.timeouts(), Some(greeting), self.executor());
         let mut connection = dialling.await?;
         let batches = Batches {
             link: link.clone(),
@@ -196,9 +196,9 @@ impl Lane {
     }
 
     /// One task for the connection; batches are larger while the member has much to do.
-    fn together(&self) -> Together {
+    fn executor(&self) -> InlineExecutor {
         let shared = Arc::downgrade(&self.shared);
-        Together::new(move || {
+        InlineExecutor::new(move || {
             let shared = shared.upgrade();
             shared.is_some_and(|shared| shared.is_busy())
         })
@@ -243,8 +243,11 @@ impl Lane {
 
     /// Notes a round trip, and what the other clock shows.
     fn answered(&self, receipt: &Receipt, took: Duration, last_drift: &mut Option<Instant>) {
-        self.link.figures.round_trip.observe(took.as_secs_f64());
-        self.link.figures.latency.lock().observe(took);
+        self.link
+            .peer_metrics
+            .round_trip
+            .observe(took.as_secs_f64());
+        self.link.peer_metrics.latency.lock().observe(took);
         let theirs = Duration::from_nanos(receipt.unix_nanoseconds.try_into().unwrap_or(0));
         let drift = clock::unix().saturating_sub(took).abs_diff(theirs);
         let is_new = last_drift.is_none_or(|at| at.elapsed() > DRIFT_LOG_EVERY);
@@ -364,7 +367,7 @@ impl Stream for Batches {
         let queue = self.link.queue(self.kind);
         queue.poll_take(self.stream, context).map(|batch| {
             let batch = batch?;
-            self.link.figures.sent_bytes.inc_by(batch.bytes as u64);
+            self.link.peer_metrics.sent_bytes.inc_by(batch.bytes as u64);
             Some(MessageBatch {
                 messages: batch.messages,
                 probe: batch.probe,

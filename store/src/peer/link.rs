@@ -12,7 +12,7 @@ use super::kind::Kind;
 use super::queue::Queue;
 use super::status::Status;
 use crate::config::Url;
-use crate::metrics::{Metrics, PeerFigures};
+use crate::metrics::{Metrics, PeerMetrics};
 
 /// Bytes of small messages that may wait for one member.
 const CONTROL_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -30,7 +30,7 @@ pub(super) struct Link {
     /// Told when the member has been heard of: then it is worth trying again at once.
     pub(super) heard: watch::Sender<()>,
     pub(super) status: Status,
-    pub(super) figures: PeerFigures,
+    pub(super) peer_metrics: PeerMetrics,
     /// The way for single calls, while the member is reached.
     client: Mutex<Option<Client>>,
     /// The snapshot that is being sent.
@@ -39,15 +39,19 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn new(own: u64, id: u64, urls: Arc<[Url]>, metrics: &Metrics) -> Self {
-        let figures = metrics.peer.figures(own, id);
+        let peer_metrics = metrics.peer.for_peer(own, id);
         Self {
             id,
             control: Queue::new(CONTROL_BYTES_MAX),
             append: Queue::new(APPEND_BYTES_MAX),
             urls: watch::Sender::new(urls),
             heard: watch::Sender::new(()),
-            status: Status::new(id, figures.active.clone(), figures.disconnected.clone()),
-            figures,
+            status: Status::new(
+                id,
+                peer_metrics.active.clone(),
+                peer_metrics.disconnected.clone(),
+            ),
+            peer_metrics,
             client: Mutex::new(None),
             transfer: Mutex::new(None),
         }

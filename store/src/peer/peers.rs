@@ -12,7 +12,7 @@ use tokio::task::AbortHandle;
 use tonic::Status;
 
 use super::Local;
-use super::dial::{Client, Dialer, MESSAGE_BYTES_MAX, Patience};
+use super::dial::{Client, Dialer, MESSAGE_BYTES_MAX, Timeouts};
 use super::kind::Kind;
 use super::lane::Lane;
 use super::link::Link;
@@ -46,8 +46,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub(super) fn patience(&self) -> Patience {
-        Patience {
+    pub(super) fn timeouts(&self) -> Timeouts {
+        Timeouts {
             dial: self.dial_timeout,
             silence: self.read_timeout,
         }
@@ -87,7 +87,7 @@ impl Shared {
 
     /// Messages to a member were dropped, or would be.
     pub(super) fn dropped(&self, link: &Link, count: usize) {
-        link.figures.sent_failures.inc_by(count as u64);
+        link.peer_metrics.sent_failures.inc_by(count as u64);
         if let Some(local) = self.local() {
             local.unreachable(link.id);
         }
@@ -195,8 +195,8 @@ impl Peers {
     /// known.
     pub fn exchanged(&self, id: u64) -> Option<(Latency, u64)> {
         let link = self.links.read().get(&id).map(|entry| entry.link.clone())?;
-        let latency = *link.figures.latency.lock();
-        Some((latency, link.figures.sent_failures.get()))
+        let latency = *link.peer_metrics.latency.lock();
+        Some((latency, link.peer_metrics.sent_failures.get()))
     }
 
     /// Since when a member is reached; nothing while it is not.

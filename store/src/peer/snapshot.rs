@@ -26,8 +26,8 @@ use super::kind::Kind;
 use super::link::Link;
 use super::peers::Shared;
 use super::{Frames, Local};
-use crate::metrics::{Metrics, SnapshotFigures};
-use crate::together::Together;
+use crate::inline_executor::InlineExecutor;
+use crate::metrics::{Metrics, SnapshotMetrics};
 
 /// Frames that may wait on each side; each is as large as a chunk of a checkpoint.
 const FRAMES_MAX: usize = 2;
@@ -49,9 +49,9 @@ enum SendError {
 struct Inflight(IntGauge);
 
 impl Inflight {
-    fn new(figures: &SnapshotFigures) -> Self {
-        figures.inflight.inc();
-        Self(figures.inflight.clone())
+    fn new(peer_metrics: &SnapshotMetrics) -> Self {
+        peer_metrics.inflight.inc();
+        Self(peer_metrics.inflight.clone())
     }
 }
 
@@ -71,8 +71,8 @@ pub(super) async fn send(
     let to = link.id;
     let own = format!("{:x}", shared.settings.member_id);
     let id = format!("{to:x}");
-    let figures = shared.metrics.peer.snapshots_to(to);
-    let inflight = Inflight::new(&figures);
+    let peer_metrics = shared.metrics.peer.snapshots_to(to);
+    let inflight = Inflight::new(&peer_metrics);
     let began = Instant::now();
     tracing::info!(
         "local-member-id" = own,
@@ -84,8 +84,8 @@ pub(super) async fn send(
     drop(inflight);
     match &sent {
         Ok(()) => {
-            figures.success.inc();
-            figures.seconds.observe(took.as_secs_f64());
+            peer_metrics.success.inc();
+            peer_metrics.seconds.observe(took.as_secs_f64());
             tracing::info!(
                 "local-member-id" = own,
                 "remote-peer-id" = id,
@@ -94,8 +94,8 @@ pub(super) async fn send(
             );
         }
         Err(error) => {
-            figures.failures.inc();
-            link.figures.sent_failures.inc();
+            peer_metrics.failures.inc();
+            link.peer_metrics.sent_failures.inc();
             tracing::warn!(
                 "local-member-id" = own,
                 "remote-peer-id" = id,
@@ -121,9 +121,9 @@ async fn transfer(
         let greeting = Greeting::new(settings, shared.own_urls(), link.id, Kind::Append);
         let dialling = settings.dialer.dial(
             url,
-            settings.patience(),
+            settings.timeouts(),
             Some(greeting),
-            Together::default(),
+            InlineExecutor::default(),
         );
         connection = dialling.await;
         if connection.is_ok() {
@@ -133,7 +133,7 @@ async fn transfer(
     let mut connection = connection?;
     let (outgoing, leaving) = mpsc::channel(FRAMES_MAX);
     let (arriving, incoming) = mpsc::channel(FRAMES_MAX);
-    let sent_bytes = link.figures.sent_bytes.clone();
+    let sent_bytes = link.peer_metrics.sent_bytes.clone();
     let frames = ReceiverStream::new(leaving).map(move |frame: Bytes| {
         sent_bytes.inc_by(frame.len() as u64);
         SnapshotFrame { frame }
@@ -183,10 +183,10 @@ pub(super) fn receive(
     let (answers, answering) = mpsc::channel(FRAMES_MAX);
     let (outgoing, mut leaving) = mpsc::channel::<Bytes>(FRAMES_MAX);
     let (arriving, incoming) = mpsc::channel(FRAMES_MAX);
-    let figures = metrics.peer.snapshots_from(from);
+    let peer_metrics = metrics.peer.snapshots_from(from);
     let received_bytes = metrics.peer.received_bytes(from);
     let id = format!("{from:x}");
-    let inflight = Inflight::new(&figures);
+    let inflight = Inflight::new(&peer_metrics);
     let began = Instant::now();
     tracing::info!(
         "remote-snapshot-sender-id" = id,
@@ -226,8 +226,8 @@ pub(super) fn receive(
         drop(inflight);
         match received {
             Ok(()) => {
-                figures.success.inc();
-                figures.seconds.observe(took.as_secs_f64());
+                peer_metrics.success.inc();
+                peer_metrics.seconds.observe(took.as_secs_f64());
                 tracing::info!(
                     "remote-snapshot-sender-id" = id,
                     ?took,
@@ -235,7 +235,7 @@ pub(super) fn receive(
                 );
             }
             Err(error) => {
-                figures.failures.inc();
+                peer_metrics.failures.inc();
                 tracing::warn!(
                     "remote-snapshot-sender-id" = id,
                     ?took,

@@ -19,10 +19,10 @@ use tokio::task::JoinHandle;
 use tonic::{Code, Status};
 
 use super::*;
+use crate::inline_executor::InlineExecutor;
 use crate::metrics::Metrics;
 use crate::raft::Outbox as _;
 use crate::serve::{self, Options, Services};
-use crate::together::Together;
 
 const CLUSTER: u64 = 0xc1;
 
@@ -601,9 +601,9 @@ async fn garbage_on_the_port_harms_nobody() {
     }
     // A call without a greeting, and one whose batch is none.
     let url = crate::config::Url::parse(&a.url()).unwrap();
-    let patience = settings(CLUSTER, 7).patience();
+    let timeouts = settings(CLUSTER, 7).timeouts();
     let nobody = Dialer::default()
-        .dial(&url, patience, None, Together::default())
+        .dial(&url, timeouts, None, InlineExecutor::default())
         .await
         .unwrap();
     let status = nobody

@@ -20,13 +20,13 @@
 mod changes;
 mod disk;
 mod event;
+mod leader_failure;
 mod leading;
 mod proposals;
 mod quorum;
 mod reads;
 mod round;
 mod snapshots;
-mod vanished;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -36,20 +36,23 @@ use raft::eraftpb::{ConfChangeV2, Entry, EntryType, HardState, Message, MessageT
 use raft::{Config, RawNode, SnapshotStatus, StateRole};
 
 pub use event::{
-    Actions, Appends, Committed, Event, Kind, PersistJob, Progress, ReadReady, Received, Settings,
-    Standing,
+    Actions, Appends, Committed, Event, Kind, LeaderStatus, PersistJob, Progress, ReadReady,
+    Received, Settings,
 };
 
 use self::disk::Disk;
+use self::leader_failure::LeaderFailure;
 use self::proposals::Proposals;
 use self::quorum::Quorum;
 use self::reads::Reads;
-use self::vanished::Vanished;
 use super::convert::{self, from_raft};
 use super::log::{Boot, EntrySource, Log};
 use crate::cluster::Conf;
 use crate::wal::{self, Position};
 use crate::{command, propose};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_raft_driver::*;
 
 /// Bytes of entries in one message to a follower at most.
 const MESSAGE_BYTES_MAX: u64 = 512 * 1024;
@@ -97,10 +100,10 @@ pub struct Driver {
     /// For so many ticks more of the log is kept, for a member that is being brought up to date.
     held_ticks: usize,
     disk: Disk,
-    vanished: Vanished,
+    vanished: LeaderFailure,
     /// The term of the last entry handed out.
     handed_term: u64,
-    standing: Option<Standing>,
+    standing: Option<LeaderStatus>,
 }
 
 impl Driver {
@@ -155,7 +158,7 @@ impl Driver {
             election_timeout: None,
             held_ticks: 0,
             disk: Disk::new(settings.election_ticks),
-            vanished: Vanished::new(settings.election_ticks),
+            vanished: LeaderFailure::new(settings.election_ticks),
             handed_term: boot.applied.1,
             standing: None,
         })
@@ -192,8 +195,8 @@ impl Driver {
     }
 
     /// Requests of this member that have not been answered.
-    pub(super) fn under_way(&self) -> usize {
-        self.proposals.under_way() + self.reads.under_way()
+    pub(super) fn in_flight(&self) -> usize {
+        self.proposals.in_flight() + self.reads.in_flight()
     }
 
     fn take_in(&mut self, event: Event, actions: &mut Actions) {
@@ -272,7 +275,7 @@ impl Driver {
         // Whoever is first in the order stands at the next tick, when the others doubt, too.
         let raft = &self.raw.raft;
         let is_led = raft.leader_id != raft::INVALID_ID;
-        if is_led && raft.election_elapsed >= self.vanished.patience() {
+        if is_led && raft.election_elapsed >= self.vanished.timeout_ticks() {
             self.vanished(raft.leader_id);
         }
         self.judge_own_disk();
@@ -438,7 +441,7 @@ impl Driver {
 
     fn note_standing(&mut self, actions: &mut Actions) {
         let raft = &self.raw.raft;
-        let now = Standing {
+        let now = LeaderStatus {
             term: raft.term,
             leader: raft.leader_id,
             is_leader: raft.state == StateRole::Leader,

@@ -21,12 +21,12 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::driver::{Driver, Event};
+use super::fast_path::FastPath;
 use super::persist::Job;
-use super::spot::Spot;
 use super::{Link, Outbox};
-use crate::answers::Answers;
 use crate::apply::worker::Task;
-use crate::desk::Desk;
+use crate::combining_queue::CombiningQueue;
+use crate::responder::Responder;
 
 /// Events taken into one round at most: bounds what one append can hold.
 const EVENTS_PER_ROUND_MAX: usize = 4_096;
@@ -39,7 +39,7 @@ pub const QUIET: Duration = Duration::from_millis(1);
 pub const GATHER: Duration = Duration::from_millis(2);
 
 /// With more requests under way than these, rounds are left to the thread.
-const FEW: usize = 4;
+const INLINE_IN_FLIGHT_MAX: usize = 4;
 
 /// Rounds that one caller runs at most, since others may bring events meanwhile.
 const ROUNDS_MAX: usize = 4;
@@ -50,41 +50,41 @@ pub(super) struct Engine {
     /// Events that no round has taken in.
     queued: AtomicUsize,
     /// Requests of this member that raft has not answered.
-    under_way: AtomicUsize,
+    in_flight: AtomicUsize,
     /// Nothing once the member stops.
     rounds: Mutex<Option<Rounds>>,
     thread: OnceLock<Thread>,
     /// Where rounds leave what has to be durable.
-    pub(super) log: Arc<Desk<Job>>,
+    pub(super) log: Arc<CombiningQueue<Job>>,
     /// Whether that is written here.
-    pub(super) spot: Spot,
+    pub(super) fast_path: FastPath,
     /// Where rounds leave what is committed.
-    desk: Arc<Desk<Task>>,
+    apply_queue: Arc<CombiningQueue<Task>>,
 }
 
 impl Engine {
     /// An engine without rounds yet.
     pub(super) fn new(
-        log: Arc<Desk<Job>>,
-        spot: Spot,
-        desk: Arc<Desk<Task>>,
+        log: Arc<CombiningQueue<Job>>,
+        fast_path: FastPath,
+        apply_queue: Arc<CombiningQueue<Task>>,
     ) -> (Self, Receiver<Event>) {
         let (events, inbox) = channel();
         let engine = Self {
             events,
             queued: AtomicUsize::new(0),
-            under_way: AtomicUsize::new(0),
+            in_flight: AtomicUsize::new(0),
             rounds: Mutex::new(None),
             thread: OnceLock::new(),
             log,
-            spot,
-            desk,
+            fast_path,
+            apply_queue,
         };
         (engine, inbox)
     }
 
     /// Hands over an event that can wait for the next one.
-    pub(super) fn leave(&self, event: Event) {
+    pub(super) fn push(&self, event: Event) {
         self.queued.fetch_add(1, Ordering::SeqCst);
         if self.events.send(event).is_err() {
             // The driver is gone, and so is whoever waits for it.
@@ -93,49 +93,49 @@ impl Engine {
     }
 
     /// Hands over an event, and has the thread look at it.
-    pub(super) fn tell(&self, event: Event) {
-        self.leave(event);
+    pub(super) fn push_and_wake(&self, event: Event) {
+        self.push(event);
         self.wake();
     }
 
     /// Hands over an event, and looks at it at once unless much is under way.
-    pub(super) fn tell_now(&self, event: Event) {
-        self.leave(event);
+    pub(super) fn push_and_run(&self, event: Event) {
+        self.push(event);
         match self.is_busy() {
-            false => self.run_here(),
+            false => self.run_inline(),
             true => self.wake(),
         }
-        if !self.log.is_clear() {
-            match self.spot.is_here() {
-                true => self.log.work_here(),
+        if !self.log.is_empty() {
+            match self.fast_path.should_write_inline() {
+                true => self.log.run_inline(),
                 false => self.log.wake(),
             }
         }
-        self.desk.wake();
+        self.apply_queue.wake();
     }
 
     /// The same on a thread that nobody else needs: what is little is written and carried out here as well.
-    pub(super) fn tell_and_stay(&self, events: impl Iterator<Item = Event>) {
-        events.for_each(|event| self.leave(event));
+    pub(super) fn push_and_run_blocking(&self, events: impl Iterator<Item = Event>) {
+        events.for_each(|event| self.push(event));
         if self.is_busy() {
             return self.wake();
         }
-        self.run_here();
-        match self.spot.is_with_entries() {
-            true => self.log.work_here(),
+        self.run_inline();
+        match self.fast_path.should_write_on_peer_thread() {
+            true => self.log.run_inline(),
             false => self.log.wake(),
         }
-        self.desk.work_here();
+        self.apply_queue.run_inline();
     }
 
     /// The same of entries that have become durable: unless much is under way, those that are committed by that are
     /// carried out here as well. Whoever tells of them looks for more to write afterwards.
     pub(super) fn persisted(&self, event: Event) {
-        self.leave(event);
+        self.push(event);
         match self.is_busy() {
             false => {
-                self.run_here();
-                self.desk.work_here();
+                self.run_inline();
+                self.apply_queue.run_inline();
             }
             true => self.wake(),
         }
@@ -143,7 +143,7 @@ impl Engine {
 
     /// Whether many requests of this member are under way.
     pub(super) fn is_busy(&self) -> bool {
-        self.under_way.load(Ordering::Relaxed) > FEW
+        self.in_flight.load(Ordering::Relaxed) > INLINE_IN_FLIGHT_MAX
     }
 
     /// Has the thread look at what there is.
@@ -153,7 +153,7 @@ impl Engine {
         }
     }
 
-    fn run_here(&self) {
+    fn run_inline(&self) {
         for _ in 0..ROUNDS_MAX {
             // Whoever runs a round looks at the queue again when it is done.
             let Some(mut rounds) = self.rounds.try_lock() else {
@@ -188,8 +188,8 @@ impl Engine {
     /// False when nobody is left to act for.
     fn round(&self, rounds: &mut Rounds) -> bool {
         let is_alive = rounds.run(&self.queued);
-        let under_way = rounds.driver.under_way();
-        self.under_way.store(under_way, Ordering::Relaxed);
+        let in_flight = rounds.driver.in_flight();
+        self.in_flight.store(in_flight, Ordering::Relaxed);
         is_alive
     }
 
@@ -212,7 +212,7 @@ impl Engine {
             let wait = running.thread_waits();
             drop(rounds);
             self.log.wake();
-            self.desk.wake();
+            self.apply_queue.wake();
             if !self.is_more() {
                 std::thread::park_timeout(wait);
             }
@@ -224,10 +224,10 @@ impl Engine {
 pub(super) struct Rounds {
     pub(super) driver: Driver,
     pub(super) inbox: Receiver<Event>,
-    pub(super) log: Arc<Desk<Job>>,
-    pub(super) desk: Arc<Desk<Task>>,
+    pub(super) log: Arc<CombiningQueue<Job>>,
+    pub(super) apply_queue: Arc<CombiningQueue<Task>>,
     pub(super) outbox: Arc<dyn Outbox>,
-    pub(super) answers: Answers,
+    pub(super) answers: Responder,
     pub(super) link: Arc<Link>,
     /// `--heartbeat-interval`.
     pub(super) tick: Duration,
@@ -311,19 +311,19 @@ impl Rounds {
             self.outbox.send_snapshot(to, message);
         }
         for job in actions.persist {
-            if !self.log.leave(Job::Persist(job)) {
+            if !self.log.push(Job::Persist(job)) {
                 return false;
             }
         }
         if let Some((mark, before)) = actions.cut
-            && !self.log.leave(Job::Cut { mark, before })
+            && !self.log.push(Job::Cut { mark, before })
         {
             return false;
         }
         let installs = actions.install.map(Task::Install);
         let discards = actions.refused.into_iter().map(Task::Discard);
         for task in installs.into_iter().chain(discards) {
-            if !self.desk.leave(task) {
+            if !self.apply_queue.push(task) {
                 return false;
             }
         }
@@ -331,7 +331,7 @@ impl Rounds {
             self.link
                 .last_index
                 .fetch_max(last.index, Ordering::Relaxed);
-            if !self.desk.leave(Task::Apply(actions.apply)) {
+            if !self.apply_queue.push(Task::Apply(actions.apply)) {
                 return false;
             }
         }
@@ -344,7 +344,7 @@ impl Rounds {
                 index: read.index,
                 waiters: read.waiters,
             };
-            if !self.desk.leave(task) {
+            if !self.apply_queue.push(task) {
                 return false;
             }
         }

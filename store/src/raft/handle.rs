@@ -30,36 +30,36 @@ impl Handle {
     /// Hands over a command to be ordered.
     pub fn propose(&self, data: Bytes, waiter: propose::Waiter) {
         // A driver that is gone drops the waiter, which tells the other end.
-        self.engine.tell_now(Event::Propose { data, waiter });
+        self.engine.push_and_run(Event::Propose { data, waiter });
     }
 
     /// Asks to be told when everything committed by now is applied.
     pub fn read(&self, waiter: read::Waiter) {
-        self.engine.tell_now(Event::Read(waiter));
+        self.engine.push_and_run(Event::Read(waiter));
     }
 
     /// Tells raft how far the state machine has come.
     pub(crate) fn applied(&self, index: u64) {
         // Nothing waits for it.
-        self.engine.leave(Event::Applied(index));
+        self.engine.push(Event::Applied(index));
     }
 
     /// The state machine decided on the change of the configuration at `index`: what it is from
     /// then on, or nothing if it was refused. To be told before [`Handle::applied`].
     pub(crate) fn changed(&self, index: u64, conf: Option<Conf>) {
-        self.engine.tell(Event::Changed { index, conf });
+        self.engine.push_and_wake(Event::Changed { index, conf });
     }
 
     /// Lets go of the log before `mark`, which a durable checkpoint covers, as far as no other
     /// member may need it.
     pub(crate) fn checkpointed(&self, mark: SnapshotMark) {
-        self.engine.tell(Event::Checkpointed(mark));
+        self.engine.push_and_wake(Event::Checkpointed(mark));
     }
 
     /// Hands over a change of the configuration to be ordered; `data` is the command that tells
     /// the state machine of it.
     pub fn change(&self, changes: Vec<Change>, data: Bytes, waiter: propose::Waiter) {
-        self.engine.tell(Event::Change {
+        self.engine.push_and_wake(Event::Change {
             changes,
             data,
             waiter,
@@ -68,13 +68,13 @@ impl Handle {
 
     /// Another member's message has arrived.
     pub fn step(&self, message: Bytes) {
-        self.engine.tell_now(Event::Message(message));
+        self.engine.push_and_run(Event::Message(message));
     }
 
     /// Messages have arrived on a thread that may wait for the disk, and do whatever else follows from them.
     pub fn step_and_stay(&self, messages: Vec<Bytes>) {
         self.engine
-            .tell_and_stay(messages.into_iter().map(Event::Message));
+            .push_and_run_blocking(messages.into_iter().map(Event::Message));
     }
 
     /// Whether many requests of this member are under way.
@@ -84,40 +84,40 @@ impl Handle {
 
     /// Messages to this member were lost.
     pub fn unreachable(&self, id: u64) {
-        self.engine.tell(Event::Unreachable(id));
+        self.engine.push_and_wake(Event::Unreachable(id));
     }
 
     /// The process of this member is gone: its system refuses connections.
     pub fn vanished(&self, id: u64) {
-        self.engine.tell(Event::Vanished(id));
+        self.engine.push_and_wake(Event::Vanished(id));
     }
 
     /// The transfer of a snapshot ended.
     pub fn snapshot_sent(&self, to: u64, ok: bool) {
-        self.engine.tell(Event::SnapshotSent { to, ok });
+        self.engine.push_and_wake(Event::SnapshotSent { to, ok });
     }
 
     /// A snapshot has been received.
     pub fn install(&self, received: Received) {
-        self.engine.tell(Event::Install(received));
+        self.engine.push_and_wake(Event::Install(received));
     }
 
     /// Asks that another member lead; [`Link`] shows whether it does.
     pub fn transfer_leader(&self, to: u64) {
-        self.engine.tell(Event::Transfer(to));
+        self.engine.push_and_wake(Event::Transfer(to));
     }
 
     /// How far the members are; empty unless this member leads.
     pub async fn progress(&self) -> BTreeMap<u64, Progress> {
         let (waiter, progress) = tokio::sync::oneshot::channel();
-        self.engine.tell(Event::Progress(waiter));
+        self.engine.push_and_wake(Event::Progress(waiter));
         progress.await.unwrap_or_default()
     }
 
     /// Lets this many ticks pass at once.
     pub(crate) fn advance(&self, ticks: usize) {
         for _ in 0..ticks {
-            self.engine.tell(Event::Tick);
+            self.engine.push_and_wake(Event::Tick);
         }
     }
 
@@ -125,6 +125,6 @@ impl Handle {
     pub fn stop(&self) {
         self.link.is_stopping.store(true, Ordering::Release);
         self.engine.wake();
-        self.engine.log.tell(Job::Stop);
+        self.engine.log.push_and_wake(Job::Stop);
     }
 }

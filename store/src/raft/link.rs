@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::driver::{Appends, Standing};
+use super::driver::{Appends, LeaderStatus};
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -105,7 +105,7 @@ impl Link {
         self.last_index.fetch_max(index, Ordering::Relaxed);
     }
 
-    pub(super) fn set_standing(&self, standing: Standing) {
+    pub(super) fn set_standing(&self, standing: LeaderStatus) {
         if standing.leader != 0 && standing.leader != self.leader() {
             *self.leader_since.lock() = Some(Instant::now());
             self.leader_changes.fetch_add(1, Ordering::Relaxed);

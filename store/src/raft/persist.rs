@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::driver::{Event, PersistJob};
 use super::engine::Engine;
-use crate::desk::{HEAVY, Hand, Inbox, Work};
+use crate::combining_queue::{Consumer, HEAVY, Inbox, Work};
 use crate::metrics::Metrics;
 use crate::wal::{self, Batch, SnapshotMark, Wal};
 
@@ -113,7 +113,7 @@ pub(super) struct Persister {
     pub(super) refused: Option<Gathered>,
 }
 
-impl Hand for Persister {
+impl Consumer for Persister {
     fn work(&mut self) -> bool {
         self.taken.extend(self.jobs.by_ref());
         self.write().unwrap_or_else(|error| {
@@ -182,7 +182,7 @@ impl Persister {
         };
         self.wrote = Instant::now();
         let took = self.wrote - started;
-        self.engine.spot.wrote(batch.entries.len(), took);
+        self.engine.fast_path.wrote(batch.entries.len(), took);
         let bytes: usize = batch.entries.iter().map(|e| e.data.len()).sum();
         let disk = &self.metrics.disk;
         disk.wal_write_bytes.add(bytes as i64);
@@ -195,7 +195,7 @@ impl Persister {
             match self.taken.is_empty() && self.jobs.is_empty() {
                 true => self.engine.persisted(event),
                 // The next append matters more.
-                false => self.engine.tell(event),
+                false => self.engine.push_and_wake(event),
             }
         }
         Ok(true)

@@ -16,14 +16,14 @@ use parking_lot::Mutex;
 
 use super::driver::{Driver, Event, Settings};
 use super::engine::{Engine, Rounds};
+use super::fast_path::FastPath;
 use super::log::Boot;
 use super::persist::Persister;
-use super::spot::Spot;
 use super::{Handle, Link, Outbox};
-use crate::answers::Answers;
 use crate::apply::worker::Task;
-use crate::desk::Desk;
+use crate::combining_queue::CombiningQueue;
 use crate::metrics::Metrics;
+use crate::responder::Responder;
 use crate::wal::Wal;
 
 /// The running threads.
@@ -45,11 +45,11 @@ pub struct Start {
     /// The log.
     pub wal: Wal,
     /// Where committed entries and confirmed reads go.
-    pub desk: Arc<Desk<Task>>,
+    pub desk: Arc<CombiningQueue<Task>>,
     /// The way to other members.
     pub outbox: Arc<dyn Outbox>,
     /// Where answers go.
-    pub answers: Answers,
+    pub answers: Responder,
     /// Counters.
     pub metrics: Arc<Metrics>,
     /// Fires when the log cannot be written any more.
@@ -73,9 +73,9 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
     } = start;
     let link = Arc::new(Link::default());
     link.set_applied(boot.applied.0, boot.applied.1);
-    let (log, jobs) = Desk::new();
-    let spot = Spot::new(link.clone(), metrics.clone());
-    let (engine, inbox) = Engine::new(log.clone(), spot, desk.clone());
+    let (log, jobs) = CombiningQueue::new();
+    let fast_path = FastPath::new(link.clone(), metrics.clone());
+    let (engine, inbox) = Engine::new(log.clone(), fast_path, desk.clone());
     let engine = Arc::new(engine);
     let driver =
         Driver::new(settings, boot, Some(Arc::new(wal.reader()))).map_err(std::io::Error::other)?;
@@ -110,7 +110,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
     };
     // A sole voter need not wait for a time-out to know that nobody leads.
     if boot.conf.is_sole_voter(settings.id) {
-        engine.leave(Event::Campaign);
+        engine.push(Event::Campaign);
     }
     let now = Instant::now();
     let rounds = Rounds {

@@ -245,7 +245,7 @@ impl Observer {
                 }
             };
             let key = kv.key.clone();
-            self.tell(revision, kv).await?;
+            self.send_leader(revision, kv).await?;
             self.follow(key, revision + 1).await?;
         }
     }
@@ -283,7 +283,7 @@ impl Observer {
                         if event.r#type() == EventType::Delete {
                             return Some(());
                         }
-                        self.tell(revision, event.kv?).await?;
+                        self.send_leader(revision, event.kv?).await?;
                     }
                 }
             }
@@ -296,7 +296,7 @@ impl Observer {
         Some(stream)
     }
 
-    async fn tell(&self, revision: i64, kv: KeyValue) -> Option<()> {
+    async fn send_leader(&self, revision: i64, kv: KeyValue) -> Option<()> {
         let header = self.member.header(revision);
         let response = election::LeaderResponse {
             header,

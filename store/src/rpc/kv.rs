@@ -13,8 +13,8 @@ use tonic::{Request, Response, Status};
 
 use super::credentials::Credentials;
 use super::long::Long;
+use super::memory_budget::MemoryPermit;
 use super::range::{self, Answer};
-use super::room::Held;
 use super::{Member, check, mismatched};
 use crate::apply::{Reply, execute_readonly, is_readonly, is_serializable, permit};
 use crate::auth::Caller;
@@ -185,7 +185,7 @@ impl Member {
         by: &Credentials,
         query: &RangeQuery,
         is_serializable: bool,
-    ) -> Result<(pb::RangeResponse, Option<Held>), Status> {
+    ) -> Result<(pb::RangeResponse, Option<MemoryPermit>), Status> {
         if !is_serializable {
             self.linearizable().await?;
         }

@@ -11,7 +11,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::{Member, status};
-use crate::seldom::Seldom;
+use crate::poll_gate::PollGate;
 
 /// Whether the caller wants nothing of a member that knows of no leader.
 pub(super) fn requires_leader(metadata: &MetadataMap) -> bool {
@@ -23,7 +23,7 @@ pub(super) fn requires_leader(metadata: &MetadataMap) -> bool {
 /// A stream that may end for want of a leader.
 pub(super) struct Guarded<S> {
     inner: S,
-    lost: Option<(Seldom, BoxFuture<'static, ()>)>,
+    lost: Option<(PollGate, BoxFuture<'static, ()>)>,
     has_ended: bool,
 }
 
@@ -33,7 +33,7 @@ impl Member {
         let lost = requires_leader(metadata).then(|| lost(self.leaderless.clone()).boxed());
         Guarded {
             inner,
-            lost: lost.map(|lost| (Seldom::default(), lost)),
+            lost: lost.map(|lost| (PollGate::default(), lost)),
             has_ended: false,
         }
     }
@@ -57,8 +57,8 @@ impl<T, S: Stream<Item = Result<T, Status>> + Unpin> Stream for Guarded<S> {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        if let Some((seldom, lost)) = &mut self.lost
-            && seldom.poll(context, |it| lost.poll_unpin(it)).is_ready()
+        if let Some((gate, lost)) = &mut self.lost
+            && gate.poll(context, |it| lost.poll_unpin(it)).is_ready()
         {
             self.has_ended = true;
             return Poll::Ready(Some(Err(status::no_leader())));

@@ -7,7 +7,7 @@ use proto::etcdserverpb as pb;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::credentials::Credentials;
-use super::driven::Driven;
+use super::inline_stream::InlineStream;
 use super::leaderless::Guarded;
 use super::{Member, mismatched};
 use crate::apply::{Reply, permit};
@@ -43,7 +43,7 @@ impl pb::lease_server::Lease for Service {
         }
     }
 
-    type LeaseKeepAliveStream = Guarded<Driven<pb::LeaseKeepAliveResponse>>;
+    type LeaseKeepAliveStream = Guarded<InlineStream<pb::LeaseKeepAliveResponse>>;
 
     async fn lease_keep_alive(
         &self,
@@ -52,7 +52,7 @@ impl pb::lease_server::Lease for Service {
         let by = self.0.credentials(&request);
         let member = self.0.clone();
         let (metadata, _, mut requests) = request.into_parts();
-        let answers = Driven::new(|outbox| async move {
+        let answers = InlineStream::new(|outbox| async move {
             loop {
                 let answer = match requests.message().await {
                     Ok(Some(request)) => renew(&member, &by, request.id).await,

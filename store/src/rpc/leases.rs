@@ -12,7 +12,7 @@ use crate::apply::permit;
 use crate::lease::RenewError;
 
 /// How long a member waits before it asks again who leads, or asks the leader again.
-const FORWARD_PAUSE: Duration = Duration::from_millis(50);
+const FORWARD_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Member {
     /// As [`Member::renew`], for who may write all that hangs on the lease.
@@ -148,10 +148,10 @@ impl Member {
             if !(again || not_leader) {
                 return Err(error);
             }
-            if Instant::now() + FORWARD_PAUSE >= deadline {
+            if Instant::now() + FORWARD_RETRY_INTERVAL >= deadline {
                 return Err(status::timeout());
             }
-            tokio::time::sleep(FORWARD_PAUSE).await;
+            tokio::time::sleep(FORWARD_RETRY_INTERVAL).await;
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Long answers are encoded while they are sent.
 //!
 //! tonic encodes a message whole before its first byte leaves. With all that a store holds that is as much memory again, and
-//! the client waits for it. So whoever answers a range at length gives a [`Long`] beside an empty message, and [`Answers`]
+//! the client waits for it. So whoever answers a range at length gives a [`Long`] beside an empty message, and [`LongResponses`]
 //! puts it in that message's place:
 //!
 //! ```text
@@ -93,13 +93,13 @@ impl Long {
 
 /// A service of tonic whose answers may be [`Long`].
 #[derive(Clone, Debug)]
-pub(super) struct Answers<S>(pub(super) S);
+pub(super) struct LongResponses<S>(pub(super) S);
 
-impl<S: NamedService> NamedService for Answers<S> {
+impl<S: NamedService> NamedService for LongResponses<S> {
     const NAME: &'static str = S::NAME;
 }
 
-impl<S, B> Service<Request<B>> for Answers<S>
+impl<S, B> Service<Request<B>> for LongResponses<S>
 where
     S: Service<Request<B>, Response = Response<Body>>,
 {

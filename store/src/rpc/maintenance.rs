@@ -13,7 +13,7 @@ use super::{Member, mismatched, status};
 use crate::apply::{Reply, Shared};
 use crate::command::{Alarm, Command};
 use crate::mvcc::{Begun, HashKv, Planned};
-use crate::pace::Pacer;
+use crate::throttle::ThreadThrottle;
 use crate::{mvcc, snapshot, version};
 
 /// Pieces of a snapshot that may wait for the client.
@@ -255,9 +255,9 @@ impl Member {
         let storage = self.state.read().versions.cluster.to_string();
         tracing::info!(bytes = spool.size(), "sending database snapshot to client");
         let writes = || self.raft.link().applied_index();
-        let mut pacer = Pacer::new(writes());
+        let mut throttle = ThreadThrottle::new(writes());
         while let Some(chunk) = spool.next_chunk().map_err(|error| failed(&error))? {
-            pacer.give_way(writes());
+            throttle.pause_if_due(writes());
             let piece = pb::SnapshotResponse {
                 header: None,
                 remaining_bytes: chunk.remaining,

@@ -15,7 +15,7 @@ use crate::command::{Command, Membership};
 use crate::config::Url;
 
 /// How long a member waits before it asks again who leads, or asks the leader again.
-const FORWARD_PAUSE: Duration = Duration::from_millis(50);
+const FORWARD_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Member {
     /// A new member at these URLs. Answers with its id, and with the members.
@@ -81,10 +81,10 @@ impl Member {
             if !(again || not_leader) {
                 return Err(error);
             }
-            if Instant::now() + FORWARD_PAUSE >= deadline {
+            if Instant::now() + FORWARD_RETRY_INTERVAL >= deadline {
                 return Err(status::timeout());
             }
-            tokio::time::sleep(FORWARD_PAUSE).await;
+            tokio::time::sleep(FORWARD_RETRY_INTERVAL).await;
         }
     }
 

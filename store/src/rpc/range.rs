@@ -3,13 +3,13 @@
 
 use tonic::Status;
 
-use super::room::{Held, Room};
+use super::memory_budget::{MemoryBudget, MemoryPermit};
 use crate::apply::Shared;
 use crate::auth::Caller;
 use crate::mvcc::{LongRange, RangeQuery, RangeResult, Unread};
 
 /// Of values on so few pages of the log it is tried first which are there without a disk; more are read in larger pieces.
-const FEW_PAGES: usize = 64;
+const CACHED_READ_PAGES_MAX: usize = 64;
 
 /// What was read.
 pub(super) struct Answer {
@@ -17,7 +17,7 @@ pub(super) struct Answer {
     /// The store's revision that it was read at.
     pub(super) revision: i64,
     /// Its room, until it is sent.
-    pub(super) held: Option<Held>,
+    pub(super) held: Option<MemoryPermit>,
 }
 
 /// Reads a range. Between the steps of a long one the lock is free, and the thread serves others; a compaction that goes
@@ -26,7 +26,7 @@ pub(super) async fn read(
     state: &Shared,
     caller: &Caller,
     query: &RangeQuery,
-    room: &Room,
+    budget: &MemoryBudget,
 ) -> Result<Answer, Status> {
     let mut long = match begin(state, caller, query)? {
         Begun::Whole(result, unread, revision) => {
@@ -34,7 +34,7 @@ pub(super) async fn read(
                 Some(result) => (result, revision),
                 None => again(state, caller, query)?,
             };
-            let held = room.take(size(&result)).await?;
+            let held = budget.take(size(&result)).await?;
             return Ok(Answer {
                 result,
                 revision,
@@ -47,7 +47,7 @@ pub(super) async fn read(
         tokio::task::yield_now().await;
     }
     long.arrange();
-    let held = room.take(long.size()).await?;
+    let held = budget.take(long.size()).await?;
     while !load(state, &mut long)? {
         tokio::task::yield_now().await;
     }
@@ -77,7 +77,7 @@ fn begin(state: &Shared, caller: &Caller, query: &RangeQuery) -> Result<Begun, S
 
 /// Puts in what only the log has; nothing if it has let go of some of that.
 async fn completed(mut result: RangeResult, mut unread: Unread) -> Option<RangeResult> {
-    if unread.pages() <= FEW_PAGES {
+    if unread.pages() <= CACHED_READ_PAGES_MAX {
         unread.read_ready(&mut result.kvs);
     }
     if unread.pages() == 0 {

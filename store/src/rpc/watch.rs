@@ -17,10 +17,10 @@ use tokio::time::{Instant, MissedTickBehavior};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::credentials::Credentials;
-use super::driven::{Driven, Outbox};
+use super::inline_stream::{InlineStream, Outbox};
 use super::leaderless::Guarded;
 use super::{Member, status};
-use crate::seldom::Seldom;
+use crate::poll_gate::PollGate;
 use crate::watch::{Spec, Stream, Update};
 
 /// The id in responses that concern no watch.
@@ -34,7 +34,7 @@ pub(super) struct Service(pub(super) Arc<Member>);
 #[tonic::async_trait]
 impl encoded::watch_server::Watch for Service {
     /// While its client does not read, the session stands still, and its watches lag.
-    type WatchStream = Guarded<Driven<WatchResponse>>;
+    type WatchStream = Guarded<InlineStream<WatchResponse>>;
 
     async fn watch(
         &self,
@@ -42,7 +42,7 @@ impl encoded::watch_server::Watch for Service {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let by = self.0.credentials(&request);
         let (metadata, _, requests) = request.into_parts();
-        let responses = Driven::new(|outbox| {
+        let responses = InlineStream::new(|outbox| {
             let session = Session {
                 by,
                 member: self.0.clone(),
@@ -87,10 +87,10 @@ impl Session {
         let mut progress = tokio::time::interval_at(Instant::now() + period, period);
         progress.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut is_open = true;
-        let mut seldom = Seldom::default();
+        let mut gate = PollGate::default();
         loop {
             let rare = poll_fn(|context| {
-                seldom.poll(context, |context| match progress.poll_tick(context) {
+                gate.poll(context, |context| match progress.poll_tick(context) {
                     Poll::Ready(_) => Poll::Ready(Rare::ProgressDue),
                     Poll::Pending if is_open => {
                         requests.poll_next_unpin(context).map(Rare::Request)

@@ -1,23 +1,23 @@
 //! One connection from its first byte to its last.
 
-use super::arriving::Arriving;
 use super::authority::Lenient;
-use super::few::Few;
-use super::gather::Gather;
+use super::coalesce::Coalesce;
+use super::executor::RequestExecutor;
 use super::godebug;
 use super::listen::Traffic;
 use super::measured::{GRPC_STATUS, Measured, Meter, outcome};
 use super::messages::Messages;
-use super::refuse;
+use super::receive_budget::ReceiveBudget;
+use super::reject;
 use super::slow::Slow;
-use super::sniff::{FIRST_BYTES_WITHIN, Protocol, protocol};
+use super::sniff::{Protocol, SNIFF_TIMEOUT, protocol};
 use super::socket::Socket;
 use super::{ARRIVING_BYTES_MAX, Options, Services, lanes, stopped};
 use crate::gateway::websocket::{self, Handover};
+use crate::inline_executor::InlineExecutor;
 use crate::metrics::Grpc;
 use crate::peer;
-use crate::rpc::{CommonName, Held};
-use crate::together::Together;
+use crate::rpc::{CommonName, MemoryPermit};
 use axum::body::Body;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Request, Response};
@@ -66,8 +66,8 @@ pub(super) struct Front {
     /// Whether the header of each request is told.
     tells_headers: bool,
     /// Requests that are not answered; of streams those that have not begun.
-    under_way: Arc<AtomicUsize>,
-    arriving: Arriving,
+    in_flight: Arc<AtomicUsize>,
+    arriving: ReceiveBudget,
 }
 
 impl Front {
@@ -75,12 +75,12 @@ impl Front {
         let grpc = services.routes.clone().prepare().into_axum_router();
         Self {
             grpc,
-            arriving: Arriving::new(ARRIVING_BYTES_MAX.max(options.max_receive_bytes)),
+            arriving: ReceiveBudget::new(ARRIVING_BYTES_MAX.max(options.max_receive_bytes)),
             services,
             options,
             stop,
             tells_headers: godebug::is_asked_for(),
-            under_way: Arc::default(),
+            in_flight: Arc::default(),
         }
     }
 
@@ -112,18 +112,18 @@ impl Front {
     ) -> Response<Measured> {
         // Members of etcd do not speak HTTP/2 to each other.
         if self.tells_headers && traffic != Traffic::Peer {
-            godebug::tell(&request);
+            godebug::log_headers(&request);
         }
         if let Some(name) = shown {
             request.extensions_mut().insert(name);
         }
         match traffic {
-            Traffic::Both | Traffic::Grpc if refuse::is_grpc(&request) => {
+            Traffic::Both | Traffic::Grpc if reject::is_grpc(&request) => {
                 self.answer_grpc(request, remote).await
             }
-            Traffic::Grpc => plain(refuse::no_grpc(request.headers())),
-            Traffic::Both if refuse::looks_like_grpc(&request) => {
-                plain(refuse::no_grpc(request.headers()))
+            Traffic::Grpc => plain(reject::no_grpc(request.headers())),
+            Traffic::Both if reject::looks_like_grpc(&request) => {
+                plain(reject::no_grpc(request.headers()))
             }
             Traffic::Both | Traffic::Http => {
                 // A stream of the gateway lasts for as long as its client likes.
@@ -133,7 +133,7 @@ impl Front {
             Traffic::Metrics => {
                 plain(call(&self.services.metrics_http, request.map(Body::new)).await)
             }
-            Traffic::Peer if refuse::is_grpc(&request) => {
+            Traffic::Peer if reject::is_grpc(&request) => {
                 // Streams of other members last until somebody ends them.
                 let response = call(&self.grpc, request.map(Body::new)).await;
                 plain(response).map(|body| body.until(Some(self.stop.clone())))
@@ -147,8 +147,8 @@ impl Front {
         mut request: Request<Incoming>,
         remote: Option<SocketAddr>,
     ) -> Response<Measured> {
-        let kind = refuse::echoed(request.headers());
-        if let Some(response) = refuse::refused(&request) {
+        let kind = reject::echoed(request.headers());
+        if let Some(response) = reject::refused(&request) {
             return plain(of_kind(response, kind));
         }
         compress_alike(request.headers_mut());
@@ -191,23 +191,23 @@ impl Front {
         {
             response.headers_mut().insert(GRPC_MESSAGE, text);
         }
-        let held = response.extensions_mut().remove::<Held>();
+        let held = response.extensions_mut().remove::<MemoryPermit>();
         let stop = LASTING.contains(&uri.path()).then(|| self.stop.clone());
         of_kind(response, kind).map(|body| Measured::new(body, meter).until(stop).holding(held))
     }
 }
 
 /// Counts one request for as long as it lives.
-struct UnderWay(Arc<AtomicUsize>);
+struct InFlight(Arc<AtomicUsize>);
 
-impl UnderWay {
+impl InFlight {
     fn new(count: &Arc<AtomicUsize>) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
         Self(count.clone())
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for InFlight {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -266,7 +266,7 @@ pub(super) async fn serve(
     let Ok((protocol, start)) = sniffed else {
         return;
     };
-    let under_way = front.under_way.clone();
+    let in_flight = front.in_flight.clone();
     let options = front.options.clone();
     let shown = front.shown(&socket);
     let plain = match &socket {
@@ -284,14 +284,14 @@ pub(super) async fn serve(
             request.extensions_mut().insert(handover.clone());
         }
         let (front, shown) = (Arc::clone(&shared), shown.clone());
-        let under_way = front.under_way.load(Ordering::Relaxed);
+        let in_flight = front.in_flight.load(Ordering::Relaxed);
         match traffic {
             Traffic::Peer if peer::brings_entries(&request) => seat.leave(),
             Traffic::Peer => {}
-            _ => seat.began(request.uri().path(), under_way),
+            _ => seat.began(request.uri().path(), in_flight),
         }
         async move {
-            let _under_way = UnderWay::new(&front.under_way);
+            let _under_way = InFlight::new(&front.in_flight);
             Ok::<_, Infallible>(front.answer(request, traffic, shown, remote).await)
         }
     });
@@ -303,7 +303,7 @@ pub(super) async fn serve(
             let mut builder = http1::Builder::new();
             builder
                 .timer(TokioTimer::new())
-                .header_read_timeout(FIRST_BYTES_WITHIN);
+                .header_read_timeout(SNIFF_TIMEOUT);
             builder.title_case_headers(true);
             let connection = builder.serve_connection(io, service).with_upgrades();
             attend(connection, |open| open.graceful_shutdown(), stop.clone()).await;
@@ -316,20 +316,20 @@ pub(super) async fn serve(
         }
         Protocol::Http2 if traffic == Traffic::Peer => {
             let socket = Lenient::untouched(socket, start);
-            let io = TokioIo::new(Gather::new(socket, under_way));
+            let io = TokioIo::new(Coalesce::new(socket, in_flight));
             // Here is little to be sent: another member sends on a connection of its own.
-            let together = Together::default();
-            let connection = http2(&options, together.clone()).serve_connection(io, service);
+            let executor = InlineExecutor::default();
+            let connection = http2(&options, executor.clone()).serve_connection(io, service);
             let attended = attend(connection, |open| open.graceful_shutdown(), stop);
-            lanes::run(together.run(attended), lane, &front.services.apart).await;
+            lanes::run(executor.run(attended), lane, &front.services.apart).await;
         }
         Protocol::Http2 => {
             let socket = Lenient::new(socket, start);
-            let io = TokioIo::new(Gather::new(socket, under_way));
-            let few = Few::default();
-            let connection = http2(&options, few.clone()).serve_connection(io, service);
+            let io = TokioIo::new(Coalesce::new(socket, in_flight));
+            let requests = RequestExecutor::default();
+            let connection = http2(&options, requests.clone()).serve_connection(io, service);
             let attended = attend(connection, |open| open.graceful_shutdown(), stop);
-            let connection = few.together.run(attended);
+            let connection = requests.executor.run(attended);
             lanes::run(connection, lane, &front.services.apart).await;
         }
     }

@@ -15,7 +15,7 @@ pub(super) fn is_asked_for() -> bool {
 }
 
 /// Tells the header of a request.
-pub(super) fn tell<B>(request: &Request<B>) {
+pub(super) fn log_headers<B>(request: &Request<B>) {
     if request.version() != Version::HTTP_2 {
         return;
     }

@@ -6,7 +6,7 @@ use tokio_util::either::Either;
 use tls::{Rejected, Server, ServerStream};
 
 use super::listen::{Security, Traffic};
-use super::sniff::FIRST_BYTES_WITHIN;
+use super::sniff::SNIFF_TIMEOUT;
 use super::socket::{Plain, Socket};
 
 /// See the module.
@@ -31,20 +31,18 @@ impl Guard {
         let server = match &self.security {
             Security::Plain => return Some(Either::Left(socket)),
             Security::Tls(server) => server,
-            Security::Either(server) => {
-                match timeout(FIRST_BYTES_WITHIN, socket.begins_tls()).await {
-                    Ok(Ok(true)) => server,
-                    Ok(Ok(false)) => return Some(Either::Left(socket)),
-                    Ok(Err(_)) | Err(_) => return None,
-                }
-            }
+            Security::Either(server) => match timeout(SNIFF_TIMEOUT, socket.begins_tls()).await {
+                Ok(Ok(true)) => server,
+                Ok(Ok(false)) => return Some(Either::Left(socket)),
+                Ok(Err(_)) | Err(_) => return None,
+            },
         };
         let remote = socket.remote();
         match self.shake(server, socket).await {
             Ok(stream) => Some(Either::Right(Box::new(stream))),
             Err(error) => {
                 let remote = remote.map_or_else(String::new, |address| address.to_string());
-                self.tell(&remote, &error);
+                self.log_rejection(&remote, &error);
                 None
             }
         }
@@ -60,7 +58,7 @@ impl Guard {
     }
 
     /// Whoever only looks whether the port is open is not worth a line.
-    fn tell(&self, remote: &str, error: &Rejected) {
+    fn log_rejection(&self, remote: &str, error: &Rejected) {
         let is_peer = self.traffic == Traffic::Peer;
         let message = match is_peer {
             true => "rejected connection on peer endpoint",

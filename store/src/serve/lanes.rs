@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use crate::threads::Threads;
 
 /// With more requests under way than these, there is a crowd.
-const CROWD: usize = 64;
+const BUSY_IN_FLIGHT: usize = 64;
 
 /// What becomes durable together for all who ask for it.
 const WRITES: [&str; 3] = [
@@ -65,8 +65,8 @@ impl Lane {
     const MOVED: u8 = 3;
 
     /// A request has begun, among so many that are under way.
-    pub(super) fn began(&self, path: &str, under_way: usize) {
-        if under_way > CROWD && WRITES.contains(&path) {
+    pub(super) fn began(&self, path: &str, in_flight: usize) {
+        if in_flight > BUSY_IN_FLIGHT && WRITES.contains(&path) {
             self.leave();
         }
     }

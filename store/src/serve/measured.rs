@@ -7,8 +7,8 @@ use super::messages::Scan;
 use super::slow::Slow;
 use super::stopped;
 use crate::metrics::{Call, Code};
-use crate::rpc::Held;
-use crate::seldom::Seldom;
+use crate::poll_gate::PollGate;
+use crate::rpc::MemoryPermit;
 use crate::spans;
 use axum::body::Body as AxumBody;
 use bytes::Bytes;
@@ -71,7 +71,7 @@ impl Meter {
                 span.ended(code.number());
             }
             if let Some(slow) = self.slow.take() {
-                slow.tell();
+                slow.log_if_slow();
             }
         }
     }
@@ -102,14 +102,14 @@ pub(super) struct Measured {
     /// What was cut off a large piece.
     rest: Bytes,
     /// The room of a long answer, until this is sent.
-    held: Option<Held>,
+    held: Option<MemoryPermit>,
 }
 
 /// Whether and when a body is ended before its time.
 enum End {
     Never,
     /// Once this is ready and there is nothing left to send.
-    After(Seldom, Pin<Box<dyn Future<Output = ()> + Send>>),
+    After(PollGate, Pin<Box<dyn Future<Output = ()> + Send>>),
     Ended,
 }
 
@@ -125,7 +125,7 @@ impl Measured {
     }
 
     /// Has this room for as long as it lives.
-    pub(super) fn holding(mut self, held: Option<Held>) -> Self {
+    pub(super) fn holding(mut self, held: Option<MemoryPermit>) -> Self {
         self.held = held;
         self
     }
@@ -134,7 +134,7 @@ impl Measured {
     pub(super) fn until(mut self, stop: Option<watch::Receiver<bool>>) -> Self {
         if let Some(mut stop) = stop {
             let stopped = Box::pin(async move { stopped(&mut stop).await });
-            self.end = End::After(Seldom::default(), stopped);
+            self.end = End::After(PollGate::default(), stopped);
         }
         self
     }
@@ -153,9 +153,9 @@ impl Measured {
         }
         let next = Pin::new(&mut self.body).poll_frame(context);
         if next.is_pending()
-            && let End::After(seldom, stop) = &mut self.end
+            && let End::After(gate, stop) = &mut self.end
         {
-            ready!(seldom.poll(context, |context| stop.as_mut().poll(context)));
+            ready!(gate.poll(context, |context| stop.as_mut().poll(context)));
             self.end = End::Ended;
             let mut trailers = HeaderMap::new();
             // Not etcd's words for it: its client takes those for an answer, and does not try the

@@ -8,9 +8,9 @@
 //!
 //! A message that states a length above the bound fails the call at once, with the code and text
 //! of Go's server, which clients match. (The `tonic` of the day has another code and text.) So does
-//! a body that ends inside a message, and one for which there is [no room](super::arriving).
+//! a body that ends inside a message, and one for which there is [no room](super::receive_budget).
 
-use super::arriving::Share;
+use super::receive_budget::Share;
 use crate::metrics::Call;
 use crate::rpc::status;
 use bytes::{Buf as _, Bytes};

@@ -36,7 +36,7 @@ impl Slow {
     }
 
     /// Tells of it, if it was.
-    pub(super) fn tell(self) {
+    pub(super) fn log_if_slow(self) {
         let took = self.began.elapsed();
         if took <= self.warn_after {
             return;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 /// How long a client may take to say what it speaks; etcd gives HTTP/1 as long for its headers.
-pub(super) const FIRST_BYTES_WITHIN: Duration = Duration::from_secs(300);
+pub(super) const SNIFF_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// What a client speaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,7 @@ where
             }
         }
     };
-    let protocol = tokio::time::timeout(FIRST_BYTES_WITHIN, read).await??;
+    let protocol = tokio::time::timeout(SNIFF_TIMEOUT, read).await??;
     Ok((protocol, start))
 }
 

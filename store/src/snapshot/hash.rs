@@ -12,7 +12,7 @@ use crate::mvcc::HashKv;
 /// The file is damaged, or the revision is compacted or yet to come.
 pub fn hash_kv(path: &Path, revision: i64) -> Result<HashKv, Error> {
     let import = Import::open(path, Digest::Ignored)?;
-    let mut store = taken::store(&import, path)?;
+    let mut store = load::store(&import, path)?;
     while !store.compact_step(usize::MAX) {}
     Ok(store.hash_kv(revision)?)
 }

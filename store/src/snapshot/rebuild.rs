@@ -17,7 +17,7 @@ use parking_lot::RwLock;
 use proto::etcdserverpb as pb;
 
 use super::{Description, Digest, Error, Import, take, taken};
-use crate::apply::machine::carry_out;
+use crate::apply::machine::execute;
 use crate::apply::{Effects, Meta, State};
 use crate::archive::{self, Reader};
 use crate::backend::MemoryBackend;
@@ -114,7 +114,7 @@ fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(),
         let unknown = || Error::Moment(format!("entry {index} was written by a newer release"));
         let committed = entry.committed().ok_or_else(unknown)?;
         know_lease(state, &committed, base);
-        carry_out(state, &committed, &mut effects);
+        execute(state, &committed, &mut effects);
         effects.clear();
         while !state.store.compact_step(usize::MAX) {}
     }
@@ -133,7 +133,7 @@ fn know_lease(state: &mut State, committed: &Committed, base: u64) {
 /// The state that a backup holds.
 fn from_backup(file: &Path) -> Result<(Meta, Store), Error> {
     let import = Import::open(file, Digest::Ignored)?;
-    let store = taken::store(&import, file)?;
+    let store = load::store(&import, file)?;
     Ok((meta(import.description()), store))
 }
 
@@ -146,7 +146,7 @@ fn meta(description: &Description) -> Meta {
         members: members.map(pb::Member::from).collect(),
         voters: conf.voters,
         learners: conf.learners,
-        ..taken::meta(description)
+        ..load::meta(description)
     }
 }
 

@@ -121,7 +121,7 @@ impl Restore<'_> {
     fn fill_checkpoint(&self, import: &Import, backend: &dyn Backend) -> Result<(i64, i64), Error> {
         let chunk_bytes = mvcc::Options::default().chunk_bytes;
         let mut target = mvcc::Import::new(backend, chunk_bytes);
-        let last = taken::records(import, self.file, &mut target)?;
+        let last = load::records(import, self.file, &mut target)?;
         let (revision, compacted) = self.revisions(import.description(), last)?;
         let meta = self.meta(import.description())?.encode_to_vec();
         let extra = vec![(Bytes::from(META_KEY), Bytes::from(meta))];
@@ -132,9 +132,9 @@ impl Restore<'_> {
     /// Revision and compact revision to start with, by etcd's rules.
     fn revisions(&self, description: &Description, last: i64) -> Result<(i64, i64), Error> {
         if self.bump_revision == 0 {
-            return Ok(taken::revisions(description, last));
+            return Ok(load::revisions(description, last));
         }
-        let compacted = taken::compacted(description);
+        let compacted = load::compacted(description);
         let leap = i64::try_from(self.bump_revision).ok();
         let bumped = leap.and_then(|leap| last.max(compacted.unwrap_or(1)).checked_add(leap));
         let bumped = bumped.ok_or(Error::BumpTooLarge(self.bump_revision))?;
@@ -147,7 +147,7 @@ impl Restore<'_> {
             if lease.id == 0 || lease.ttl > TTL_MAX {
                 let key = lease.id.to_be_bytes().to_vec();
                 let what = "id or TTL is not valid";
-                return Err(taken::content(self.file, "lease", key, what));
+                return Err(load::content(self.file, "lease", key, what));
             }
         }
         let Meta {
@@ -156,7 +156,7 @@ impl Restore<'_> {
             auth,
             v2,
             ..
-        } = taken::meta(description);
+        } = load::meta(description);
         Ok(Meta {
             applied_index: self.first_index(),
             applied_term: FIRST_TERM,

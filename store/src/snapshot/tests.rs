@@ -14,7 +14,7 @@ use crate::v2;
 fn keys_of_api_2() -> v2::Kept {
     let mut store = v2::Store::default();
     let put = v2::Request::new(v2::Method::Put, "/1/k", 0);
-    store.carry_out(&put).unwrap();
+    store.execute(&put).unwrap();
     v2::Kept::of(&store).unwrap()
 }
 

@@ -104,7 +104,7 @@ impl Error {
 impl Serialize for Error {
     fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]
-        struct Told<'a> {
+        struct ErrorJson<'a> {
             #[serde(rename = "errorCode")]
             code: u16,
             message: &'a str,
@@ -114,7 +114,7 @@ impl Serialize for Error {
         }
         let (code, message, _) = self.code.told();
         let (cause, index) = (self.cause.as_str(), self.index);
-        Told {
+        ErrorJson {
             code,
             message,
             cause,

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use super::history::History;
 use super::stats::Reads;
 use super::tree::{Node, Tree, sensible};
-use super::watchers::{Watchers, Wish};
+use super::watchers::{WatchSpec, Watchers};
 use super::{Action, Code, Error, Event, Method, Request, Shown, Stats, Watching, path};
 
 /// The index before the first change: that of a new etcd of one member, which has kept this member and
@@ -98,20 +98,20 @@ impl Store {
         if let Some(event) = found {
             return Ok(Watching::of_past(event, self.index, stream));
         }
-        let wish = Wish {
+        let spec = WatchSpec {
             key: path.to_owned(),
             recursive,
             stream,
             since,
         };
-        Ok(Watching::of_future(&self.watchers, wish, self.index))
+        Ok(Watching::of_future(&self.watchers, spec, self.index))
     }
 
     /// Carries out a request of the log. Only what runs out has no event of its own to answer with.
     ///
     /// # Errors
     /// It cannot be done; nothing was changed.
-    pub fn carry_out(&mut self, request: &Request) -> Result<Option<Event>, Error> {
+    pub fn execute(&mut self, request: &Request) -> Result<Option<Event>, Error> {
         match request.method() {
             Method::Post => self.create(request, true).map(Some),
             Method::Put => self.put(request).map(Some),
@@ -289,7 +289,7 @@ impl Store {
     fn happened(&mut self, event: Event, removed: &[String]) -> Event {
         let shared = Arc::new(event.clone());
         if !event.is_refresh {
-            self.watchers.lock().tell(&shared, removed);
+            self.watchers.lock().broadcast(&shared, removed);
         }
         self.history.add(shared);
         event

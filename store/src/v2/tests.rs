@@ -15,7 +15,7 @@ fn request(method: Method, path: &str, value: &str) -> Request {
 }
 
 fn set(store: &mut Store, path: &str, value: &str) -> Event {
-    let outcome = store.carry_out(&request(Method::Put, path, value));
+    let outcome = store.execute(&request(Method::Put, path, value));
     outcome.unwrap().unwrap()
 }
 
@@ -73,17 +73,17 @@ fn what_runs_out_goes_when_it_is_told_to_and_not_before() {
         dir: true,
         ..request(Method::Put, "/d", "")
     };
-    let made = store.carry_out(&short).unwrap().unwrap();
+    let made = store.execute(&short).unwrap().unwrap();
     assert_eq!(
         (made.node.ttl, made.node.expires),
         (2, Some(NOW + 2 * SECOND))
     );
     set(&mut store, "/d/k", "v");
     let sync = |time| Request::new(Method::Sync, "", time);
-    assert_eq!(store.carry_out(&sync(NOW + SECOND)).unwrap(), None);
+    assert_eq!(store.execute(&sync(NOW + SECOND)).unwrap(), None);
     assert_eq!(store.index(), 5);
     assert_eq!(store.next_due(), Some(NOW + 2 * SECOND));
-    store.carry_out(&sync(NOW + 3 * SECOND)).unwrap();
+    store.execute(&sync(NOW + 3 * SECOND)).unwrap();
     assert_eq!(store.index(), 6);
     assert_eq!(store.next_due(), None);
     let gone = store.get("/1/d/k", false, NOW).unwrap_err();
@@ -96,7 +96,7 @@ fn what_runs_out_goes_when_it_is_told_to_and_not_before() {
         expires: 5,
         ..request(Method::Put, "/k", "v")
     };
-    assert_eq!(store.carry_out(&never).unwrap().unwrap().node.expires, None);
+    assert_eq!(store.execute(&never).unwrap().unwrap().node.expires, None);
 }
 
 #[tokio::test]
@@ -129,7 +129,7 @@ async fn watchers_of_what_was_in_a_directory_are_told_that_it_went() {
         recursive: true,
         ..request(Method::Delete, "/d", "")
     };
-    store.carry_out(&all).unwrap();
+    store.execute(&all).unwrap();
     for watching in [&mut within, &mut hidden] {
         let event = watching.next().await.unwrap();
         assert_eq!(
@@ -196,7 +196,7 @@ proptest! {
         let mut store = Store::default();
         for (at, request) in requests.iter().enumerate() {
             let before = store.index();
-            let is_done = store.carry_out(request).is_ok();
+            let is_done = store.execute(request).is_ok();
             let steps = store.index() - before;
             let is_sync = request.method() == Method::Sync;
             prop_assert!(is_sync && is_done || steps == u64::from(is_done));

@@ -13,7 +13,7 @@ const WAITING_MAX: usize = 100;
 
 /// What somebody wants to be told.
 #[derive(Debug, Clone)]
-pub(super) struct Wish {
+pub(super) struct WatchSpec {
     pub(super) key: String,
     /// Of all below it, too.
     pub(super) recursive: bool,
@@ -25,19 +25,19 @@ pub(super) struct Wish {
 
 struct Watcher {
     id: u64,
-    wish: Wish,
+    spec: WatchSpec,
     events: mpsc::Sender<Arc<Event>>,
 }
 
 impl Watcher {
     /// Whether it is told; one that does not read is given up.
     fn notify(&self, event: &Arc<Event>, at_its_key: bool, is_removed: bool) -> Option<Fate> {
-        let is_told = self.wish.recursive || at_its_key || is_removed;
-        if !is_told || event.index() < self.wish.since {
+        let is_told = self.spec.recursive || at_its_key || is_removed;
+        if !is_told || event.index() < self.spec.since {
             return None;
         }
         match self.events.try_send(event.clone()) {
-            Ok(()) if self.wish.stream => Some(Fate::Stays),
+            Ok(()) if self.spec.stream => Some(Fate::Stays),
             _ => Some(Fate::Goes),
         }
     }
@@ -93,10 +93,10 @@ impl Watching {
     }
 
     /// One who is told what is to come.
-    pub(super) fn of_future(watchers: &Arc<Mutex<Watchers>>, wish: Wish, began: u64) -> Self {
+    pub(super) fn of_future(watchers: &Arc<Mutex<Watchers>>, spec: WatchSpec, began: u64) -> Self {
         let (sender, events) = mpsc::channel(WAITING_MAX);
-        let (key, is_stream) = (wish.key.clone(), wish.stream);
-        let id = watchers.lock().add(wish, sender);
+        let (key, is_stream) = (spec.key.clone(), spec.stream);
+        let id = watchers.lock().add(spec, sender);
         let watchers = watchers.clone();
         Self {
             events,
@@ -121,15 +121,15 @@ impl Drop for Watching {
 }
 
 impl Watchers {
-    fn add(&mut self, wish: Wish, events: mpsc::Sender<Arc<Event>>) -> u64 {
+    fn add(&mut self, spec: WatchSpec, events: mpsc::Sender<Arc<Event>>) -> u64 {
         self.ids += 1;
         let id = self.ids;
         let watcher = Watcher {
             id,
             events,
-            wish: wish.clone(),
+            spec: spec.clone(),
         };
-        self.by_path.entry(wish.key).or_default().push(watcher);
+        self.by_path.entry(spec.key).or_default().push(watcher);
         id
     }
 
@@ -149,20 +149,20 @@ impl Watchers {
 
     /// Tells who watches the key of an event, or what it lies in; before them, in order, who watches
     /// what went with it.
-    pub(super) fn tell(&mut self, event: &Arc<Event>, removed: &[String]) {
+    pub(super) fn broadcast(&mut self, event: &Arc<Event>, removed: &[String]) {
         if self.by_path.is_empty() {
             return;
         }
         for path in removed {
-            self.tell_at(event, path, true);
+            self.broadcast_at(event, path, true);
         }
-        self.tell_at(event, "/", false);
+        self.broadcast_at(event, "/", false);
         for step in path::steps(&event.node.key) {
-            self.tell_at(event, step, false);
+            self.broadcast_at(event, step, false);
         }
     }
 
-    fn tell_at(&mut self, event: &Arc<Event>, at: &str, is_removed: bool) {
+    fn broadcast_at(&mut self, event: &Arc<Event>, at: &str, is_removed: bool) {
         let Some(watchers) = self.by_path.get_mut(at) else {
             return;
         };

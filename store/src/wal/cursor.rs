@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::Position;
 use super::error::Error;
-use super::reader::{Place, Reader};
+use super::reader::{EntryLocation, Reader};
 use crate::disk::{AlignedBuffer, SECTOR};
 
 /// What is read at once, in bytes: so much a disk gives in hardly more time than a page.
@@ -37,7 +37,7 @@ struct Window {
 
 impl Window {
     /// The sectors of `place` and what follows them here.
-    fn sectors(&self, segment: u64, place: Place) -> Option<&[u8]> {
+    fn sectors(&self, segment: u64, place: EntryLocation) -> Option<&[u8]> {
         let from = place.start().checked_sub(self.start)?;
         let held = self.buffer.as_slice();
         let held = held.get(usize::try_from(from).ok()?..)?;
@@ -48,7 +48,7 @@ impl Window {
     fn fill(
         &mut self,
         segment: u64,
-        place: Place,
+        place: EntryLocation,
         read: impl FnOnce(&mut [u8], u64) -> io::Result<usize>,
     ) -> io::Result<()> {
         (self.segment, self.start) = (segment, place.start());
@@ -123,7 +123,7 @@ impl Cursor {
     }
 
     /// Reads what is written from `place` on, as much as the window takes.
-    fn fill(&mut self, segment: u64, place: Place) -> Result<(), Error> {
+    fn fill(&mut self, segment: u64, place: EntryLocation) -> Result<(), Error> {
         let open = self.reader.open(segment)?;
         let start = place.start();
         let len = open.end().saturating_sub(start).min(WINDOW_BYTES);

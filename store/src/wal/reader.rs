@@ -59,7 +59,7 @@ impl Reader {
     }
 
     /// The sectors that a position lies in.
-    pub(super) fn place(&self, position: Position) -> Result<Place, Error> {
+    pub(super) fn place(&self, position: Position) -> Result<EntryLocation, Error> {
         let Position {
             segment,
             offset,
@@ -72,7 +72,7 @@ impl Reader {
                 "position is outside a sector body",
             )
         })?;
-        Ok(Place {
+        Ok(EntryLocation {
             first: offset / SECTOR as u64,
             sectors: sector::sectors(skip + len as usize),
             skip,
@@ -84,7 +84,7 @@ impl Reader {
         &self,
         raw: &[u8],
         position: Position,
-        place: Place,
+        place: EntryLocation,
     ) -> Result<Bytes, Error> {
         let len = position.len as usize;
         let mut data = Vec::with_capacity(len);
@@ -104,14 +104,14 @@ impl Reader {
 
 /// Where an entry's data begins, and how many sectors it touches.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct EntryLocation {
     pub(super) first: u64,
     pub(super) sectors: usize,
     /// Bytes of the first body that are not its.
     skip: usize,
 }
 
-impl Place {
+impl EntryLocation {
     /// The first sector's place in the file, in bytes.
     pub(super) fn start(self) -> u64 {
         self.first * SECTOR as u64

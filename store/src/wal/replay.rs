@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::error::Error;
 use super::frame::HEADER;
 use super::record::{self, FORMAT, Record};
-use super::scan::{self, End, Frame, Place};
+use super::scan::{self, End, Frame, SegmentFile};
 use super::span::{Effect, Span};
 use super::{EntryRef, HardState, Position, SnapshotMark, Step, sector, segment};
 use crate::disk::{Disk, DiskFile};
@@ -85,7 +85,7 @@ fn read_segment(
     let file: Arc<dyn DiskFile> = disk.open(&path).map_err(Error::io("open", &path))?.into();
     let size = file.size().map_err(Error::io("open", &path))?;
     let mut last_index = 0;
-    let place = Place {
+    let place = SegmentFile {
         file: &*file,
         path: &path,
         segment: number,
@@ -170,7 +170,7 @@ impl State {
 /// One frame being read.
 struct Reading<'a> {
     state: &'a mut State,
-    place: Place<'a>,
+    place: SegmentFile<'a>,
     frame: &'a Frame<'a>,
     last_index: &'a mut u64,
 }

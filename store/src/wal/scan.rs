@@ -23,7 +23,7 @@ const WINDOW_BYTES_MAX: usize = 4 << 20;
 
 /// A segment's file and what is known about it from outside.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
+pub(super) struct SegmentFile<'a> {
     pub(super) file: &'a dyn DiskFile,
     pub(super) path: &'a Path,
     pub(super) segment: u64,
@@ -58,7 +58,7 @@ pub(super) struct Torn {
 
 /// Calls `visit` for each frame of the segment, in order.
 pub(super) fn frames(
-    place: Place<'_>,
+    place: SegmentFile<'_>,
     visit: &mut dyn FnMut(Frame<'_>) -> Result<(), Error>,
 ) -> Result<End, Error> {
     let mut window = Window::new(place);
@@ -97,7 +97,7 @@ pub(super) fn frames(
 
 /// Judges what lies behind the last whole frame. `header` is that of an incomplete frame there.
 fn rest(
-    place: Place<'_>,
+    place: SegmentFile<'_>,
     window: &mut Window<'_>,
     tail: u64,
     header: Option<(u64, u64)>,
@@ -139,7 +139,7 @@ fn rest(
     })
 }
 
-impl Place<'_> {
+impl SegmentFile<'_> {
     fn damage(&self, offset: u64, reason: &str) -> Error {
         Error::corrupt(self.path, offset, reason)
     }
@@ -147,7 +147,7 @@ impl Place<'_> {
 
 /// Sectors of a file, read in large pieces.
 struct Window<'a> {
-    place: Place<'a>,
+    place: SegmentFile<'a>,
     bytes: AlignedBuffer,
     /// How much to read next.
     wanted: usize,
@@ -156,7 +156,7 @@ struct Window<'a> {
 }
 
 impl<'a> Window<'a> {
-    fn new(place: Place<'a>) -> Window<'a> {
+    fn new(place: SegmentFile<'a>) -> Window<'a> {
         Window {
             place,
             bytes: AlignedBuffer::new(),

@@ -15,7 +15,7 @@ use rand::{Rng, SeedableRng};
 
 use super::mailbox::{BYTES_MAX, DELIVERIES_MAX};
 use super::{CreateError, Hub, Spec, Stream, Update};
-use crate::apply::{self, Effect, Meta, Place, Shared};
+use crate::apply::{self, Effect, EntryContext, Meta, Shared};
 use crate::backend::MemoryBackend;
 use crate::command::Command;
 use crate::metrics::Metrics;
@@ -101,7 +101,7 @@ impl Fixture {
         let mut effects = Vec::new();
         let mut state = self.state.write();
         let entry = Bytes::new();
-        let place = Place {
+        let place = EntryContext {
             index: 1,
             term: 1,
             entry: &entry,

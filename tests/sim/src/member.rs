@@ -31,7 +31,7 @@ use store::command::{Command, Membership};
 use store::disk::memory::{Loss, MemoryDisk};
 use store::lease::Deadlines;
 use store::mvcc::CheckpointJob;
-use store::raft::driver::{Actions, Standing};
+use store::raft::driver::{Actions, LeaderStatus};
 use store::raft::{Driver, Event, GATHER, QUIET, Received};
 use store::wal::{SnapshotMark, Wal};
 use store::watch::{Hub, Stream};
@@ -161,7 +161,7 @@ pub struct Running {
     is_working: bool,
     checkpoint: Option<(CheckpointJob, SnapshotMark)>,
     /// Who leads, as far as the rest of the member knows.
-    pub standing: Standing,
+    pub standing: LeaderStatus,
     /// The commit index that the log keeps.
     durable_commit: u64,
     /// The last change of the configuration since the checkpoint.

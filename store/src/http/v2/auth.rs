@@ -17,20 +17,20 @@ use axum::response::Response;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Refusal, Second, allowed, body, object};
-use crate::http::answer::page_not_found;
+use super::{Refusal, V2Api, allowed, body, object};
+use crate::http::response::page_not_found;
 use crate::v2::path;
 use store::Store;
 
 /// A request about users and roles, with its body.
-struct Asked<'a> {
-    second: &'a Second,
+struct AuthRequest<'a> {
+    api: &'a V2Api,
     parts: Parts,
     body: Vec<u8>,
 }
 
 /// Answers what is asked of a path below `/v2/auth/`.
-pub(super) async fn answer(second: &Second, rest: &str, request: Request) -> Response {
+pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Response {
     let subpath = path::clean(rest);
     let mut pieces = subpath.split('/').skip(1);
     let (kind, name, more) = (pieces.next(), pieces.next(), pieces.next());
@@ -52,25 +52,21 @@ pub(super) async fn answer(second: &Second, rest: &str, request: Request) -> Res
         Some("enable") => Wanted::RootToWrite,
         _ => Wanted::Root,
     };
-    if !may(second, &parts, wanted).await {
+    if !may(api, &parts, wanted).await {
         return Refusal::no_access().answer();
     }
     let answer = match body(content).await {
         Ok(body) => {
-            let asked = Asked {
-                second,
-                parts,
-                body,
-            };
-            carry_out(&asked, kind, name).await
+            let asked = AuthRequest { api, parts, body };
+            execute(&asked, kind, name).await
         }
         Err(why) => Err(Refusal::new(StatusCode::BAD_REQUEST, why)),
     };
-    second.name_cluster(answer.unwrap_or_else(|refusal| refusal.answer()))
+    api.name_cluster(answer.unwrap_or_else(|refusal| refusal.answer()))
 }
 
-async fn carry_out(
-    asked: &Asked<'_>,
+async fn execute(
+    asked: &AuthRequest<'_>,
     kind: Option<&str>,
     name: Option<&str>,
 ) -> Result<Response, Refusal> {
@@ -83,7 +79,7 @@ async fn carry_out(
     }
 }
 
-async fn enable(asked: &Asked<'_>) -> Result<Response, Refusal> {
+async fn enable(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
     #[derive(Serialize)]
     struct Enabled {
         enabled: bool,
@@ -99,9 +95,9 @@ async fn enable(asked: &Asked<'_>) -> Result<Response, Refusal> {
     }
 }
 
-impl Asked<'_> {
+impl AuthRequest<'_> {
     fn store(&self) -> Store<'_> {
-        Store(self.second)
+        Store(self.api)
     }
 
     /// The object in the body.

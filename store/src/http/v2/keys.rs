@@ -10,7 +10,7 @@ use axum::response::Response;
 use super::auth::{Wanted, may};
 use super::form::Form;
 use super::json::EventText;
-use super::{Failure, Second, allowed, body, content_type, object, watch};
+use super::{Failure, V2Api, allowed, body, content_type, object, watch};
 use crate::clock;
 use crate::v2::{self, Action, Code, Error, Event, KEYS, path};
 
@@ -19,18 +19,18 @@ use crate::v2::{self, Action, Code, Error, Event, KEYS, path};
 const PARTS_MAX: usize = 512;
 
 /// What is asked of a key.
-pub(super) enum Asked {
+pub(super) enum Operation {
     Get { quorum: bool },
     Watch { since: u64, stream: bool },
     Write(v2::Request),
 }
 
 /// A request, read.
-pub(super) struct Wish {
+pub(super) struct KeyRequest {
     /// In the tree.
     pub(super) path: String,
     pub(super) recursive: bool,
-    pub(super) asked: Asked,
+    pub(super) operation: Operation,
     no_value: bool,
 }
 
@@ -40,21 +40,21 @@ pub(super) fn outside(path: &str) -> &str {
 }
 
 /// Answers a request for a key, which is what follows `/v2/keys` in the path.
-pub(super) async fn answer(second: &Second, key: &str, request: Request) -> Response {
+pub(super) async fn answer(api: &V2Api, key: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "HEAD,GET,PUT,POST,DELETE") {
         return *response;
     }
     let (parts, content) = request.into_parts();
     let answer = match body(content).await {
-        Ok(content) => carry_out(second, key, &parts, &content).await,
+        Ok(content) => execute(api, key, &parts, &content).await,
         Err(why) => Err(Error::of_request(Code::InvalidForm, why).into()),
     };
     let response = answer.unwrap_or_else(refused);
-    second.name_cluster(response)
+    api.name_cluster(response)
 }
 
-async fn carry_out(
-    second: &Second,
+async fn execute(
+    api: &V2Api,
     key: &str,
     parts: &Parts,
     content: &[u8],
@@ -62,30 +62,32 @@ async fn carry_out(
     let kind = content_type(&parts.headers);
     let form = Form::read(&parts.method, &parts.uri, &kind, content)
         .map_err(|why| Error::of_request(Code::InvalidForm, why))?;
-    let wish = read(key, &parts.method, &form)?;
+    let parsed = read(key, &parts.method, &form)?;
     let wanted = Wanted::Key {
         key,
-        recursive: wish.recursive,
+        recursive: parsed.recursive,
     };
-    if !may(second, parts, wanted).await {
+    if !may(api, parts, wanted).await {
         let error = Error::of_request(Code::Unauthorized, "Insufficient credentials");
         return Err(error.into());
     }
-    let event = match wish.asked {
-        Asked::Write(request) => second.write(request).await?,
-        Asked::Get { quorum } => second.get(&wish.path, wish.recursive, quorum).await?,
-        Asked::Watch { since, stream } => {
-            let state = second.member.state.read();
-            let watching = state.v2.watch(&wish.path, wish.recursive, stream, since)?;
+    let event = match parsed.operation {
+        Operation::Write(request) => api.write(request).await?,
+        Operation::Get { quorum } => api.get(&parsed.path, parsed.recursive, quorum).await?,
+        Operation::Watch { since, stream } => {
+            let state = api.member.state.read();
+            let watching = state
+                .v2
+                .watch(&parsed.path, parsed.recursive, stream, since)?;
             drop(state);
-            return Ok(watch::answer(second, watching));
+            return Ok(watch::answer(api, watching));
         }
     };
-    Ok(told(second, &event, wish.no_value))
+    Ok(told(api, &event, parsed.no_value))
 }
 
 /// What came of it.
-fn told(second: &Second, event: &Event, no_value: bool) -> Response {
+fn told(api: &V2Api, event: &Event, no_value: bool) -> Response {
     let code = match event.is_created() {
         true => StatusCode::CREATED,
         false => StatusCode::OK,
@@ -97,7 +99,7 @@ fn told(second: &Second, event: &Event, no_value: bool) -> Response {
             Action::Set | Action::CompareAndSwap | Action::Create | Action::Update
         );
     let mut response = object(code, &EventText::of(event, is_silent));
-    second.note(response.headers_mut(), event.at);
+    api.note(response.headers_mut(), event.at);
     response
 }
 
@@ -118,7 +120,7 @@ fn refused(failure: Failure) -> Response {
 }
 
 /// Reads what is asked for.
-pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<Wish, Error> {
+pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest, Error> {
     let path = path::clean(&format!("{KEYS}{key}"));
     if path.matches('/').count() > PARTS_MAX {
         let why = format!("key has more than {PARTS_MAX} path segments");
@@ -178,7 +180,7 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<Wish, Erro
     }
     let write = |method| {
         let time = clock::unix_nanos();
-        Asked::Write(v2::Request {
+        Operation::Write(v2::Request {
             value: value.to_owned(),
             dir,
             prev_value: prev_value.unwrap_or_default().to_owned(),
@@ -190,24 +192,24 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<Wish, Erro
             ..v2::Request::new(method, path.clone(), time)
         })
     };
-    let asked = match method.as_str() {
+    let operation = match method.as_str() {
         "PUT" => write(v2::Method::Put),
         "POST" => write(v2::Method::Post),
         "DELETE" => write(v2::Method::Delete),
-        "GET" if wait && !quorum => Asked::Watch { since, stream },
-        "GET" => Asked::Get { quorum },
-        _ => Asked::Get { quorum: false },
+        "GET" if wait && !quorum => Operation::Watch { since, stream },
+        "GET" => Operation::Get { quorum },
+        _ => Operation::Get { quorum: false },
     };
-    Ok(Wish {
+    Ok(KeyRequest {
         path,
         recursive,
-        asked,
+        operation,
         no_value,
     })
 }
 
 /// When something of that many seconds runs out. As in Go, what is too much turns into the past.
 fn runs_out(time: i64, seconds: u64) -> i64 {
-    let second = Duration::from_secs(1).as_nanos() as i64;
-    time.wrapping_add((seconds as i64).wrapping_mul(second))
+    let api = Duration::from_secs(1).as_nanos() as i64;
+    time.wrapping_add((seconds as i64).wrapping_mul(api))
 }

@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 use tonic::{Code, Status};
 
 use super::auth::{Wanted, may};
-use super::{JSON, Refusal, Second, allowed, body, content_type, object};
+use super::{JSON, Refusal, V2Api, allowed, body, content_type, object};
 use crate::cluster::Member;
 use crate::config::Url;
-use crate::http::answer::plain;
+use crate::http::response::plain;
 
 /// A member as this API tells of it.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Told {
+struct MemberJson {
     id: String,
     name: String,
     #[serde(rename = "peerURLs")]
@@ -26,7 +26,7 @@ struct Told {
     client_urls: Vec<String>,
 }
 
-impl From<&Member> for Told {
+impl From<&Member> for MemberJson {
     fn from(member: &Member) -> Self {
         Self {
             id: format!("{:x}", member.id),
@@ -39,7 +39,7 @@ impl From<&Member> for Told {
 
 #[derive(Serialize)]
 struct All {
-    members: Vec<Told>,
+    members: Vec<MemberJson>,
 }
 
 /// Where a member is reached.
@@ -50,11 +50,11 @@ struct Urls {
 }
 
 /// Where clients reach all members.
-pub(super) fn machines(second: &Second, request: &Request) -> Response {
+pub(super) fn machines(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET,HEAD") {
         return *response;
     }
-    let state = second.member.state.read();
+    let state = api.member.state.read();
     let members = &state.members;
     let mut urls: Vec<&str> = members
         .iter()
@@ -66,76 +66,76 @@ pub(super) fn machines(second: &Second, request: &Request) -> Response {
 }
 
 /// Answers about all members, or about the one that the rest of the path names.
-pub(super) async fn answer(second: &Second, rest: &str, request: Request) -> Response {
+pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "GET,POST,DELETE,PUT") {
         return *response;
     }
     let (parts, content) = request.into_parts();
-    if !may(second, &parts, Wanted::RootToWrite).await {
+    if !may(api, &parts, Wanted::RootToWrite).await {
         return Refusal::no_access().answer();
     }
-    let answer = carry_out(second, rest, &parts, content).await;
-    second.name_cluster(answer.unwrap_or_else(|refusal| refusal.answer()))
+    let answer = execute(api, rest, &parts, content).await;
+    api.name_cluster(answer.unwrap_or_else(|refusal| refusal.answer()))
 }
 
-async fn carry_out(
-    second: &Second,
+async fn execute(
+    api: &V2Api,
     rest: &str,
     parts: &Parts,
     content: Body,
 ) -> Result<Response, Refusal> {
     match parts.method.as_str() {
-        "GET" => show(second, rest),
-        "POST" => add(second, &urls(parts, body(content).await)?).await,
+        "GET" => show(api, rest),
+        "POST" => add(api, &urls(parts, body(content).await)?).await,
         _ if rest.is_empty() => Ok(plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed")),
-        "DELETE" => remove(second, rest).await,
+        "DELETE" => remove(api, rest).await,
         _ => {
             let id = id(rest)?;
-            update(second, id, &urls(parts, body(content).await)?).await
+            update(api, id, &urls(parts, body(content).await)?).await
         }
     }
 }
 
-fn show(second: &Second, rest: &str) -> Result<Response, Refusal> {
-    let state = second.member.state.read();
+fn show(api: &V2Api, rest: &str) -> Result<Response, Refusal> {
+    let state = api.member.state.read();
     let members = &state.members;
     match rest {
         "" => {
-            let members = members.iter().map(Told::from).collect();
+            let members = members.iter().map(MemberJson::from).collect();
             Ok(object(StatusCode::OK, &All { members }))
         }
         "leader" => {
-            let leader = members.get(second.member.raft.link().leader());
+            let leader = members.get(api.member.raft.link().leader());
             let leader = leader
                 .ok_or_else(|| Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "During election"))?;
-            Ok(object(StatusCode::OK, &Told::from(leader)))
+            Ok(object(StatusCode::OK, &MemberJson::from(leader)))
         }
         _ => Err(Refusal::new(StatusCode::NOT_FOUND, "Not found")),
     }
 }
 
-async fn add(second: &Second, urls: &[String]) -> Result<Response, Refusal> {
-    let added = second.member.add_member(urls, false).await;
+async fn add(api: &V2Api, urls: &[String]) -> Result<Response, Refusal> {
+    let added = api.member.add_member(urls, false).await;
     let (id, members) = added.map_err(|status| refused(&status, ""))?;
     let added = members.into_iter().find(|member| member.id == id);
     let added = added.map(Member::from).unwrap_or_default();
-    Ok(object(StatusCode::CREATED, &Told::from(&added)))
+    Ok(object(StatusCode::CREATED, &MemberJson::from(&added)))
 }
 
-async fn remove(second: &Second, rest: &str) -> Result<Response, Refusal> {
+async fn remove(api: &V2Api, rest: &str) -> Result<Response, Refusal> {
     let id = id(rest)?;
     let name = format!("{id:x}");
-    if second.member.state.read().members.is_removed(id) {
+    if api.member.state.read().members.is_removed(id) {
         let text = format!("Member permanently removed: {name}");
         return Err(Refusal::new(StatusCode::GONE, text));
     }
-    let removed = second.member.remove_member(id).await;
+    let removed = api.member.remove_member(id).await;
     removed.map_err(|status| refused(&status, &name))?;
     Ok(done())
 }
 
-async fn update(second: &Second, id: u64, urls: &[String]) -> Result<Response, Refusal> {
-    let updated = second.member.update_member(id, urls).await;
+async fn update(api: &V2Api, id: u64, urls: &[String]) -> Result<Response, Refusal> {
+    let updated = api.member.update_member(id, urls).await;
     updated.map_err(|status| refused(&status, &format!("{id:x}")))?;
     Ok(done())
 }

@@ -8,17 +8,17 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
 
-use super::{JSON, Refusal, Second, allowed, json, typed};
+use super::{JSON, Refusal, V2Api, allowed, json, typed};
 use crate::clock;
 use crate::config::duration;
 use crate::metrics::Latency;
 
 /// How often what was done to the keys.
-pub(super) fn of_keys(second: &Second, request: &Request) -> Response {
+pub(super) fn of_keys(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
     }
-    told(&second.member.state.read().v2.stats())
+    told(&api.member.state.read().v2.stats())
 }
 
 #[derive(Serialize)]
@@ -42,17 +42,17 @@ struct Led {
 }
 
 /// What this member has to do with raft.
-pub(super) fn of_member(second: &Second, request: &Request) -> Response {
+pub(super) fn of_member(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
     }
-    let member = &second.member;
+    let member = &api.member;
     let id = member.identity.member_id;
     let link = member.raft.link();
     let state = member.state.read();
     let name = state.members.get(id).map(|own| own.name.clone());
     drop(state);
-    let since = link.leader_since().unwrap_or(second.began);
+    let since = link.leader_since().unwrap_or(api.began);
     let (sent, received) = link.appends();
     let leader = match link.leader() {
         0 => String::new(),
@@ -65,7 +65,7 @@ pub(super) fn of_member(second: &Second, request: &Request) -> Response {
             true => "StateLeader",
             false => "StateFollower",
         },
-        start_time: moment(second.began),
+        start_time: moment(api.began),
         leader_info: Led {
             leader,
             uptime: duration::format(i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX)),
@@ -95,11 +95,11 @@ struct Counts {
 }
 
 /// How the members answer this one, if it leads.
-pub(super) fn of_leader(second: &Second, request: &Request) -> Response {
+pub(super) fn of_leader(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
     }
-    let member = &second.member;
+    let member = &api.member;
     let own = member.identity.member_id;
     if !member.raft.link().is_leader() {
         return Refusal::new(StatusCode::FORBIDDEN, "not current leader").answer();

@@ -3,7 +3,7 @@ use axum::http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 
 use super::auth;
 use super::form::Form;
-use super::keys::{Asked, read};
+use super::keys::{Operation, read};
 use crate::http::percent::{decode_path, encode_path};
 use crate::v2::{Store, path};
 
@@ -40,10 +40,10 @@ fn forms_that_are_nearly_right_are_refused_or_carried_out() {
         match read(&format!("/{key}"), &method, &form) {
             Ok(wish) => {
                 assert_eq!(path::clean(&wish.path), wish.path);
-                match wish.asked {
-                    Asked::Write(request) => drop(store.carry_out(&request)),
-                    Asked::Get { .. } => drop(store.get(&wish.path, wish.recursive, 0)),
-                    Asked::Watch { since, stream } => {
+                match wish.operation {
+                    Operation::Write(request) => drop(store.execute(&request)),
+                    Operation::Get { .. } => drop(store.get(&wish.path, wish.recursive, 0)),
+                    Operation::Watch { since, stream } => {
                         drop(store.watch(&wish.path, wish.recursive, stream, since));
                     }
                 }

@@ -8,11 +8,11 @@ use axum::response::Response;
 use futures::stream;
 
 use super::json::{EventText, text};
-use super::{JSON, Second};
+use super::{JSON, V2Api};
 use crate::v2::{Event, Watching};
 
 /// The headers at once, and one event, or all there are.
-pub(super) fn answer(second: &Second, watching: Watching) -> Response {
+pub(super) fn answer(api: &V2Api, watching: Watching) -> Response {
     let began = watching.began;
     let events = stream::unfold(Some(watching), |watching| async {
         let mut watching = watching?;
@@ -25,7 +25,7 @@ pub(super) fn answer(second: &Second, watching: Watching) -> Response {
     let mut response = Response::new(body);
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
-    second.note(headers, began);
+    api.note(headers, began);
     response
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::apply::machine::carry_out;
+use crate::apply::machine::execute;
 use crate::apply::{Effect, State};
 use crate::backend::MemoryBackend;
 use crate::mvcc::{Options, Store};
@@ -71,7 +71,7 @@ fn carried_out(
     let mut effects = Vec::new();
     for (at, entry) in all.iter().enumerate() {
         assert_eq!((entry.index, entry.term), (at as u64 + 1, TERM));
-        carry_out(&mut state, &Committed::read(entry), &mut effects);
+        execute(&mut state, &Committed::read(entry), &mut effects);
     }
     let told = effects.into_iter().filter_map(|effect| match effect {
         Effect::Membership(changes) => Some(changes),

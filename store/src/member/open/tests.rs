@@ -8,13 +8,13 @@ use proto::etcdserverpb as pb;
 use rand::Rng;
 
 use super::*;
-use crate::apply::{self, META_KEY, Place};
-use crate::catchup::incoming::{Heard, Incoming};
-use crate::catchup::outgoing::{Outgoing, Turn};
-use crate::catchup::{Folder, Greeting, Options as Transfer, Received, ViewSource};
+use crate::apply::{self, EntryContext, META_KEY};
 use crate::command::Command;
 use crate::disk::memory::{Loss, MemoryDisk};
 use crate::mvcc::{Options, Store};
+use crate::snapshot_transfer::incoming::{Heard, Incoming};
+use crate::snapshot_transfer::outgoing::{Outgoing, Turn};
+use crate::snapshot_transfer::{DiskStaging, Greeting, Options as Transfer, Received, ViewSource};
 use crate::wal::{Batch, Entry, HardState, SnapshotMark};
 
 const TERM: u64 = 3;
@@ -41,9 +41,9 @@ fn entry(index: u64) -> Entry {
     }
 }
 
-fn carry_out(state: &mut State, numbers: std::ops::RangeInclusive<u64>) {
+fn execute(state: &mut State, numbers: std::ops::RangeInclusive<u64>) {
     for number in numbers {
-        let place = Place {
+        let place = EntryContext {
             index: number,
             term: TERM,
             entry: &Bytes::new(),
@@ -145,7 +145,7 @@ fn behind() -> (Host, Opened) {
         snapshot: None,
     };
     opened.wal.append(&batch).unwrap();
-    carry_out(&mut opened.state, 1..=SAVED);
+    execute(&mut opened.state, 1..=SAVED);
     save(&mut opened.state);
     log_mark(&mut opened, SAVED);
     (host, opened)
@@ -168,14 +168,14 @@ fn ahead() -> Arc<parking_lot::RwLock<State>> {
     let backend = Arc::new(crate::backend::MemoryBackend::new());
     let store = Store::open(backend, Options::default()).unwrap();
     let mut state = Meta::default().restore(store).unwrap();
-    carry_out(&mut state, 1..=AHEAD);
+    execute(&mut state, 1..=AHEAD);
     save(&mut state);
     Arc::new(parking_lot::RwLock::new(state))
 }
 
 /// Receives that state; `watch` is called after each frame.
 fn receive(host: &Host, source: Arc<dyn ViewSource>, mut watch: impl FnMut(usize)) -> Received {
-    let folder = Folder::new(host.member());
+    let folder = DiskStaging::new(host.member());
     let mut incoming = Incoming::new(7, Arc::new(folder));
     let greeting = Greeting {
         cluster_id: 7,
@@ -305,7 +305,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
             "{}",
             image.what
         );
-        carry_out(&mut opened.state, applied + 1..=applied + 2);
+        execute(&mut opened.state, applied + 1..=applied + 2);
         save(&mut opened.state);
     }
     assert!(new > 4, "{new} started from what was received");
@@ -319,11 +319,11 @@ fn a_state_that_the_log_went_past_does_not_count() {
         let backend = Arc::new(crate::backend::MemoryBackend::new());
         let store = Store::open(backend, Options::default()).unwrap();
         let mut state = Meta::default().restore(store).unwrap();
-        carry_out(&mut state, 1..=SAVED + 1);
+        execute(&mut state, 1..=SAVED + 1);
         Arc::new(parking_lot::RwLock::new(state))
     };
     let received = receive(&host, source, |_| {});
-    carry_out(&mut opened.state, SAVED + 1..=ENTRIES);
+    execute(&mut opened.state, SAVED + 1..=ENTRIES);
     save(&mut opened.state);
     log_mark(&mut opened, ENTRIES);
     drop(opened);

@@ -9,7 +9,7 @@
 //!          | bytes of a block, packed * other blocks | values, with the first block as dictionary * other blocks |
 //! ```
 
-use super::values::{MARKS, Packer, Place, unpack};
+use super::values::{MARKS, Packer, ValueHeader, unpack};
 use super::{Damage, start};
 use crate::mvcc::revision::Revision;
 use crate::mvcc::varint::Cursor;
@@ -40,10 +40,10 @@ fn repack(marked: u64, first: Revision, mut body: Cursor<'_>) -> Option<Packer> 
         _ => return None,
     };
     let mut cursor = Cursor::new(&head);
-    let mut places: Vec<Place> = Vec::new();
+    let mut places: Vec<ValueHeader> = Vec::new();
     for _ in 0..marked & !MARKS {
         let last = places.last().map_or(first, |place| place.rev);
-        places.push(Place::take(&mut cursor, last)?);
+        places.push(ValueHeader::take(&mut cursor, last)?);
     }
     let mut values = cursor.take(cursor.len())?.to_vec();
     if marked & MARKS == BLOCKS {
@@ -61,7 +61,7 @@ fn repack(marked: u64, first: Revision, mut body: Cursor<'_>) -> Option<Packer> 
 }
 
 /// Bytes of the values in each block; the last one may have none.
-fn block_lens(places: &[Place]) -> Option<Vec<usize>> {
+fn block_lens(places: &[ValueHeader]) -> Option<Vec<usize>> {
     let (mut lens, mut len) = (Vec::new(), 0_usize);
     for place in places {
         len = len.checked_add(place.len)?;

@@ -261,7 +261,7 @@ impl Values {
             _ => (block.row.first, 0),
         };
         let mut cursor = Cursor::new(&records[from..]);
-        while let Some(place) = Place::take(&mut cursor, last)
+        while let Some(place) = ValueHeader::take(&mut cursor, last)
             && let Some(value) = cursor.take(place.len)
         {
             if (place.rev, place.len) == (rev, len) {
@@ -299,13 +299,13 @@ impl Values {
 }
 
 /// What is said of a value.
-pub(super) struct Place {
+pub(super) struct ValueHeader {
     pub(super) rev: Revision,
     pub(super) lease: i64,
     pub(super) len: usize,
 }
 
-impl Place {
+impl ValueHeader {
     /// That of the record which follows the one at `last`.
     pub(super) fn take(cursor: &mut Cursor<'_>, last: Revision) -> Option<Self> {
         let rev = take_rev(cursor, last)?;

@@ -9,7 +9,10 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
 use crate::backend::MemoryBackend;
-use crate::mvcc::{Intake, IntakeError, Options, Piece, Pieces, PutOptions, Revision, Roll, Store};
+use crate::mvcc::{
+    LiveRevisions, Options, Piece, PieceImportError, PieceImporter, Pieces, PutOptions, Revision,
+    Store,
+};
 
 /// A member: it carries out the common history up to some point, and cleans up when it likes.
 struct Member {
@@ -112,7 +115,7 @@ struct Said {
 /// Sends from a view until `budget` is spent; whether all was sent.
 fn transfer(
     member: &mut Member,
-    intake: &mut Intake,
+    intake: &mut PieceImporter,
     before: &mut Option<Said>,
     mut budget: usize,
 ) -> bool {
@@ -194,7 +197,7 @@ fn interrupted_transfers_end_with_the_same_store() {
         let mut members: Vec<Member> = (0..3).map(|_| Member::new(chunk_bytes, 2_000)).collect();
         let mut history = Vec::new();
         let backend = Arc::new(MemoryBackend::new());
-        let mut intake = Intake::new(backend.clone());
+        let mut intake = PieceImporter::new(backend.clone());
         let mut before = None;
         let last = loop {
             for _ in 0..rng.random_range(0..60) {
@@ -238,7 +241,7 @@ fn a_compacted_deletion_is_not_forgotten() {
     ];
     member.catch_up(&history);
     let backend = Arc::new(MemoryBackend::new());
-    let mut intake = Intake::new(backend.clone());
+    let mut intake = PieceImporter::new(backend.clone());
     let mut before = None;
     assert!(!transfer(&mut member, &mut intake, &mut before, 2));
     assert_eq!(intake.last(), Revision { main: 3, sub: 0 });
@@ -267,9 +270,9 @@ fn two_pieces() -> (Piece, Piece) {
     (next(), next())
 }
 
-fn refusal(result: Result<impl std::fmt::Debug, IntakeError>) -> String {
+fn refusal(result: Result<impl std::fmt::Debug, PieceImportError>) -> String {
     match result.unwrap_err() {
-        IntakeError::Refused(what) => what,
+        PieceImportError::Refused(what) => what,
         other => panic!("{other}"),
     }
 }
@@ -277,7 +280,7 @@ fn refusal(result: Result<impl std::fmt::Debug, IntakeError>) -> String {
 #[test]
 fn what_is_damaged_or_out_of_order_is_refused() {
     let (first, second) = two_pieces();
-    let mut intake = Intake::new(Arc::new(MemoryBackend::new()));
+    let mut intake = PieceImporter::new(Arc::new(MemoryBackend::new()));
     for part in 0..2 {
         let entry = if part == 0 {
             &first.headers
@@ -311,10 +314,10 @@ fn what_is_damaged_or_out_of_order_is_refused() {
 #[test]
 fn a_roll_call_that_cannot_be_is_refused() {
     let (first, second) = two_pieces();
-    let mut intake = Intake::new(Arc::new(MemoryBackend::new()));
+    let mut intake = PieceImporter::new(Arc::new(MemoryBackend::new()));
     intake.take(&first).unwrap();
     intake.take(&second).unwrap();
-    let roll = |main, present: &[u8]| Roll {
+    let roll = |main, present: &[u8]| LiveRevisions {
         upto: Revision { main, sub: 0 },
         present: present.to_vec().into(),
     };

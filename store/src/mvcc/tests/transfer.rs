@@ -77,7 +77,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn carry_out(store: &mut Store, step: &Step) {
+fn execute(store: &mut Store, step: &Step) {
     match step {
         Step::Put(puts) => {
             let mut txn = store.begin();
@@ -109,7 +109,7 @@ proptest! {
     #[test]
     fn nothing_is_lost_on_the_way(steps in prop::collection::vec(step(), 1..120)) {
         let mut ours = store();
-        steps.iter().for_each(|step| carry_out(&mut ours, step));
+        steps.iter().for_each(|step| execute(&mut ours, step));
         while !ours.compact_step(100) {}
         let records = export(&mut ours);
         prop_assert!(records.windows(2).all(|pair| pair[0].0 < pair[1].0));
@@ -128,7 +128,7 @@ proptest! {
 fn an_export_shows_the_moment_it_began() {
     let mut store = store();
     for number in 0..30 {
-        carry_out(&mut store, &Step::Put(vec![(number % 10, 100, false)]));
+        execute(&mut store, &Step::Put(vec![(number % 10, 100, false)]));
         if number == 15 {
             checkpoint(&mut store);
         }
@@ -137,8 +137,8 @@ fn an_export_shows_the_moment_it_began() {
     let job = store.begin_export().unwrap();
     drop(store.begin_export().unwrap());
     assert!(store.is_exporting());
-    carry_out(&mut store, &Step::Delete(0, 3));
-    carry_out(&mut store, &Step::Compact(0));
+    execute(&mut store, &Step::Delete(0, 3));
+    execute(&mut store, &Step::Compact(0));
     while !store.compact_step(100) {}
     let mut seen = Records::new();
     assert_eq!(job.revision(), 31);
@@ -156,13 +156,13 @@ fn an_export_shows_the_moment_it_began() {
 #[test]
 fn a_revision_without_a_record_is_kept() {
     let mut ours = store();
-    carry_out(&mut ours, &Step::Put(vec![(1, 5, false)]));
-    carry_out(&mut ours, &Step::Put(vec![(1, 6, false)]));
+    execute(&mut ours, &Step::Put(vec![(1, 5, false)]));
+    execute(&mut ours, &Step::Put(vec![(1, 6, false)]));
     let mut bumped = import(&export(&mut ours), 1_000_000_000_000, 1_000_000_000_000);
     assert_eq!(bumped.compact_revision(), 1_000_000_000_000);
     while !bumped.compact_step(100) {}
     assert_eq!(export(&mut bumped).len(), 1);
-    carry_out(&mut bumped, &Step::Put(vec![(1, 7, false)]));
+    execute(&mut bumped, &Step::Put(vec![(1, 7, false)]));
     assert_eq!(bumped.revision(), 1_000_000_000_001);
     checkpoint(&mut bumped);
     let again = import(&export(&mut bumped), bumped.revision(), -1);

@@ -3,7 +3,7 @@
 //! go round and round: a member gives it away for this reason only now and then.
 
 /// Election time-outs for which leadership is not given away again.
-const REST: usize = 60;
+const TRANSFER_COOLDOWN_TIMEOUTS: usize = 60;
 
 /// See the module.
 pub(super) struct Disk {
@@ -19,7 +19,7 @@ impl Disk {
     pub(super) fn new(election_ticks: usize) -> Self {
         Self {
             patience_ticks: 2 * election_ticks,
-            rest_ticks: REST * election_ticks,
+            rest_ticks: TRANSFER_COOLDOWN_TIMEOUTS * election_ticks,
             rest: 0,
             oldest: None,
         }

@@ -197,7 +197,7 @@ pub struct Actions {
     /// Reads wait for more of them, to be asked for together by [`Event::Gathered`] after a moment.
     pub is_gathering_reads: bool,
     /// Set when this member's view of the leader changed.
-    pub standing: Option<Standing>,
+    pub standing: Option<LeaderStatus>,
     /// How many messages with entries, or with what is committed, came in and go out.
     pub appends: Appends,
 }
@@ -213,7 +213,7 @@ pub struct Appends {
 
 /// Who leads, as this member sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct LeaderStatus {
     /// The current term.
     pub term: u64,
     /// The leader's id, 0 for none.

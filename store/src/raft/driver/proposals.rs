@@ -56,7 +56,7 @@ enum Waiting {
 
 impl Proposals {
     /// Own proposals whose outcome is not known.
-    pub(super) fn under_way(&self) -> usize {
+    pub(super) fn in_flight(&self) -> usize {
         self.pending.len()
     }
 

@@ -13,7 +13,7 @@ pub(super) struct Reads {
     origin: [u8; 16],
     /// Reads that came since the last question.
     waiting: Vec<Waiter>,
-    asked: Option<Asked>,
+    asked: Option<ReadIndexRequest>,
     questions: u64,
     /// The last question was many reads'.
     is_busy: bool,
@@ -21,7 +21,7 @@ pub(super) struct Reads {
     retry_ticks: usize,
 }
 
-struct Asked {
+struct ReadIndexRequest {
     number: u64,
     ticks: usize,
     waiters: Vec<Waiter>,
@@ -54,7 +54,7 @@ impl Reads {
             return None;
         }
         self.questions += 1;
-        self.asked = Some(Asked {
+        self.asked = Some(ReadIndexRequest {
             number: self.questions,
             ticks: 0,
             waiters: std::mem::take(&mut self.waiting),
@@ -74,7 +74,7 @@ impl Reads {
     }
 
     /// Reads that have not been answered.
-    pub(super) fn under_way(&self) -> usize {
+    pub(super) fn in_flight(&self) -> usize {
         let asked = self.asked.as_ref().map_or(0, |asked| asked.waiters.len());
         self.waiting.len() + asked
     }

@@ -11,18 +11,18 @@ use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
 use super::{ID, alone};
-use crate::answers::Answers;
 use crate::apply::Reply;
 use crate::apply::worker::Task;
 use crate::cluster::Conf;
+use crate::combining_queue::{CombiningQueue, Consumer, Inbox};
 use crate::command::Command;
-use crate::desk::{Desk, Hand, Inbox};
 use crate::disk::memory::MemoryDisk;
 use crate::metrics::Metrics;
 use crate::raft::driver::Settings;
 use crate::raft::log::Boot;
 use crate::raft::persist::RETRY_INTERVAL;
 use crate::raft::{Handle, Nowhere, Outbox, Start, Started, convert, start};
+use crate::responder::Responder;
 use crate::threads::Threads;
 use crate::wal::Wal;
 
@@ -32,7 +32,7 @@ const TICK: Duration = Duration::from_secs(3600);
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 /// A sole voter.
-fn sole_voter(runtime: &Runtime, disk: Arc<MemoryDisk>) -> (Started, Arc<Desk<Task>>) {
+fn sole_voter(runtime: &Runtime, disk: Arc<MemoryDisk>) -> (Started, Arc<CombiningQueue<Task>>) {
     member(runtime, disk, &alone(), Arc::new(Nowhere))
 }
 
@@ -41,8 +41,8 @@ fn member(
     disk: Arc<MemoryDisk>,
     boot: &Boot,
     outbox: Arc<dyn Outbox>,
-) -> (Started, Arc<Desk<Task>>) {
-    let (desk, inbox) = Desk::new();
+) -> (Started, Arc<CombiningQueue<Task>>) {
+    let (desk, inbox) = CombiningQueue::new();
     let (failed, _) = oneshot::channel();
     let settings = Settings {
         id: ID,
@@ -59,7 +59,7 @@ fn member(
             wal: Wal::create(disk, Path::new("/wal"), b"", Default::default()).unwrap(),
             desk: desk.clone(),
             outbox,
-            answers: Answers::start(runtime.handle(), Threads::for_writers()),
+            answers: Responder::start(runtime.handle(), Threads::for_writers()),
             metrics: Arc::new(Metrics::new(false).unwrap()),
             failed,
         },
@@ -77,7 +77,7 @@ struct Agrees {
     raft: Handle,
 }
 
-impl Hand for Agrees {
+impl Consumer for Agrees {
     fn work(&mut self) -> bool {
         for task in self.inbox.by_ref() {
             match task {
@@ -142,7 +142,7 @@ fn what_many_callers_tell_at_once_is_all_heard() {
     handle.stop();
     driver.join().unwrap();
     persister.join().unwrap().unwrap();
-    desk.tell(Task::Stop);
+    desk.push_and_wake(Task::Stop);
     // Who asks now is told that there will be no answer.
     let (waiter, ready) = oneshot::channel();
     handle.read(waiter);
@@ -177,7 +177,7 @@ fn a_full_disk_is_tried_again_after_a_rest() {
     started.handle.stop();
     started.driver.join().unwrap();
     started.persister.join().unwrap().unwrap();
-    desk.tell(Task::Stop);
+    desk.push_and_wake(Task::Stop);
 }
 
 /// Tells which entries a follower says that it holds, and on which thread.
@@ -250,5 +250,5 @@ fn a_follower_writes_where_it_may_stay_and_promises_only_what_is_written() {
     started.handle.stop();
     started.driver.join().unwrap();
     started.persister.join().unwrap().unwrap();
-    desk.tell(Task::Stop);
+    desk.push_and_wake(Task::Stop);
 }

@@ -47,8 +47,8 @@ fn filled(keys: usize) -> Shared {
     shared
 }
 
-fn room() -> Room {
-    Room::new(u64::MAX, Duration::ZERO)
+fn room() -> MemoryBudget {
+    MemoryBudget::new(u64::MAX, Duration::ZERO)
 }
 
 #[tokio::test]

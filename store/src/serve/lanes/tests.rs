@@ -11,8 +11,8 @@ use super::*;
 /// Says of each request, which is the number of those under way, whether it was answered by the writers' threads.
 async fn connection(mut socket: Plain) {
     let lane = socket.lane().clone();
-    while let Ok(under_way) = socket.read_u8().await {
-        lane.began(WRITES[0], under_way.into());
+    while let Ok(in_flight) = socket.read_u8().await {
+        lane.began(WRITES[0], in_flight.into());
         let is_there = std::thread::current().name() == Some("writers");
         socket.write_u8(is_there.into()).await.unwrap();
     }
@@ -20,7 +20,7 @@ async fn connection(mut socket: Plain) {
 
 #[tokio::test]
 async fn who_writes_in_a_crowd_moves_with_the_socket() {
-    const CROWDED: u8 = CROWD as u8 + 1;
+    const CROWDED: u8 = BUSY_IN_FLIGHT as u8 + 1;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut client = TcpStream::connect(listener.local_addr().unwrap())
         .await
@@ -31,8 +31,8 @@ async fn who_writes_in_a_crowd_moves_with_the_socket() {
         run(connection(socket), lane, &Threads::for_writers()).await;
     });
     // The last of them is answered before it has moved.
-    for under_way in [1, CROWDED - 1, CROWDED] {
-        client.write_u8(under_way).await.unwrap();
+    for in_flight in [1, CROWDED - 1, CROWDED] {
+        client.write_u8(in_flight).await.unwrap();
         assert_eq!(client.read_u8().await.unwrap(), 0, "{under_way} under way");
     }
 
@@ -42,8 +42,8 @@ async fn who_writes_in_a_crowd_moves_with_the_socket() {
     client
         .set_read_timeout(Some(Duration::from_secs(30)))
         .unwrap();
-    for under_way in [CROWDED, 1] {
-        client.write_all(&[under_way]).unwrap();
+    for in_flight in [CROWDED, 1] {
+        client.write_all(&[in_flight]).unwrap();
         let mut answer = [0];
         client.read_exact(&mut answer).unwrap();
         assert_eq!(answer, [1], "{under_way} under way");

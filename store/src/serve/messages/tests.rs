@@ -3,7 +3,7 @@
 use http_body_util::{BodyExt as _, StreamBody};
 
 use super::*;
-use crate::serve::arriving::{Arriving, FREE_BYTES};
+use crate::serve::receive_budget::{FREE_BYTES, ReceiveBudget};
 
 fn message(length: usize) -> Vec<u8> {
     let mut bytes = vec![0];
@@ -56,7 +56,7 @@ fn a_body_that_ends_inside_a_message_is_cut_off() {
 }
 
 /// Reads a request that comes in these pieces, and leaves it open.
-async fn receive(room: &Arriving, pieces: &[&[u8]]) -> Result<impl Sized + use<>, Status> {
+async fn receive(room: &ReceiveBudget, pieces: &[&[u8]]) -> Result<impl Sized + use<>, Status> {
     let frame = |piece: &&[u8]| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(piece)));
     let body = StreamBody::new(futures::stream::iter(
         pieces.iter().map(frame).collect::<Vec<_>>(),
@@ -71,7 +71,7 @@ async fn receive(room: &Arriving, pieces: &[&[u8]]) -> Result<impl Sized + use<>
 
 #[tokio::test]
 async fn large_messages_hold_room_while_they_are_there_in_part() {
-    let room = Arriving::new(1_000);
+    let room = ReceiveBudget::new(1_000);
     let large = message(FREE_BYTES + 2_000);
     let (most, rest) = large.split_at(PREFIX_BYTES + FREE_BYTES + 1_000);
     // Neither what is only announced nor what is whole holds any.

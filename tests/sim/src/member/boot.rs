@@ -11,7 +11,7 @@ use store::apply::{META_KEY, Meta};
 use store::backend::{Backend, MemoryBackend};
 use store::disk::Disk;
 use store::mvcc::{Options, Store};
-use store::raft::driver::Standing;
+use store::raft::driver::LeaderStatus;
 use store::raft::{Boot, Driver, Event, Settings};
 use store::wal::{self, Wal};
 use store::watch::Hub;
@@ -137,7 +137,7 @@ impl Member {
             tasks: VecDeque::new(),
             is_working: false,
             checkpoint: None,
-            standing: Standing {
+            standing: LeaderStatus {
                 term: boot.term,
                 leader: 0,
                 is_leader: false,
@@ -161,7 +161,7 @@ impl Member {
         Ok(())
     }
 
-    /// The checkpoint that the log goes on from, chosen as `store::catchup::current` does: a
+    /// The checkpoint that the log goes on from, chosen as `store::snapshot_transfer::current` does: a
     /// received one may have been named by the log, or left behind by it. Others are removed.
     fn current_backend(&mut self, mark: u64) -> Arc<MemoryBackend> {
         let mut candidates: Vec<&Checkpoint> = self.backends.iter().collect();

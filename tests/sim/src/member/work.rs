@@ -416,7 +416,7 @@ fn again(
     effects: &mut store::apply::Effects,
 ) {
     if let Ok((_, command)) = Command::decode(data) {
-        let place = store::apply::Place {
+        let place = store::apply::EntryContext {
             index,
             term,
             entry: data,

@@ -5,7 +5,7 @@ use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::super::{Second, only_reads};
+use super::super::{V2Api, only_reads};
 use super::store::Store;
 use super::tables::{GUEST, ROOT, User};
 use crate::rpc::CommonName;
@@ -27,12 +27,12 @@ pub(in crate::http::v2) enum Wanted<'a> {
 }
 
 /// Whether a request may have it.
-pub(in crate::http::v2) async fn may(second: &Second, parts: &Parts, wanted: Wanted<'_>) -> bool {
+pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Wanted<'_>) -> bool {
     let only_reads = only_reads(&parts.method);
     if matches!(wanted, Wanted::RootToWrite) && only_reads {
         return true;
     }
-    let store = Store(second);
+    let store = Store(api);
     if !store.is_enabled().await {
         return true;
     }

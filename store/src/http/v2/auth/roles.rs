@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use super::super::{Refusal, object};
 use super::tables::Role;
-use super::{Asked, done};
+use super::{AuthRequest, done};
 
 #[derive(Serialize)]
 struct All {
     roles: Vec<Role>,
 }
 
-pub(super) async fn list(asked: &Asked<'_>) -> Result<Response, Refusal> {
+pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
     let store = asked.store();
     let mut roles = Vec::new();
     for name in store.roles().await? {
@@ -22,7 +22,7 @@ pub(super) async fn list(asked: &Asked<'_>) -> Result<Response, Refusal> {
     Ok(object(StatusCode::OK, &All { roles }))
 }
 
-pub(super) async fn one(asked: &Asked<'_>, name: &str) -> Result<Response, Refusal> {
+pub(super) async fn one(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
     let store = asked.store();
     match asked.parts.method.as_str() {
         "PUT" => put(asked, name).await,
@@ -31,7 +31,7 @@ pub(super) async fn one(asked: &Asked<'_>, name: &str) -> Result<Response, Refus
     }
 }
 
-async fn put(asked: &Asked<'_>, name: &str) -> Result<Response, Refusal> {
+async fn put(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
     let bad = |text| Err(Refusal::new(StatusCode::BAD_REQUEST, text));
     let role: Role = asked.read()?;
     if role.role != name {

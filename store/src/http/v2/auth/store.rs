@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::super::{Failure, Refusal, Second, json};
+use super::super::{Failure, Refusal, V2Api, json};
 use super::refused;
 use super::tables::{GUEST, ROOT, Role, User};
 use crate::auth::Passwords;
@@ -12,7 +12,7 @@ use crate::clock;
 use crate::v2::{Code, Error, Method, PERMISSIONS, Request, path};
 
 /// Users and roles of a cluster.
-pub(super) struct Store<'a>(pub(super) &'a Second);
+pub(super) struct Store<'a>(pub(super) &'a V2Api);
 
 fn of(failure: Failure) -> Refusal {
     match failure {

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::super::{Refusal, object};
 use super::tables::{Role, User};
-use super::{Asked, done};
+use super::{AuthRequest, done};
 
 /// A user, and what its roles may do.
 #[derive(Serialize)]
@@ -22,7 +22,7 @@ struct All {
     users: Option<Vec<WithRoles>>,
 }
 
-pub(super) async fn list(asked: &Asked<'_>) -> Result<Response, Refusal> {
+pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
     let store = asked.store();
     let mut users = Vec::new();
     for name in store.users().await? {
@@ -41,7 +41,7 @@ pub(super) async fn list(asked: &Asked<'_>) -> Result<Response, Refusal> {
     Ok(object(StatusCode::OK, &All { users }))
 }
 
-pub(super) async fn one(asked: &Asked<'_>, name: &str) -> Result<Response, Refusal> {
+pub(super) async fn one(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
     let store = asked.store();
     match asked.parts.method.as_str() {
         "PUT" => put(asked, name).await,
@@ -58,7 +58,7 @@ pub(super) async fn one(asked: &Asked<'_>, name: &str) -> Result<Response, Refus
     }
 }
 
-async fn put(asked: &Asked<'_>, name: &str) -> Result<Response, Refusal> {
+async fn put(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
     let bad = |text| Err(Refusal::new(StatusCode::BAD_REQUEST, text));
     let user: User = asked.read()?;
     if user.user != name {

@@ -1,0 +1,91 @@
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::ThreadId;
+
+use bytes::Bytes;
+
+use super::*;
+use crate::apply::worker::Task;
+use crate::raft::{Committed, Kind};
+
+/// Longer than the test may take.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Who has done how much.
+type Report = (ThreadId, usize);
+
+/// Tells it.
+struct Reporter {
+    inbox: Inbox<Task>,
+    to: Sender<Report>,
+}
+
+impl Consumer for Reporter {
+    fn work(&mut self) -> bool {
+        for task in self.inbox.by_ref() {
+            if matches!(task, Task::Stop) {
+                return false;
+            }
+            let who = std::thread::current().id();
+            self.to.send((who, task.weight())).unwrap();
+        }
+        true
+    }
+
+    fn look_after(&mut self) -> Duration {
+        LIMIT
+    }
+}
+
+fn entries(count: u64) -> Task {
+    let entry = |index| Committed {
+        index,
+        term: 1,
+        kind: Kind::Command,
+        data: Bytes::new(),
+        position: None,
+        waiter: None,
+    };
+    Task::Apply((0..count).map(entry).collect())
+}
+
+fn queue() -> (
+    Arc<CombiningQueue<Task>>,
+    Receiver<Report>,
+    std::thread::JoinHandle<()>,
+) {
+    let (queue, inbox) = CombiningQueue::new();
+    let (to, reports) = channel();
+    let at = queue.clone();
+    let thread = std::thread::spawn(move || at.work(Box::new(Reporter { inbox, to })));
+    // It has begun once something is done.
+    queue.push(entries(1));
+    queue.wake();
+    assert!(reports.recv_timeout(LIMIT).is_ok());
+    (queue, reports, thread)
+}
+
+#[test]
+fn few_commands_are_carried_out_by_whoever_leaves_them_and_more_by_the_thread() {
+    let (queue, reports, thread) = queue();
+    let own = std::thread::current().id();
+    // The thread may still be at it.
+    while queue.consumer.is_locked() {
+        std::thread::yield_now();
+    }
+    queue.push(entries(2));
+    queue.run_inline();
+    assert_eq!(reports.try_recv().unwrap(), (own, 2));
+    queue.push(entries(1_000));
+    queue.run_inline();
+    assert_eq!(
+        reports.recv_timeout(LIMIT).unwrap(),
+        (thread.thread().id(), 1_000)
+    );
+    // Nor does the log wait while a received state is opened, say.
+    queue.push(Task::Hashed(None));
+    queue.run_inline();
+    assert_eq!(reports.recv_timeout(LIMIT).unwrap().0, thread.thread().id());
+    queue.push_and_wake(Task::Stop);
+    thread.join().unwrap();
+    assert!(!queue.push(entries(1)));
+}

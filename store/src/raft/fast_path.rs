@@ -1,0 +1,75 @@
+//! Whether the log is written on the spot, by whoever has brought a command.
+//!
+//! Waking the log's thread, and being woken by it, takes about as long as a quick disk does. But the caller's thread does
+//! nothing else meanwhile, and is one of the few that serve all clients: so that is done for a client who is alone. Nor is
+//! it done by a member that others wait for: what it has to send them leaves by the same threads.
+//!
+//! A follower's entries come on a thread of their own, which has nothing to send before they are written.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::time::Duration;
+
+use super::Link;
+use crate::metrics::Metrics;
+
+/// A write is calm if not more entries than these were written, and not more requests answered since the one before.
+const CALM_BATCH_MAX: u64 = 4;
+/// After so many calm writes in a row a client is alone. Between the large writes of a crowd there are small ones, too.
+const CALM_STREAK_MIN: u32 = 16;
+/// An append that takes longer is left to the thread.
+const INLINE_LATENCY_MAX: Duration = Duration::from_millis(1);
+
+/// See the module.
+pub(super) struct FastPath {
+    link: Arc<Link>,
+    metrics: Arc<Metrics>,
+    /// Requests that had been answered at the last write.
+    answered: AtomicU64,
+    /// Writes in a row that were calm and quick.
+    calm: AtomicU32,
+    /// Whether the last one was quick.
+    was_quick: AtomicBool,
+}
+
+impl FastPath {
+    pub(super) fn new(link: Arc<Link>, metrics: Arc<Metrics>) -> Self {
+        Self {
+            link,
+            metrics,
+            answered: AtomicU64::new(0),
+            calm: AtomicU32::new(0),
+            was_quick: AtomicBool::new(false),
+        }
+    }
+
+    /// Notes that so many entries were written, and how long that took. Only one writes at a time.
+    pub(super) fn wrote(&self, entries: usize, took: Duration) {
+        let answered = self.metrics.requests.answered();
+        let before = self.answered.swap(answered, Ordering::Relaxed);
+        let is_calm = entries as u64 <= CALM_BATCH_MAX
+            && answered - before <= CALM_BATCH_MAX
+            && took <= INLINE_LATENCY_MAX;
+        let calm = match is_calm {
+            true => self.calm.load(Ordering::Relaxed).saturating_add(1),
+            false => 0,
+        };
+        self.calm.store(calm, Ordering::Relaxed);
+        self.was_quick
+            .store(took <= INLINE_LATENCY_MAX, Ordering::Relaxed);
+    }
+
+    /// Whether the log is to be written here.
+    pub(super) fn should_write_inline(&self) -> bool {
+        self.calm.load(Ordering::Relaxed) >= CALM_STREAK_MIN && self.link.is_sole_voter()
+    }
+
+    /// Whether the log is to be written on the thread of other members' entries. A leader sends its own by that thread, and
+    /// proposals that a follower passes on are not to wait for a slow disk.
+    pub(super) fn should_write_on_peer_thread(&self) -> bool {
+        self.was_quick.load(Ordering::Relaxed) && !self.link.is_leader()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,96 @@
+//! Streams of answers that are made where they are sent.
+//!
+//! Were a session a task of its own, each answer would wake a second one that sends it. So the session is a part of the
+//! stream: whoever asks for the next answer has the session go on until there is one.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use futures::future::BoxFuture;
+use futures::{FutureExt as _, Stream};
+use parking_lot::Mutex;
+use tonic::Status;
+
+use crate::poll_gate::PollGate;
+
+struct Slot<T> {
+    answer: Option<Result<T, Status>>,
+    /// The session has the next one ready.
+    is_awaited: bool,
+}
+
+/// See the module.
+pub(super) struct InlineStream<T> {
+    session: Option<BoxFuture<'static, ()>>,
+    /// Whoever sends asks for answers until there is none, and again when it has sent them.
+    gate: PollGate,
+    place: Arc<Mutex<Slot<T>>>,
+}
+
+/// Where a session puts its answers.
+pub(super) struct Outbox<T>(Arc<Mutex<Slot<T>>>);
+
+impl<T: Send + 'static> InlineStream<T> {
+    /// The stream of a session; it ends with it.
+    pub(super) fn new<F>(session: impl FnOnce(Outbox<T>) -> F) -> Self
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let place = Arc::new(Mutex::new(Slot {
+            answer: None,
+            is_awaited: false,
+        }));
+        Self {
+            session: Some(session(Outbox(place.clone())).boxed()),
+            gate: PollGate::default(),
+            place,
+        }
+    }
+}
+
+impl<T> Outbox<T> {
+    /// Waits until the answer before this one was taken. Nobody needs to be woken then: the stream goes on with the
+    /// session before it asks for more.
+    pub(super) async fn send(&self, answer: Result<T, Status>) {
+        let mut answer = Some(answer);
+        poll_fn(|_| {
+            let mut place = self.0.lock();
+            place.is_awaited = place.answer.is_some();
+            if place.is_awaited {
+                return Poll::Pending;
+            }
+            place.answer = answer.take();
+            Poll::Ready(())
+        })
+        .await;
+    }
+}
+
+impl<T> Stream for InlineStream<T> {
+    type Item = Result<T, Status>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        if let Some(session) = &mut this.session
+            && this
+                .gate
+                .poll(context, |it| session.poll_unpin(it))
+                .is_ready()
+        {
+            this.session = None;
+        }
+        let mut place = this.place.lock();
+        if place.is_awaited {
+            this.gate.force_next_poll();
+        }
+        match place.answer.take() {
+            None if this.session.is_some() => Poll::Pending,
+            answer => Poll::Ready(answer),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

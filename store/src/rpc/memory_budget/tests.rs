@@ -1,0 +1,26 @@
+use super::*;
+
+const MIB: usize = 1 << 20;
+
+#[tokio::test]
+async fn long_answers_wait_for_each_other_and_are_refused_in_the_end() {
+    let budget = MemoryBudget::new(8 * MIB as u64, Duration::from_millis(10));
+    // Small ones never wait.
+    assert!(budget.take(MIB).await.unwrap().is_none());
+    let first = budget.take(2 * MIB).await.unwrap().unwrap();
+    let again = first.clone();
+    let second = budget.take(2 * MIB).await.unwrap();
+    assert!(second.is_some());
+    drop(first);
+    let refused = budget.take(2 * MIB).await.unwrap_err();
+    assert_eq!(refused.message(), "etcdserver: too many requests");
+    assert!(budget.take(1).await.unwrap().is_none());
+    drop(again);
+    let third = budget.take(2 * MIB).await.unwrap();
+    drop((second, third));
+    // What is larger than all there is comes alone.
+    let whole = budget.take(100 * MIB).await.unwrap();
+    assert!(budget.take(2 * MIB).await.is_err());
+    drop(whole);
+    assert!(budget.take(2 * MIB).await.is_ok());
+}

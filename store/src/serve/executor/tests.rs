@@ -1,0 +1,25 @@
+use hyper::rt::Executor as _;
+
+use super::*;
+
+#[tokio::test]
+async fn few_requests_run_with_their_connection_and_more_without() {
+    const MORE: usize = 3;
+    let requests = RequestExecutor::default();
+    let connection = requests.executor.run(async {});
+    let answered = Arc::new(AtomicUsize::new(0));
+    for _ in 0..PARTS_MAX + MORE {
+        let answered = answered.clone();
+        requests.execute(async move {
+            answered.fetch_add(1, Ordering::Relaxed);
+        });
+    }
+    // The connection has no turn yet; others that are ready have.
+    tokio::task::yield_now().await;
+    assert_eq!(answered.load(Ordering::Relaxed), MORE);
+    connection.await;
+    assert_eq!(answered.load(Ordering::Relaxed), PARTS_MAX + MORE);
+
+    // Whoever has been answered leaves room for the next.
+    assert_eq!(requests.parts.load(Ordering::Relaxed), 0);
+}

@@ -1,0 +1,23 @@
+use super::*;
+
+const WORKED: Duration = Duration::from_millis(1);
+
+#[test]
+fn only_a_slice_that_met_a_write_is_followed_by_a_rest() {
+    let mut throttle = Throttle::between_commands(7);
+    let rests = [7, 9, 9, 10].map(|writes| throttle.delay(WORKED, writes).as_millis());
+    assert_eq!(rests, [0, 4, 0, 4]);
+}
+
+#[test]
+fn a_thread_rests_the_less_the_more_processors_there_are() {
+    let delay = |processors| Throttle::on(NonZero::new(processors).unwrap(), 0).delay(WORKED, 1);
+    let rests = [1, 2, 4, 8, 64].map(|processors| delay(processors).as_millis());
+    assert_eq!(rests, [7, 3, 1, 0, 0]);
+}
+
+#[test]
+fn a_long_wait_is_not_multiplied() {
+    let delay = Throttle::between_commands(0).delay(Duration::from_secs(60), 1);
+    assert_eq!(delay, DELAY_MAX);
+}
