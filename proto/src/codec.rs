@@ -1,9 +1,8 @@
-//! The codec of all services: tonic's, with buffers of the right size.
+//! gRPC codec for all services: tonic's prost codec with right-sized buffers.
 //!
-//! tonic begins each message with a buffer of 8 KiB, in each direction. Most messages of this API
-//! are a few hundred bytes, and with a thousand requests under way the difference is 16 MiB. A buffer
-//! that grows with its message is copied at each step, and ends up to twice as large: an answer of
-//! 300 MiB costs 800 that way.
+//! tonic starts each message with an 8 KiB buffer in each direction. Most messages of this API are a few hundred bytes,
+//! so with a thousand requests in flight the difference is 16 MiB. A buffer that grows with its message is copied at
+//! each step and ends up to twice as large: a 300 MiB response would cost 800 MiB.
 
 use std::marker::PhantomData;
 
@@ -36,7 +35,7 @@ impl<T: Message> Encoder for FittingEncoder<T> {
     }
 }
 
-/// See the module.
+/// A prost codec whose buffers are sized to fit each message.
 #[derive(Clone, Debug)]
 pub struct FittingCodec<T, U>(PhantomData<(T, U)>);
 

@@ -1,5 +1,5 @@
-//! The Watch service for a server that encodes an event once, however many are told of it. On the wire it is
-//! [`crate::etcdserverpb::watch_server`].
+//! Watch service with pre-encoded events, so that the server encodes each event once for all watchers. It is
+//! wire-compatible with [`crate::etcdserverpb::watch_server`].
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType};
@@ -17,7 +17,7 @@ const EVENTS: u32 = 11;
 pub struct Event(Bytes);
 
 impl Event {
-    /// Encodes it.
+    /// Encodes `event` once, for any number of responses.
     pub fn new(event: &mvccpb::Event) -> Self {
         let mut field = Vec::with_capacity(encoding::message::encoded_len(EVENTS, event));
         encoding::message::encode(EVENTS, event, &mut field);
@@ -29,7 +29,7 @@ impl Event {
         self.0.len()
     }
 
-    /// What was encoded.
+    /// Decodes the event again.
     pub fn decode(&self) -> mvccpb::Event {
         let message = self.0.slice(encoding::key_len(EVENTS)..);
         mvccpb::Event::decode_length_delimited(message).expect("it was encoded here")
@@ -39,9 +39,9 @@ impl Event {
 /// A response, and behind it further events.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct WatchResponse {
-    /// All other fields.
+    /// The response's fields other than its events.
     pub head: etcdserverpb::WatchResponse,
-    /// In order.
+    /// The encoded events, in revision order.
     pub events: Vec<Event>,
 }
 

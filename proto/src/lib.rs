@@ -1,5 +1,5 @@
-//! The wire contracts: etcd 3.7's, our own between members, and that of container runtimes (CRI v1).
-//! Messages, clients and server traits are generated from `proto/`.
+//! Protobuf and gRPC definitions: the etcd 3.7 API, Pintle's peer protocol, and the Container Runtime Interface (CRI
+//! v1). Messages, clients and server traits are generated from `proto/`.
 //!
 //! Every `bytes` field is a [`bytes::Bytes`], so keys and values decoded from one buffer share it
 //! and are never copied on their way through the store.

@@ -1,5 +1,4 @@
-//! What it costs a leader to bring another member up to date: memory, processor, and how long
-//! writes take meanwhile.
+//! Benchmark of a Raft snapshot transfer: the leader's memory, CPU time and write latency while it sends one.
 //!
 //! `cargo bench -p store --bench catchup [-- KEYS [MIB_PER_SECOND]]`. The receiver is a process of
 //! its own that gets the frames over a pipe, so that the leader's figures are the leader's alone. A

@@ -1,5 +1,4 @@
-//! Figures of the multi-version store alone: cost of a put, bytes written and memory for a million
-//! keys, restart, ranges.
+//! Benchmark of the MVCC store alone: cost of a put, bytes written and memory for a million keys, restart, ranges.
 //!
 //! `cargo bench -p store --bench mvcc [-- KEYS]`. Each phase runs in its own process, so that its
 //! memory is its own.

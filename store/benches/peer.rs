@@ -1,5 +1,5 @@
-//! Figures of the transport between members alone: the time and the processor time of one message
-//! there and one back, and of log entries in batches with their acknowledgements.
+//! Benchmark of the peer transport alone: latency and CPU time of a message round trip, and of batches of log entries
+//! with their acknowledgements.
 //!
 //! `cargo bench -p store --bench peer [-- ROUNDS]`. Two transports in one process over loopback, each
 //! with a runtime of its own; processor time is that of both ends, the kernel's share included.

@@ -1,4 +1,4 @@
-//! The command without a key space: it starts, answers versions and health, and stops.
+//! The `etcd` command with a stub member: it starts, serves the version and health endpoints, and stops.
 //!
 //! The tests of signals, logs and exit codes run it, since they need a process of their own.
 

@@ -1,10 +1,10 @@
-//! The quota: what is let in, and its own care for the NOSPACE alarm, which is raised when hardly
-//! anything fits any more and cleared when there is room again (docs/adr/0005).
+//! Storage quota and the NOSPACE alarm: admits writes against the quota, raises the alarm when the store is nearly
+//! full, and clears it once space is free again (docs/adr/0005).
 //!
 //! ```text
 //! 0 ───────────────── live ──────────────────┬──────────┬─ quota
-//!        all goes in, what is under way counts│ 10 % free│ 1 % free: a refusal raises the alarm
-//!                                             └──────────┴ at 10 % a raised one is cleared
+//!       admitted; in-flight writes count too │ 10 % free│ 1 % free: a rejection raises the alarm
+//!                                            └──────────┴ at 10 % the alarm is cleared
 //! ```
 
 use std::sync::atomic::{AtomicU64, Ordering};

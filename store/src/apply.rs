@@ -1,8 +1,8 @@
-//! Carries out committed commands: `apply(state, command) -> effects`.
+//! Applies committed Raft entries to the state machine: `apply(state, command) -> effects`.
 //!
-//! The same commands in the same order give the same state on every member, so nothing here
-//! reads a clock, draws a random number or asks the disk for anything but values. What has to
-//! happen besides (events for watchers, deadlines of leases) comes back as [`Effects`].
+//! The same commands in the same order must give the same state on every member, so applying a command never reads a
+//! clock or draws a random number, and reads only values from disk. Side effects (watch events, lease deadlines) are
+//! returned as [`Effects`].
 
 mod alarm;
 mod auth;
@@ -42,17 +42,17 @@ pub use crate::deprecated::in_apply::*;
 /// What a command answers; the header holds at most the revision.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
-    /// To a put.
+    /// Response to a Put.
     Put(pb::PutResponse),
-    /// To a deletion.
+    /// Response to a DeleteRange.
     DeleteRange(pb::DeleteRangeResponse),
-    /// To a transaction.
+    /// Response to a Txn.
     Txn(pb::TxnResponse),
-    /// To a compaction.
+    /// Response to a Compact.
     Compact(pb::CompactionResponse),
-    /// To a grant.
+    /// Response to a LeaseGrant.
     LeaseGrant(pb::LeaseGrantResponse),
-    /// To a revocation.
+    /// Response to a LeaseRevoke.
     LeaseRevoke(pb::LeaseRevokeResponse),
     /// To an alarm raised or cleared.
     Alarm(pb::AlarmResponse),
@@ -76,10 +76,10 @@ pub enum Error {
     /// A revision that is gone or not there yet, or a value that cannot be read.
     #[error(transparent)]
     Mvcc(#[from] mvcc::Error),
-    /// About a lease.
+    /// A lease operation failed.
     #[error(transparent)]
     Lease(#[from] crate::lease::Error),
-    /// About the membership.
+    /// A membership change was rejected.
     #[error(transparent)]
     Cluster(#[from] crate::cluster::Error),
     /// About who may do what.
@@ -113,9 +113,9 @@ pub enum Effect {
     LeaseGone(i64),
     /// The history before `revision` may be removed for good.
     Compacted {
-        /// The compaction before.
+        /// The previous compact revision.
         previous: i64,
-        /// This one.
+        /// The new compact revision.
         revision: i64,
     },
     /// The membership changed. raft is told these changes at once; there are none when only URLs
@@ -128,18 +128,18 @@ pub enum Effect {
 /// Effects of a batch of commands.
 pub type Effects = Vec<Effect>;
 
-/// Where a command stands in the log.
+/// The log entry that is being applied, and its caller.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryContext<'a> {
-    /// Its index.
+    /// Raft index of the entry.
     pub index: u64,
-    /// Its term.
+    /// Raft term of the entry.
     pub term: u64,
     /// The entry's bytes and where the WAL keeps them, when values may be read from there.
     pub entry: &'a bytes::Bytes,
-    /// See `entry`.
+    /// Position of `entry` in the WAL, if values may be read from there.
     pub position: Option<crate::wal::Position>,
-    /// Who asks for it.
+    /// The user who made the request.
     pub caller: &'a Caller,
 }
 

@@ -1,19 +1,18 @@
-//! The archive: every command that a member carries out, kept in a directory for as long as somebody
-//! likes, so that the state at any moment can be made again (`etcdutl restore --to-revision`).
+//! Command archive for point-in-time restore (`etcdutl restore --to-revision`): every command that a member applies is
+//! kept in a directory until the operator removes it.
 //!
 //! ```text
 //! <archive-dir>/<first index>-<member id>.archive     both as 16 hex digits
 //!
 //! file     head entry*
-//! head     frame of Head: the form, and who wrote it
+//! head     frame of Head: the format, and the member that wrote it
 //! entry    frame of Entry: index, term, time, kind, command
 //! frame    length u32 | CRC-32C of the payload u32 | payload (protobuf)      little endian
 //! ```
 //!
-//! A member writes behind what it does, and makes durable what it wrote every second; before its own
-//! log lets go of anything, the archive holds it. A file ends where its last whole frame does: the next
-//! start begins another one. Files of several members may lie side by side: entries of one index are
-//! the same everywhere, so what one member lacks another has.
+//! A member writes the archive asynchronously and fsyncs it every second; entries are archived before the WAL drops
+//! them. A file ends at its last complete frame, and each start begins a new file. Files of several members may share a
+//! directory: an index has the same entry on every member, so one member's files can fill another's gaps.
 
 mod frame;
 mod reader;
@@ -32,11 +31,11 @@ pub enum Error {
     /// It cannot be read or written.
     #[error("{action} {}: {source}", .path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
-        /// Where.
+        /// The file or directory concerned.
         path: PathBuf,
-        /// The reason.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// A file is none of an archive, or of a later form.
@@ -51,7 +50,7 @@ pub enum Error {
         .path.display()
     )]
     OtherHistory {
-        /// The directory.
+        /// The archive directory.
         path: PathBuf,
         /// The last entry there.
         archived: u64,

@@ -1,16 +1,15 @@
-//! Who may do what. Users, roles and their permissions are replicated; who a request comes from is
-//! found out by each member itself.
+//! Authentication and role-based access control (RBAC) of the v3 API. Users, roles and permissions are replicated; each
+//! member authenticates requests locally.
 //!
 //! ```text
-//! replicated, changed by commands alone          of one member
+//! replicated, changed by commands alone          local to a member
 //! Tables ── users ── roles ── Ranges             Tokens     token → user (simple), or Jwt
-//!    what a Caller may read, write, administer   Passwords  bcrypt, and what it said before
+//!    what a Caller may read, write, administer   Passwords  bcrypt, with a cache
 //! ```
 //!
-//! A request is checked where it is carried out: a read under the lock it reads by, a write in the
-//! order of the log, by the user and the revision of the tables that its command names (see
-//! [`Caller`]). So no change of the tables can come between the check and the deed, and every member
-//! decides alike.
+//! A request is authorized where it is executed: a read under the lock that it reads with, a write in log order, using
+//! the user and auth revision recorded in its command (see [`Caller`]). So no auth change can come between the check
+//! and the operation, and every member reaches the same result.
 
 mod caller;
 mod error;

@@ -1,15 +1,15 @@
-//! Where checkpoints live: an ordered map of byte strings with atomic batches.
+//! Storage backend for checkpoints: an ordered key-value map with atomic batches.
 //!
-//! The raft log is the truth; a backend only has to bring back the last batch that was flushed.
-//! Invariants every implementation keeps:
+//! The Raft log is the source of truth; a backend only has to recover the last flushed batch. Every implementation
+//! keeps these invariants:
 //!
-//! - a [`Batch`] is applied whole or not at all, also across a crash;
+//! - a [`Batch`] is applied atomically, also across a crash;
 //! - when [`Backend::flush`] returns, every batch written before it survives a crash;
 //! - [`Backend::scan`] visits keys in ascending byte order;
-//! - blobs, which are large values in numbered slots, are written one by one: each whole or not at
-//!   all, none durable before the flush. Who writes several publishes them by a batch afterwards.
+//! - blobs (large values in numbered slots) are written one by one: each is atomic, and none is durable before the
+//!   flush. A caller that writes several publishes them with a batch afterwards.
 //!
-//! Only `sled.rs` names sled, so that another engine is a day's work.
+//! Only `sled.rs` uses the sled crate, so that the engine is easy to replace.
 
 mod barrier;
 mod extents;
@@ -94,7 +94,7 @@ impl Batch {
 pub enum Blob {
     /// Small ones, about a tenth of the data.
     Headers,
-    /// The bulk.
+    /// The blob with a chunk's values, which is most of its size.
     Values,
 }
 

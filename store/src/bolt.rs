@@ -1,4 +1,4 @@
-//! bbolt's file format: what a backup of etcd is made of.
+//! Reader and writer for the bbolt file format, which etcd's snapshots use.
 //!
 //! [`Writer`] makes a fresh file in one pass over sorted input, [`Reader`] walks any valid file.
 //! Neither changes a file that exists: no free list is ever consumed, no page rewritten.

@@ -1,4 +1,4 @@
-//! The time of day.
+//! Wall-clock time since the Unix epoch.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! Who is in the cluster: members, their ids, how a cluster starts, and how its membership changes.
+//! Cluster membership: members and their IDs, bootstrap, and runtime reconfiguration.
 
 mod change;
 mod conf;

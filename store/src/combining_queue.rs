@@ -1,8 +1,9 @@
-//! Where work for the log and for the state machine is left, and who does it: a thread of its own, or whoever has left it.
+//! Flat-combining work queue for the WAL writer and the apply loop.
 //!
-//! Waking a thread takes longer than carrying out one command. So the thread that has made a few entries durable carries
-//! them out as well, if nobody else is at it; see [`crate::raft`], whose rounds are shared in the same way. Whatever takes
-//! longer is left to the desk's own thread, since others must not wait for it.
+//! Waking a thread takes longer than applying one command. So a producer may drain the queue inline when it holds at
+//! most 16 commands and the consumer lock is free: the thread that has made a few entries durable also applies them.
+//! Larger work is left to the queue's dedicated thread, so that the producer is not held up. [`crate::raft`] shares its
+//! rounds in the same way.
 
 use std::sync::atomic::{AtomicUsize, Ordering, fence};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -12,39 +13,39 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// Turns that whoever leaves work takes at most, since others may leave more meanwhile.
+/// Maximum number of turns that a producer runs inline, since others may keep adding work.
 const TURNS_MAX: usize = 4;
-/// So many commands are carried out by whoever leaves them; with more, waking the thread costs nothing beside them.
+/// Maximum pending weight that a producer processes inline; above it, the cost of waking the thread is negligible.
 const INLINE_WEIGHT_MAX: usize = 16;
-/// The [weight](Work::weight) of what only the thread does.
+/// The [weight](Work::weight) of a task that must run on the dedicated thread.
 pub const HEAVY: usize = INLINE_WEIGHT_MAX + 1;
 
-/// What is left at a desk.
+/// A task in a [`CombiningQueue`].
 pub trait Work {
-    /// About as many commands as it takes time; [`HEAVY`] is always left to the thread.
+    /// Approximate cost, in commands; a [`HEAVY`] task is always left to the thread.
     fn weight(&self) -> usize;
 }
 
-/// Who does the work.
+/// Processes the tasks of a queue, on whichever thread holds the consumer lock.
 pub trait Consumer: Send {
-    /// Does what has been left. False if that was the last.
+    /// Processes the pending tasks. Returns false when the consumer has stopped.
     fn work(&mut self) -> bool;
 
-    /// Does what nobody leaves here, which only the thread has time for. Returns how long it may rest then.
+    /// Does background work, on the dedicated thread only. Returns how long the thread may then park.
     fn look_after(&mut self) -> Duration;
 }
 
-/// See the module.
+/// A work queue that is drained by a dedicated thread, or inline by a producer.
 pub struct CombiningQueue<T> {
     tasks: Sender<T>,
-    /// How much no turn has taken up, in commands.
+    /// Total weight of the tasks that have not been dequeued.
     pending: AtomicUsize,
-    /// Nothing before the start, and after the end.
+    /// `None` before the thread starts and after it stops.
     consumer: Mutex<Option<Box<dyn Consumer>>>,
     thread: OnceLock<Thread>,
 }
 
-/// The other end of a [`CombiningQueue`].
+/// The receiving end of a [`CombiningQueue`].
 pub struct Inbox<T> {
     tasks: Receiver<T>,
     queue: Arc<CombiningQueue<T>>,
@@ -53,7 +54,7 @@ pub struct Inbox<T> {
 impl<T: Work> Iterator for Inbox<T> {
     type Item = T;
 
-    /// The next task that has been left, if there is one.
+    /// Dequeues the next task without blocking.
     fn next(&mut self) -> Option<T> {
         let task = self.tasks.try_recv().ok()?;
         self.queue
@@ -64,14 +65,14 @@ impl<T: Work> Iterator for Inbox<T> {
 }
 
 impl<T: Work> Inbox<T> {
-    /// Whether all that has been left was taken.
+    /// Returns whether all tasks have been dequeued.
     pub(crate) fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }
 }
 
 impl<T: Work> CombiningQueue<T> {
-    /// A desk where nobody works yet.
+    /// Creates a queue that has no consumer yet.
     #[must_use]
     pub fn new() -> (Arc<Self>, Inbox<T>) {
         let (sender, tasks) = channel();
@@ -88,8 +89,8 @@ impl<T: Work> CombiningQueue<T> {
         (queue, inbox)
     }
 
-    /// Leaves a task; [`Self::wake`] or [`Self::run_inline`] has to follow. False if nobody will work here any more,
-    /// which whoever waits for an answer is told by that.
+    /// Enqueues a task; [`Self::wake`] or [`Self::run_inline`] must follow. Returns false if the consumer has stopped,
+    /// in which case the task is dropped, which notifies its waiters.
     pub fn push(&self, task: T) -> bool {
         let weight = task.weight();
         self.pending.fetch_add(weight, Ordering::SeqCst);
@@ -100,27 +101,27 @@ impl<T: Work> CombiningQueue<T> {
         is_queued
     }
 
-    /// Leaves a task to the thread.
+    /// Enqueues a task for the dedicated thread.
     pub fn push_and_wake(&self, task: T) {
         self.push(task);
         self.wake();
     }
 
-    /// Has the thread look at what has been left, if anything has.
+    /// Wakes the thread if tasks are pending.
     pub fn wake(&self) {
         if !self.is_empty() {
             self.unpark();
         }
     }
 
-    /// Has the thread look after things, whether anything has been left or not.
+    /// Wakes the thread, whether or not tasks are pending.
     pub(crate) fn unpark(&self) {
         if let Some(thread) = self.thread.get() {
             thread.unpark();
         }
     }
 
-    /// Does what has been left if it is little, unless somebody is at it, who looks again when done.
+    /// Drains a short queue on this thread, unless another holds the consumer lock; that one checks again when done.
     pub fn run_inline(&self) {
         for _ in 0..TURNS_MAX {
             match self.pending() {
@@ -140,19 +141,19 @@ impl<T: Work> CombiningQueue<T> {
         self.unpark();
     }
 
-    /// Whether all that has been left was taken.
+    /// Returns whether all tasks have been dequeued.
     pub fn is_empty(&self) -> bool {
         self.pending() == 0
     }
 
-    /// How much has been left that whoever was at work last has not seen: those who left it found somebody at work, and
-    /// rely on it.
+    /// Weight of the tasks that the last lock holder has not seen. Their producers found the lock taken,
+    /// and rely on the holder to check this.
     fn pending(&self) -> usize {
         fence(Ordering::SeqCst);
         self.pending.load(Ordering::SeqCst)
     }
 
-    /// Works here until the last turn; what the thread does.
+    /// Runs the consumer until it stops: the body of the dedicated thread.
     pub(crate) fn work(&self, consumer: Box<dyn Consumer>) {
         // What is left before this waits for the first turn.
         let _ = self.thread.set(std::thread::current());

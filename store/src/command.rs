@@ -1,16 +1,15 @@
-//! What is replicated: one enum, one encoding.
+//! Commands replicated through the Raft log, and their binary encoding.
 //!
 //! ```text
 //! byte 0        format version, now 2
-//! byte 1        kind (see `kind`); its highest bit tells that a caller is named
-//! bytes 2..10   request id, u64 little endian; unique per proposer, 0 when nobody waits
+//! byte 1        kind (see `kind`); its highest bit is set if a caller follows
+//! bytes 2..10   request id, u64 little endian; unique per proposer, 0 without a waiter
 //! bytes 10..    the caller, if one is named: its length, u16 little endian, and itself as protobuf
 //! rest          payload: the request as protobuf, exactly as it came over the wire
 //! ```
 //!
-//! Decoding shares the entry's bytes: keys and values of a decoded command are slices of it.
-//! An unknown version or kind is an error, never skipped: a member that cannot carry out a
-//! command must stop rather than diverge.
+//! Decoding is zero-copy: keys and values of a decoded command are slices of the entry. An unknown version or kind is
+//! an error and is never skipped: a member that cannot apply a command must stop rather than diverge.
 
 mod auth;
 mod membership;
@@ -113,7 +112,7 @@ pub struct LeaseLeft {
 /// An alarm raised or cleared.
 #[derive(Clone, PartialEq, Message)]
 pub struct Alarm {
-    /// The request.
+    /// The alarm request.
     #[prost(message, required, tag = "1")]
     pub request: pb::AlarmRequest,
     /// Raised by the quota itself; such an alarm is cleared by the quota as well.
@@ -138,7 +137,7 @@ pub enum DecodeError {
     Payload {
         /// The kind byte.
         kind: u8,
-        /// What protobuf said.
+        /// The protobuf decoding error.
         source: prost::DecodeError,
     },
     /// Written by a newer release, or damaged.

@@ -1,12 +1,12 @@
-//! The configuration of the `etcd` command: flags, `ETCD_*` variables and the configuration file.
+//! Configuration of the `etcd` command: flags, `ETCD_*` environment variables and the configuration file.
 //!
-//! [`flags::ALL`] is the one table of settings. [`parse`] reads arguments into `settings`,
-//! adds the environment or replaces all by the configuration file, checks the result and makes
-//! the typed [`Config`]. Nothing here prints or ends the process: what is to be said before the
-//! log exists comes back as [`Notice`]s, what ends the start as an [`Error`].
+//! [`flags::ALL`] is the single table of settings. [`parse`] reads arguments into `settings`, adds the environment or
+//! replaces everything with the configuration file, validates the result and builds the typed [`Config`]. Nothing here
+//! prints or exits: messages from before logging is set up are returned as [`Notice`]s, and fatal problems as an
+//! [`Error`].
 //!
-//! Invariants: a setting comes from one place only (the same one by flag and variable is an
-//! error, a file excludes both); a setting whose feature comes later never passes silently.
+//! Invariants: a setting has one source (setting it by both flag and variable is an error, and a file excludes both);
+//! an unimplemented setting is never accepted silently.
 
 pub mod discovery;
 mod environment;

@@ -1,9 +1,9 @@
-//! Who holds other data than the rest: what follows from the members' hashes, as in etcd
-//! (server/etcdserver/corrupt.go). Nothing here asks or tells anybody.
+//! Corruption detection: decides from the members' KV hashes which of them have diverged, as etcd does
+//! (server/etcdserver/corrupt.go). There is no I/O here.
 //!
-//! - [`initial`]: a member that starts compares itself with all others.
-//! - [`periodic`]: the leader compares the others with itself.
-//! - [`compaction`]: the leader compares what all have compacted; here the majority is right.
+//! - [`initial`]: a starting member compares itself with all peers.
+//! - [`periodic`]: the leader compares its peers with itself.
+//! - [`compaction`]: the leader compares all members' compaction hashes, and the majority wins.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub struct Answer {
 /// Another member, and what it said, if it did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Its id.
+    /// The peer's member ID.
     pub id: u64,
     /// Nothing if it is not reached, or cannot hash that revision (any more, or yet).
     pub answer: Option<Answer>,
@@ -89,7 +89,7 @@ pub enum Verdict {
         /// How many others were compared.
         checked: usize,
     },
-    /// Somebody differs.
+    /// At least one member's hash differs.
     Corrupt {
         /// Who differs from the majority; 0 alone, for the whole cluster, if there is none.
         members: Vec<u64>,

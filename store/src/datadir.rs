@@ -1,4 +1,4 @@
-//! The data directory: made, looked over, and locked before anything reads or writes in it.
+//! The data directory: created, validated and locked before anything reads or writes in it.
 //!
 //! ```text
 //! <data-dir>/            0700
@@ -6,11 +6,11 @@
 //!     lock               held by flock while the member lives
 //!     wal/%016x.wal      the log
 //!     sled/              the checkpoint
-//!     wal-dir            where the log lies, if that is not here
+//!     wal-dir            path of the WAL, if it is elsewhere
 //! ```
 //!
-//! A directory of Go's etcd (`member/snap/db`, `member/wal/%016x-%016x.wal`) is refused before
-//! anything in it is touched. The lock is one of the kernel's, so it never outlives the process.
+//! A directory written by Go's etcd (`member/snap/db`, `member/wal/%016x-%016x.wal`) is rejected before anything in it
+//! is touched. The lock is a kernel `flock`, so it never outlives the process.
 
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
@@ -32,9 +32,9 @@ pub enum Error {
     Access {
         /// What was tried, named after the call.
         step: &'static str,
-        /// Where.
+        /// The file or directory concerned.
         path: PathBuf,
-        /// The reason.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// It holds the data of another program.
@@ -66,7 +66,7 @@ pub enum Error {
     Locked {
         /// The data directory.
         dir: PathBuf,
-        /// The lock.
+        /// Path of the lock file.
         lock: PathBuf,
     },
 }
@@ -280,7 +280,7 @@ fn refuse_foreign(path: &Path) -> Result<(), Error> {
     refuse_foreign_log(path, &member.join("wal"))
 }
 
-/// The same for a log alone.
+/// Rejects a WAL directory that Go's etcd wrote.
 fn refuse_foreign_log(path: &Path, wal: &Path) -> Result<(), Error> {
     let go = |name: &String| name.trim_end_matches(".wal").contains('-');
     match segments(wal)?.into_iter().find(go) {

@@ -1,4 +1,4 @@
-//! Finding the members of a new cluster where the flags do not name them.
+//! Cluster discovery: finds the initial members when `--initial-cluster` does not list them.
 //!
 //! ```text
 //! --discovery-endpoints, --discovery-token ─▶ service ─ registry ─┐

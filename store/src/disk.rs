@@ -1,8 +1,8 @@
-//! The disk as the log sees it: few operations, each with a stated durability.
+//! File system abstraction for the WAL: a few operations, each with a stated durability guarantee.
 //!
-//! Everything the write-ahead log does to a disk goes through [`Disk`] and [`DiskFile`], so that
-//! tests and the simulation can put a [`memory::MemoryDisk`] underneath, which loses and tears
-//! what was not synced, fills up, and fails on command. [`Real`] is the file system.
+//! All WAL I/O goes through [`Disk`] and [`DiskFile`], so that tests and the simulation can substitute a
+//! [`memory::MemoryDisk`], which loses and tears unsynced writes, fills up, and fails on demand. [`Real`] is the real
+//! file system.
 //!
 //! What the log may rely on, and no more:
 //! - a write is durable after the next successful [`DiskFile::sync`] of the same file; until then
@@ -60,12 +60,12 @@ pub trait DiskFile: Send + Sync {
     /// May bypass the page cache under the same conditions as a write.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
 
-    /// The same through the page cache, for bytes that are likely there, or will be wanted again.
+    /// Reads through the page cache, for bytes that are likely cached or will be read again.
     fn read_cached(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.read_at(buffer, offset)
     }
 
-    /// The same, but fails with `WouldBlock` where the disk would have to be waited for.
+    /// Reads through the page cache, but fails with `WouldBlock` instead of waiting for the disk.
     fn read_ready(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.read_cached(buffer, offset)
     }

@@ -1,14 +1,13 @@
-//! The `etcd` command: from its arguments to its exit code.
+//! Entry point of the `etcd` command: startup, signal handling and exit code.
 //!
 //! ```text
 //! arguments ─► config ─► log ─► listeners ─► data directory ─► member ─► signal ─► exit code
 //! ```
 //!
-//! Each step ends the start with one clear error: exit code 2 for flags that cannot be read, 1
-//! for everything else. A member that was told to stop by a signal ends by that signal, so that
-//! whoever started it sees why (status 143 for SIGTERM), as etcd does.
+//! Each step fails with one clear error: exit code 2 for flags that cannot be parsed, 1 for everything else. A member
+//! stopped by a signal re-raises it, as etcd does, so that its parent sees the cause (status 143 for SIGTERM).
 //!
-//! What runs as the member is handed in, so this module knows nothing of raft.
+//! The function that runs the member is passed in, so this module does not depend on Raft.
 
 mod certificates;
 mod exit;
@@ -41,7 +40,7 @@ pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Everything a member gets at its start.
 pub struct Start {
-    /// The configuration, checked.
+    /// The validated configuration.
     pub config: Config,
     /// The data directory, locked.
     pub data: DataDir,
@@ -100,9 +99,9 @@ where
 
 /// When a member failed.
 enum Ended {
-    /// Before it ran.
+    /// The member failed to start.
     Start(Failure),
-    /// While it ran.
+    /// The member failed while running.
     Running(Failure),
 }
 

@@ -1,20 +1,19 @@
-//! The API over JSON, below `/v3/`: what etcd's gRPC gateway answers.
+//! gRPC gateway: the v3 API as JSON over HTTP under `/v3/`, compatible with etcd's.
 //!
 //! ```text
-//! POST /v3/kv/range ─ routes ─ json ─▶ the very service that gRPC calls ─▶ json ─ answer
+//! POST /v3/kv/range ─ routes ─ json ─▶ the gRPC service ─▶ json ─ response
 //! ```
 //!
-//! Unary calls answer with one object, streams with one `{"result":…}` a line. Requests of streams are
-//! objects one behind the other. Field names are those of the .proto files, or their camel-case forms
-//! in requests; integers of 64 bits are strings, bytes are base64, fields of no value are left out.
-//! Go's encoder puts spaces where it likes; this one puts none.
+//! Unary calls return one object, streams one `{"result":…}` per line. Streamed requests are concatenated objects.
+//! Field names are those of the .proto files, or their camel-case forms in requests; 64-bit integers are strings, bytes
+//! are base64, and fields with default values are omitted. Go's encoder inserts random whitespace; this one inserts
+//! none.
 //!
-//! Calls by this way are not among those that `/metrics` counts as gRPC. Texts of errors in the JSON itself
-//! are not those of Go's library.
+//! Gateway calls are not counted in the gRPC metrics. JSON syntax errors have different texts than Go's.
 //!
-//! Metadata of a call comes from the headers `Grpc-Metadata-…`, `Authorization` and `Grpc-Timeout`.
+//! Call metadata comes from the headers `Grpc-Metadata-…`, `Authorization` and `Grpc-Timeout`.
 //!
-//! Every path also takes its call over a WebSocket: see [`websocket`].
+//! Every path also accepts a WebSocket: see [`websocket`].
 
 mod call;
 mod error;

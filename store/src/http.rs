@@ -1,7 +1,6 @@
-//! What the client port answers over plain HTTP: versions, health, metrics. What the port for other
-//! members answers is in [`peer_router`].
+//! HTTP endpoints of the client port: version, health and metrics. Those of the peer port are in [`peer_router`].
 //!
-//! | path | answer |
+//! | path | response |
 //! |---|---|
 //! | `/version` | the three versions as JSON |
 //! | `/health` | `{"health":"true","reason":""}`, 200 or 503 |
@@ -10,10 +9,8 @@
 //! | `/debug/vars` | a little about the process as JSON |
 //! | `/v3/…` | see [`crate::gateway`] |
 //!
-//! | `/v2/…` | see [`v2`] |
-//!
-//! Everything else is `404 page not found`. Bodies, codes and headers are those
-//! of etcd 3.7. The module asks the member through [`Probe`] and knows nothing else of it.
+//! Every other path returns `404 page not found`. Bodies, status codes and headers are those of etcd 3.7. The version
+//! and health handlers access the member only through [`Probe`].
 
 mod access;
 mod health;
@@ -97,7 +94,7 @@ async fn versions(State(shared): State<Shared>, method: Method) -> Response {
     version_text(shared.probe.as_ref())
 }
 
-/// The three versions.
+/// Builds the `/version` response: server, cluster and storage version.
 fn version_text(probe: &dyn Probe) -> Response {
     let cluster = probe
         .cluster_version()

@@ -1,19 +1,18 @@
-//! The tasks of one connection as one task.
+//! Inline executor that runs all tasks of one HTTP/2 connection inside a single tokio task.
 //!
-//! An HTTP/2 library makes several tasks of a connection: one that reads and writes the socket, one
-//! for each request's body, one for each handler. A message passes through all of them, each wakes
-//! the next, and after a few wake-ups in a row a runtime of many threads has another thread look for
-//! what is to be done. Between members a connection carries one stream, so its tasks have nothing to
-//! do at the same time: here they take turns inside of one.
+//! An HTTP/2 library spawns several tasks per connection: one for the socket, one per request body and one per handler.
+//! A message passes through all of them, each waking the next, and after a few consecutive wakeups a multi-threaded
+//! runtime wakes another worker thread. A peer connection carries one stream, so its tasks gain nothing from
+//! parallelism: here they take turns as subtasks of one.
 //!
 //! ```text
 //! a wakes b        b is polled in the same turn
-//! a wakes a        a is polled once more in the same turn: h2 wakes whoever asks for room to send
+//! a wakes a        a is polled once more in the same turn: h2 wakes a task that reserves send capacity
 //! a wakes a again  a yields: the whole task goes behind others that are ready to run
 //! else wakes a     the task is woken, and polls a alone
 //! ```
 //!
-//! While much is under way a part yields the first time: others then bring more to be sent at once.
+//! Under load a subtask yields on its first self-wake, so that other tasks can queue more data for the same write.
 
 use std::collections::{HashMap, VecDeque};
 use std::pin::Pin;
@@ -27,7 +26,7 @@ const POLLS_MAX: usize = 64;
 
 type Part = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// An executor whose futures are polled by whoever runs [`InlineExecutor::run`]. Clones share it.
+/// An executor whose futures are all polled by the future that [`InlineExecutor::run`] returns. Clones share it.
 #[derive(Clone)]
 pub struct InlineExecutor(Arc<Shared>);
 
@@ -110,7 +109,7 @@ impl Shared {
     }
 }
 
-/// Wakes one part.
+/// Waker of one subtask.
 struct SubtaskWaker {
     part: u64,
     shared: Arc<Shared>,

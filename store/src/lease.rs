@@ -1,5 +1,5 @@
-//! Leases: [`Table`] is the replicated part, carried out by apply; [`Deadlines`] is what the
-//! leader alone reckons with, on its own clock; [`Lessor`] proposes what falls due.
+//! Leases. [`Table`] is the replicated part, updated by the apply loop; [`Deadlines`] tracks expiry on the leader's
+//! clock; [`Lessor`] handles renewals and proposes expiries and TTL checkpoints.
 
 mod deadlines;
 mod lessor;

@@ -1,8 +1,12 @@
-//! The etcd-compatible store: one member of a Raft cluster that speaks etcd 3.7's API.
+//! The etcd-compatible store: one member of a Raft cluster that serves the etcd 3.7 API.
 //!
-//! A write walks the modules in this order: `rpc` checks it, `propose` admits it, `raft` orders
-//! it, `wal` makes it durable, `apply` carries it out on `mvcc`, `lease` and the other tables,
-//! `backend` keeps the checkpoints, and `watch` tells who asked to know.
+//! A write passes through the modules in this order: `rpc` validates it, `propose` admits it, `raft` orders it, `wal`
+//! makes it durable, `apply` applies it to `mvcc`, `lease` and the other tables, and `watch` notifies watchers. This is
+//! the flow of data, not of imports: `raft` and `apply` import each other's handles and task types.
+//!
+//! A *checkpoint* is a durable copy of the state machine in `backend`, after which the WAL can be truncated; etcd calls
+//! this a backend commit or snapshot. A *lease checkpoint* is, as in etcd, a lease's remaining TTL. `snapshot` makes
+//! and restores backups, and `snapshot_transfer` sends Raft snapshots to followers.
 
 pub mod clock;
 pub mod config;

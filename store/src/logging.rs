@@ -1,20 +1,19 @@
-//! The log, line by line as etcd writes it.
+//! Structured logging in the format of etcd's zap logger.
 //!
 //! ```text
 //! {"level":"info","ts":"2026-11-23T09:25:45.928288Z","caller":"serve.rs:139","msg":"ready","name":"a"}
 //! 2026-11-23T09:25:45.928288Z<TAB>info<TAB>serve.rs:139<TAB>ready<TAB>{"name": "a"}
 //! ```
 //!
-//! The second form is `--log-format=console`. Log collectors and test harnesses parse every line,
-//! so each is one valid JSON object (or one console line) whatever a message contains, and it is
-//! written by one call. Events come from `tracing`; three conventions give what `tracing` lacks:
+//! The second form is `--log-format=console`. Log collectors and test harnesses parse every line, so each is one valid
+//! JSON object (or one console line) whatever the message contains, written with one call. Events come from `tracing`,
+//! with three conventions:
 //!
-//! - the field `fatal = true` on an error makes its level `fatal`, for what ends the process;
-//! - the field `fields = ?Json(&map)` stands for the entries of the map, whose names are only known
-//!   at run time;
+//! - the field `fatal = true` on an error sets its level to `fatal`, for errors that end the process;
+//! - the field `fields = ?Json(&map)` expands to the map's entries, for names known only at run time;
 //! - a value wrapped in [`Json`] (`urls = ?Json(&list)`) is written as JSON and not as a string.
 //!
-//! Lines of other crates are written from warnings on; their details would drown ours.
+//! Events of other crates are logged only at warning level and above, to limit noise.
 
 mod journal;
 mod line;
@@ -37,9 +36,9 @@ pub enum Error {
     /// A file of `--log-outputs` cannot be opened.
     #[error("couldn't open sink {path:?}: open {path}: {}", dial::os_error(why))]
     Open {
-        /// The file.
+        /// Path of the log file.
         path: String,
-        /// The reason.
+        /// The underlying I/O error.
         why: std::io::Error,
     },
     /// There is no journal of systemd.

@@ -1,6 +1,6 @@
-//! A member as a whole: opened from its data directory, started, run until told to stop.
+//! Lifecycle of a cluster member: open the data directory, start, serve and stop.
 //!
-//! This is the only place that knows all the parts; each of them is handed what it needs.
+//! This module wires the components together and passes each one its dependencies.
 
 mod bootstrap;
 mod checkpoints;
@@ -30,11 +30,11 @@ pub enum Error {
     /// A directory or a thread could not be made.
     #[error("cannot {step} {path}", path = path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         step: &'static str,
-        /// With what.
+        /// The file or directory concerned.
         path: PathBuf,
-        /// Why it failed.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
     /// The flags do not make a cluster.
@@ -51,9 +51,9 @@ pub enum Error {
     /// An entry of the log cannot be read.
     #[error("log entry {index}")]
     Entry {
-        /// The entry.
+        /// Index of the entry.
         index: u64,
-        /// Why.
+        /// The decoding error.
         source: crate::command::DecodeError,
     },
     /// The log cannot be used, or could not be written any more.
@@ -62,9 +62,9 @@ pub enum Error {
     /// The log's head does not say who this member is.
     #[error("WAL in {path} has no valid member identity", path = path.display())]
     Identity {
-        /// The log.
+        /// The WAL directory.
         path: PathBuf,
-        /// What protobuf said.
+        /// The protobuf decoding error.
         source: prost::DecodeError,
     },
     /// The checkpoint cannot be opened or read.
@@ -73,7 +73,7 @@ pub enum Error {
     /// The checkpoint's keys cannot be read.
     #[error("{path}: {source}", path = path.display())]
     Mvcc {
-        /// The checkpoint.
+        /// The checkpoint directory.
         path: PathBuf,
         /// What is wrong with it.
         source: crate::mvcc::Error,
@@ -94,7 +94,7 @@ pub enum Error {
         applied: u64,
         /// The log's last entry.
         last: u64,
-        /// The log.
+        /// The WAL directory.
         path: PathBuf,
     },
     /// The log names a newer checkpoint than there is.
@@ -104,7 +104,7 @@ pub enum Error {
         applied: u64,
         /// The last entry of the checkpoint that the log names.
         named: u64,
-        /// The checkpoint.
+        /// The checkpoint directory.
         path: PathBuf,
     },
     /// `--auth-token` does not do.

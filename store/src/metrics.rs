@@ -1,12 +1,11 @@
-//! What the member counts and measures, under etcd's names, in Prometheus' text form.
+//! Prometheus metrics of a member, under etcd's names.
 //!
-//! Dashboards, alerts and test harnesses written for etcd read these names, labels and bucket
-//! bounds, so they are kept to the letter. One [`Metrics`] is made at the start and handed down;
-//! there are no globals. Counting is one atomic addition: whoever counts on a hot path takes the
-//! child of a labelled family once, at its start.
+//! Dashboards, alerts and test harnesses written for etcd depend on these names, labels and bucket bounds, so they
+//! match exactly. One [`Metrics`] is created at startup and passed down; there are no globals. An update is one atomic
+//! addition: hot paths resolve the child of a labelled family once, up front.
 //!
-//! Names of parts that do not exist here (bbolt's commits, Go's runtime) are
-//! shown as zero by `absent`, because harnesses look for every name.
+//! `absent` exports the metrics of components that Pintle lacks (bbolt's commits, Go's runtime) as zero, because
+//! harnesses look for every name.
 
 mod absent;
 mod disk;
@@ -62,15 +61,15 @@ pub struct Metrics {
     registry: Registry,
     /// gRPC calls by method and outcome.
     pub grpc: Grpc,
-    /// Raft, proposals, versions.
+    /// Raft, proposal and version metrics.
     pub server: Server,
-    /// The key space.
+    /// MVCC metrics.
     pub mvcc: Mvcc,
     /// The log and the backend.
     pub disk: Disk,
-    /// Leases.
+    /// Lease metrics.
     pub lease: Lease,
-    /// Watchers.
+    /// Watch metrics.
     pub watch: Watch,
     /// Bytes to and from clients.
     pub network: Network,

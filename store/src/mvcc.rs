@@ -1,8 +1,8 @@
-//! The multi-version store: every change of every key until a compaction removes it.
+//! Multi-version (MVCC) key-value store: keeps every version of every key until compaction removes it.
 //!
-//! One write transaction makes one revision; a read names the revision it wants to see. The raft
-//! log is the truth, so this module holds only what can be rebuilt from the last checkpoint and
-//! the log behind it:
+//! Each write transaction creates one revision, and a read names the revision that it wants to see. The Raft log is the
+//! source of truth, so this module holds only what can be rebuilt from the last checkpoint and the log entries after
+//! it:
 //!
 //! ```text
 //!             +--------------------------------------------------+

@@ -1,5 +1,4 @@
-//! The transport between members: raft's messages, snapshots, and the few calls that members make
-//! of each other.
+//! Peer transport (etcd's rafthttp): carries Raft messages, snapshots and a few RPCs between members.
 //!
 //! ```text
 //!  raft ── Outbox ──▶ peers ─▶ link ─┬─ queue ─▶ lane ══ control ══╗
@@ -8,19 +7,17 @@
 //!  raft ◀── Local ─── service ◀─ listeners of --listen-peer-urls
 //! ```
 //!
-//! - Each member opens its streams to each other one ([`lane`]); answers of raft come on the
-//!   streams that the other member opens.
-//! - Everything queued for a member goes in one message, one frame and one write ([`queue`]).
-//!   Messages are [`bytes::Bytes`] that nobody looks into, except to tell log entries from the rest
-//!   ([`kind`]), which never waits behind them.
-//! - The streams of log entries, in both directions, have a thread of their own, on which a follower may write them to
-//!   its log (docs/adr/0019).
-//! - Nothing here blocks raft: queues are bounded, and what finds no room is dropped and reported.
-//! - A snapshot has a connection of its own, and threads of the two members at its ends
-//!   ([`snapshot`]); single calls take the connection of small messages.
-//! - Who calls is checked before anything is read ([`greeting`]).
+//! - Each member opens its own streams to every peer ([`lane`]); Raft responses arrive on the streams that the peer
+//!   opens.
+//! - Everything queued for a peer is sent as one message, one frame and one write ([`queue`]). Messages are opaque
+//!   [`bytes::Bytes`], inspected only to separate log entries from the rest ([`kind`]), which never waits behind them.
+//! - The log entry streams in both directions have a dedicated thread, on which a follower may write them to its WAL
+//!   (docs/adr/0019).
+//! - Nothing here blocks Raft: queues are bounded, and messages that do not fit are dropped and reported.
+//! - A snapshot has its own connection and a thread at each end ([`snapshot`]); unary RPCs use the control connection.
+//! - The caller's identity is checked before anything is read ([`greeting`]).
 //!
-//! The wire contract is `proto/proto/pintle/peer.proto`.
+//! The protocol is defined in `proto/proto/pintle/peer.proto`.
 
 mod dial;
 mod greeting;

@@ -1,14 +1,14 @@
-//! Polling only what has asked for it.
+//! Poll gate: skips polling a future until its own waker has fired.
 //!
-//! A task that waits for several things polls them all whenever one wakes it. A stream that tells events also waits for its
-//! client's next request, for a timer, for the leader's loss and for the member's stop: looking at each takes a lock, and with
-//! many streams misses the cache.
+//! A task that waits on several futures polls them all whenever one wakes it. A watch stream also waits for the
+//! client's next request, a timer, leader loss and shutdown. Polling each takes a lock and, with many streams, misses
+//! the CPU cache.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
-/// Stands before something that is seldom ready.
+/// Guards a future that is rarely ready against needless polls.
 #[derive(Default)]
 pub(crate) struct PollGate {
     /// Nothing before the first poll.
@@ -17,7 +17,7 @@ pub(crate) struct PollGate {
 
 struct Waiting {
     flag: Arc<WakeFlag>,
-    /// Rings it.
+    /// Sets the flag when woken.
     waker: Waker,
 }
 

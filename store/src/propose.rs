@@ -1,5 +1,4 @@
-//! The way of a write into the log: admit it, number it, encode it, hand it to raft, await what
-//! came of it.
+//! Raft proposals: admits a write, assigns its request ID, encodes it, submits it to Raft and waits for the result.
 
 mod backlog;
 
@@ -26,7 +25,7 @@ const ENVELOPE_LEN: usize = 14;
 /// Where the outcome of a proposal is delivered.
 pub type Waiter = oneshot::Sender<Result<Outcome, ProposeError>>;
 
-/// See the module. Cheap to clone.
+/// Submits commands to Raft and waits for their results. Cheap to clone.
 #[derive(Clone)]
 pub struct Proposer {
     inner: Arc<Inner>,

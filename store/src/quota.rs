@@ -1,4 +1,4 @@
-//! What a request costs of the space for data, as etcd reckons it (server/storage/quota.go).
+//! Computes a request's cost against the storage quota, as etcd does (server/storage/quota.go).
 
 use proto::etcdserverpb::request_op::Request;
 use proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest};

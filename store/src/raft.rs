@@ -1,10 +1,8 @@
-//! Agreement on the order of commands.
+//! Raft consensus, built on raft-rs.
 //!
-//! [`driver::Driver`] is the sole owner of raft's state machine: it is fed events, and answers
-//! with actions (persist this, apply that, send those). It does no I/O and reads no clock, so a
-//! simulation can drive it as well as [`engine`], which runs it on a thread of its own or on that of
-//! whoever has something for it.
-//! raft's own types never leave this folder.
+//! [`driver::Driver`] solely owns the Raft state machine: it takes events and returns actions (persist, apply, send).
+//! It does no I/O and reads no clock, so the simulation can drive it as well as [`engine`], which runs it on a
+//! dedicated thread or inline on the caller's. raft-rs types do not leave this module.
 
 mod change;
 mod convert;

@@ -1,4 +1,4 @@
-//! Linearizable reads: before the state is read, it has to hold all that was acknowledged.
+//! Linearizable reads: waits, using ReadIndex, until the local state includes every acknowledged write.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! Many answers at once.
+//! Batched delivery of responses to waiting proposals and reads.
 //!
-//! One log entry batch, or one word of the quorum, answers many requests. A thread that is not one of
-//! the runtime's pays for each of them with a lock and often a system call to wake a worker. So it
-//! hands them over together, and a task on the runtime wakes those who wait, which costs little there.
+//! One batch of log entries, or one ReadIndex confirmation, completes many requests. A thread outside the tokio runtime
+//! pays a lock, and often a system call, for each task that it wakes. So it hands over the whole batch, and a task on
+//! the runtime wakes the waiters, which is cheap there.
 
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};

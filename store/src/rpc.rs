@@ -1,5 +1,5 @@
-//! The front door: one file per gRPC service. Each handler checks the request, has it carried
-//! out, and fills in the header.
+//! gRPC services of the etcd v3 API, one file per service. Each handler validates the request, executes it and fills in
+//! the response header.
 
 mod auth;
 mod check;
@@ -87,7 +87,7 @@ pub struct Limits {
 
 /// A running member, as its services see it.
 pub struct Member {
-    /// Who it is.
+    /// The cluster and member IDs.
     pub identity: Identity,
     /// The limits it keeps.
     pub limits: Limits,
@@ -107,7 +107,7 @@ pub struct Member {
     pub proposer: Proposer,
     /// The way of events.
     pub hub: Arc<Hub>,
-    /// Leases' deadlines.
+    /// The lessor, which tracks lease deadlines.
     pub leases: Arc<Lessor>,
     /// How it finds out who a request comes from.
     pub tokens: Arc<Tokens>,
@@ -121,7 +121,7 @@ pub struct Member {
     pub space: Arc<Space>,
     /// Whether history is being removed.
     pub compacting: tokio::sync::watch::Receiver<bool>,
-    /// Counters.
+    /// The member's metrics.
     pub metrics: Arc<Metrics>,
     /// Where temporary files may be put (`<data-dir>/member`).
     pub directory: std::path::PathBuf,

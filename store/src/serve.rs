@@ -1,19 +1,19 @@
-//! The client port, and that for other members: gRPC and HTTP side by side on each listener.
+//! Server for the client and peer ports: gRPC and HTTP multiplexed on each listener.
 //!
 //! ```text
 //! accept ─ handshake ─ sniff ─┬─ HTTP/1 ────────────────────────────────► http (axum)
-//!                             └─ HTTP/2 ─ authority, gather ─ h2 ─┬─ grpc? ─ messages ─► routes (tonic) ─ measured
+//!                             └─ HTTP/2 ─ authority, coalesce, h2 ┬─ grpc? ─ messages ─► routes (tonic) ─ measured
 //!                                                                 └─ else ────────────► http (axum)
 //! ```
 //!
-//! The first bytes of a connection tell its protocol, the content type of a request its service.
-//! `authority` lets in old clients whose `:authority` is none, `messages` counts and bounds what
-//! comes in, `measured` what goes out, `gather` sends together what belongs together; `refuse` holds what the headers alone forbid. Other members
-//! are not clients: what they send is neither counted as calls nor bounded here.
+//! A connection's first bytes select the protocol, and a request's content type selects the service. `authority`
+//! accepts old clients with an invalid `:authority`, `messages` counts and limits incoming messages, `measured` counts
+//! outgoing ones, `coalesce` batches small writes, and `reject` fails calls with invalid headers. Peer traffic is
+//! neither counted as client calls nor limited here.
 //!
-//! Invariants: the number of connections is bounded by the limit of open files less
-//! `FILES_RESERVED`, so that the log can always be opened; what one connection may make the
-//! server hold is bounded by `CONNECTION_WINDOW_BYTES`; a stop ends within its given time.
+//! Invariants: connections are limited to the open file limit minus `FILES_RESERVED`, so that the WAL can always be
+//! opened; the memory that one connection can pin is bounded by `CONNECTION_WINDOW_BYTES`; shutdown completes within
+//! its timeout.
 
 mod authority;
 mod coalesce;
@@ -47,7 +47,7 @@ const FILES_RESERVED: u64 = 150;
 /// What a client may send on one stream before the server read it: a whole largest message, so
 /// that a 1.5 MiB put needs no round trips.
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024 + 64 * 1024;
-/// The same over all streams of a connection; bounds what one connection can make us hold.
+/// HTTP/2 flow-control window of a connection, over all its streams; bounds the memory that it can pin.
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 /// What all large messages that have arrived in part may hold together, unless one alone may be larger.
 const ARRIVING_BYTES_MAX: usize = 256 * 1024 * 1024;

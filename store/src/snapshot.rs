@@ -1,10 +1,11 @@
-//! Backups: the state of a store as a file that etcd's own tools read, and back.
+//! Snapshot save and restore (backups) in etcd's file format. Raft snapshots between members are in
+//! [`crate::snapshot_transfer`].
 //!
-//! A backup is etcd's database, a bbolt file (see [`crate::bolt`]), followed by the SHA-256 of all
-//! bytes before it when it came over the wire. [`Description`] and [`Record`] say the same without
-//! bbolt: [`export()`] turns them into a file, [`Import`] reads them from one. [`Spool`] keeps a
-//! finished export while it is sent. [`take()`] backs up a running member, [`Restore`] makes a
-//! data directory from a backup, [`status()`] is what `etcdutl snapshot status` prints.
+//! A backup is etcd's database, a bbolt file (see [`crate::bolt`]), followed by its SHA-256 if it was fetched over
+//! gRPC. [`Description`] and [`Record`] hold the same content independently of bbolt: [`export()`] writes them to a
+//! file and [`Import`] reads them back. [`Spool`] holds a finished export while it is sent. [`take()`] backs up a
+//! running member, [`Restore`] creates a data directory from a backup, and [`status()`] implements
+//! `etcdutl snapshot status`.
 //!
 //! ```text
 //! bucket           key                        value
@@ -14,7 +15,7 @@
 //!                  storageVersion             "3.7.0"
 //!                  scheduledCompactRev,       main u64 '_' 0 u64
 //!                  finishedCompactRev
-//!                  pintleV2                   the keys of API 2 (`v2::Kept`); of no meaning to etcd, and
+//!                  pintleV2                   the v2 keyspace (`v2::Kept`); of no meaning to etcd, and
 //!                                             only there if they were ever written
 //! lease            id u64 big-endian          leasepb.Lease {1: id, 2: ttl, 3: remaining ttl}
 //! alarm            etcdserverpb.AlarmMember   nothing

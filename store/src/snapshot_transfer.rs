@@ -1,33 +1,31 @@
-//! How a member that has missed too much catches up: it is sent all records, in the order of their
-//! revisions, from a view of another member's state.
+//! Raft snapshot transfer: a follower that is too far behind the log receives all MVCC records, in revision order, from
+//! a consistent view of another member's state. Backups are in [`crate::snapshot`].
 //!
 //! ```text
 //! sender (leader)                                        receiver
 //! hello: cluster, raft's message            ---->
-//!                                           <----        position: all up to here I have
+//!                                           <----        position: last revision received
 //! view: index, revision, compact revision   ---->
-//! roll ...: of those up to there, these live ---->       removes the others
-//! piece ...: the records behind it          ---->        writes them
-//!     (the view got in the way: view, roll, piece ... once more, from there)
-//! end: the other state, count, hash         ---->        checks, flushes, gives it its name
+//! roll ...: live revisions up to position   ---->        removes the others
+//! piece ...: records after it               ---->        writes them
+//!     (if the view is released: view, roll, piece ... once more, from there)
+//! end: the other state, count, hash         ---->        verifies, flushes, publishes
 //!                                           <----        verdict
 //! ```
 //!
-//! **Resumable.** Committed records never change and have their place, so what has arrived is of
-//! use whoever goes on, and from whichever later view. What was compacted in between is told by a
-//! roll call (why that must be: `mvcc/pieces.rs`); it is left out where both views stand at the same
-//! compaction and the first had finished it. Each view must be at least as new as the one before.
+//! **Resumable.** Committed records are immutable and ordered by revision, so received records stay useful with any
+//! later view from any sender. Records compacted in between are identified by a *roll*, the list of revisions that are
+//! still live (`mvcc/pieces.rs` explains why). The roll is skipped if both views have the same compact revision and the
+//! first had finished compacting. Each view must be at least as new as the previous one.
 //!
-//! **Bounded.** A view keeps the sender's state from being saved, so its log grows meanwhile: when
-//! that has grown by [`Options::view_bytes_max`] the view is given up, a checkpoint happens, and the
-//! transfer goes on from a new view, on the same stream. When all has been sent and the log went on
-//! a good deal, the difference is sent from another view, so that what follows by the log is little.
-//! Nothing but the frames under way is in memory, on both sides: few, as the channels are bounded,
-//! and each a chunk of the checkpoint or a single larger record.
+//! **Bounded.** An open view blocks the sender's checkpoints, so its WAL grows meanwhile. After
+//! [`Options::view_bytes_max`] of growth the view is released, a checkpoint runs, and the transfer continues from a new
+//! view on the same stream. If the log has advanced far by the end, the difference is sent from another view, so that
+//! little is left to replicate through the log. Both sides hold only the frames in flight in memory: the channels are
+//! bounded, and each frame is one checkpoint chunk or a single larger record.
 //!
-//! **Checked.** Each frame has a checksum and a number, each chunk the checksums it has on disk; the
-//! end has the count of all records and a hash over everything from the first byte on, whichever
-//! streams it came by.
+//! **Verified.** Each frame has a checksum and a sequence number, and each chunk keeps its on-disk checksums. The end
+//! frame has the record count and a hash over the whole transfer, across all the streams that carried it.
 //!
 //! ```text
 //! frame:  | crc32c of the rest, 4 LE | protobuf: number within the stream and direction, one of the above |
@@ -36,10 +34,9 @@
 //!                      | hash so far | 2 | main, 8 LE | sub, 8 LE | present |               for a roll
 //! ```
 //!
-//! [`outgoing`] and [`incoming`] are the two ends without clock, threads and network, for whoever
-//! wants to drive them; [`send()`] and [`receive()`] drive them over channels of frames, which a
-//! transport has to carry in order and need not understand. Where received state is kept is up to
-//! a [`Staging`]: [`DiskStaging`] on a disk, [`MemoryStaging`] for tests and the simulation.
+//! [`outgoing`] and [`incoming`] are the two ends as state machines without clock, threads or network. [`send()`] and
+//! [`receive()`] drive them over channels of frames, which a transport must deliver in order but need not parse. A
+//! [`Staging`] stores the received state: [`DiskStaging`] on disk, [`MemoryStaging`] in tests and the simulation.
 
 mod background;
 mod checksum;

@@ -1,8 +1,7 @@
-//! Spans of calls, sent to a collector over OTLP (`--enable-distributed-tracing`).
+//! OpenTelemetry tracing of gRPC calls, exported over OTLP (`--enable-distributed-tracing`).
 //!
-//! As etcd's, a span of a call is named after the method and goes on where the caller's is, if the
-//! call names one (W3C's `traceparent`). Of calls that name none, `--distributed-tracing-sampling-rate`
-//! of a million begin one.
+//! As in etcd, a span is named after its method and continues the caller's trace if the request has a W3C
+//! `traceparent`. Other requests are sampled at `--distributed-tracing-sampling-rate` per million.
 
 mod call;
 
@@ -28,7 +27,7 @@ const MILLION: f64 = 1_000_000.0;
 /// How long a stop waits for what is not sent yet.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// See the module.
+/// Creates spans and exports them to the collector.
 pub struct Spans {
     provider: SdkTracerProvider,
     tracer: SdkTracer,

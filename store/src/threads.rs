@@ -1,11 +1,12 @@
-//! Threads beside the runtime's own, for connections that are better off apart. Nobody has them before they are needed.
+//! Dedicated tokio runtimes that isolate write-heavy client connections and peers' log entry streams. Their threads
+//! start on first use.
 
 use std::num::NonZeroUsize;
 use std::sync::{Arc, OnceLock};
 
 use tokio::runtime::{Builder, Handle, Runtime};
 
-/// See the module. Clones share them.
+/// A lazily started runtime. Clones share it.
 #[derive(Clone)]
 pub struct Threads {
     name: &'static str,
@@ -58,7 +59,7 @@ impl Threads {
         self.started.get()?.0.as_ref().map(Runtime::handle)
     }
 
-    /// The same; now they are.
+    /// Returns the runtime's handle, starting its threads if needed.
     pub fn start(&self) -> Option<&Handle> {
         self.started.get_or_init(|| {
             let mut builder = Builder::new_multi_thread();

@@ -1,8 +1,8 @@
-//! How the store's own long work gives way to clients: removing history, hashing, making and sending a backup.
+//! Throttles background work (compaction, hashing, creating and sending backups) while clients are writing.
 //!
-//! Such work goes slice by slice. A slice is followed by a rest if clients have written since the slice before, so
-//! a member that has nothing else to do loses no time, and a busy one takes a known multiple. A low priority would
-//! promise neither: it starves beside other programs, and with it whoever waits for a lock that the work holds.
+//! The work runs in slices. A slice is followed by a delay only if clients have written since the previous slice, so an
+//! idle member loses no time and a busy one slows down by a known factor. A low thread priority would guarantee
+//! neither: the thread can starve beside other processes, and with it everything that waits for a lock it holds.
 
 #[cfg(test)]
 mod tests;
@@ -19,7 +19,7 @@ const SLICE: Duration = Duration::from_micros(500);
 /// A slice that would earn more than this has waited rather than worked: for a disk, a client or a processor.
 const DELAY_MAX: Duration = Duration::from_millis(10);
 
-/// Decides on rests. Wherever it is told of `writes`, that is any count that changes when clients write.
+/// Computes the delay after each slice of work. `writes` is any counter that changes when clients write.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     /// Work takes one of so many parts of the time.
@@ -50,7 +50,7 @@ impl Throttle {
     }
 }
 
-/// Keeps the thread that has it to a [`Throttle`].
+/// Applies a [`Throttle`] to the current thread by sleeping.
 #[derive(Debug)]
 pub(crate) struct ThreadThrottle {
     throttle: Throttle,
@@ -58,7 +58,7 @@ pub(crate) struct ThreadThrottle {
 }
 
 impl ThreadThrottle {
-    /// The work begins.
+    /// Starts the first slice.
     pub(crate) fn new(writes: u64) -> Self {
         let processors = std::thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         Self {
@@ -67,7 +67,7 @@ impl ThreadThrottle {
         }
     }
 
-    /// Sleeps if a rest is due. To be called after each small step, with no lock held.
+    /// Sleeps if a delay is due. Call it after each small step, with no lock held.
     pub(crate) fn pause_if_due(&mut self, writes: u64) {
         let worked = self.slice_began.elapsed();
         if worked >= SLICE {

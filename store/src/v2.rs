@@ -1,18 +1,16 @@
-//! The key space of API 2: a tree of files and directories with its own index, replicated through
-//! the same log as everything else.
+//! The etcd v2 store: a tree of files and directories with its own index, replicated through the same Raft log as v3.
 //!
 //! ```text
-//! Request (in the log) ─► Store::carry_out ─► Tree      what there is now
+//! Request (in the log) ─► Store::execute ───► Tree      current nodes
 //!                                          ├► History   the last 1,000 events, for watchers from the past
-//!                                          └► Watchers  who is told
+//!                                          └► Watchers  registered watches
 //! ```
 //!
-//! Behaviour, codes and texts are those of etcd 3.4 with `--enable-v2` (`etcdserver/api/v2store`
-//! there); later releases have none of it. What clients call `/` is `/1` in the tree, and what they
-//! may do is kept below `/2`, both as in etcd.
+//! Behaviour, error codes and texts are those of etcd 3.4 with `--enable-v2` (`etcdserver/api/v2store`), which current
+//! etcd releases lack. As in etcd, the clients' `/` is `/1` in the tree, and auth data is under `/2`.
 //!
-//! Nothing here reads a clock: a request tells the time at which it was made, and keys run out when
-//! the leader says so. Paths are absolute and clean ([`path::clean`]).
+//! Nothing here reads a clock: each request carries its timestamp, and keys expire when the leader proposes it. Paths
+//! are absolute and normalized ([`path::clean`]).
 
 mod error;
 mod event;

@@ -1,4 +1,4 @@
-//! The versions this server states on the wire, in its log and at `etcd --version`.
+//! Version strings that the server reports in its API, its log and `etcd --version`.
 //!
 //! Clients, etcdctl and kubeadm read them to decide what the server can do, so they name the
 //! release of etcd whose behaviour is kept, not the release of Pintle.
@@ -22,7 +22,7 @@ pub fn git_sha() -> &'static str {
     option_env!("PINTLE_GIT_SHA").unwrap_or("Not provided")
 }
 
-/// `3.7` of `3.7.0`.
+/// Returns major and minor of a version: `3.7` for `3.7.0`.
 #[must_use]
 pub fn major_minor(version: &str) -> &str {
     version.rsplit_once('.').map_or(version, |(front, _)| front)

@@ -1,4 +1,4 @@
-//! The write-ahead log: what raft must not forget, durable before it is promised.
+//! Write-ahead log (WAL): makes Raft entries and hard state durable before they are acknowledged.
 //!
 //! ```text
 //! <dir>/0000000000000000.wal   segment 0: reserved at once, written from its beginning on
@@ -9,14 +9,15 @@
 //! frame     | header | record | record | ... | zeros, up to a whole sector      one per append
 //! ```
 //!
-//! The files `sector.rs`, `frame.rs` and `record.rs` draw the bytes of each layer.
+//! `sector.rs`, `frame.rs` and `record.rs` document the byte layout of each layer.
 //!
 //! Invariants:
-//! - an append is one write and one `fdatasync`; it is acknowledged after both;
-//! - a frame's bytes are written once, and only behind the last acknowledged frame;
-//! - what was acknowledged is read back exactly, or the log refuses to open and says where it is
-//!   damaged; what was not acknowledged may be there or not, but never in part;
-//! - a full disk is noticed while the spare still has room, and leaves the log as it was.
+//!
+//! - an append is one write and one `fdatasync`, and is acknowledged after both;
+//! - a frame's bytes are written once, and only after the last acknowledged frame;
+//! - acknowledged data is read back exactly, or opening fails and reports where the log is corrupt; an unacknowledged
+//!   append is either entirely present or absent;
+//! - a full disk is detected while the spare segment still has space, and leaves the log unchanged.
 //!
 //! Decision, alternatives and measurements: `docs/adr/0002-log-format.md`.
 

@@ -1,4 +1,4 @@
-//! Telling who asked what changed.
+//! Watch: delivers MVCC events to watchers.
 //!
 //! ```text
 //! apply ──publish──▶ hub ──deliver──▶ mailbox of each stream ──▶ stream ──▶ rpc, lock, election
@@ -6,10 +6,11 @@
 //!                     └──────── caught up: join again ─────────────┤
 //!                                 history: read from mvcc ◀────────┘ lagging
 //! ```
-//! A watcher is either *synced*: the hub delivers each event to it, or *lagging*: it reads
-//! history from the store at its own pace until it has caught up. A mailbox is bounded; what
-//! does not fit makes its watcher lag from there, so a slow client costs a cursor, not a queue,
-//! and never slows apply. Mailboxes share their events (`change`), which are encoded once for all.
+//!
+//! A watcher is either *synced*, and the hub delivers each event to it, or *lagging* (etcd's unsynced), and reads
+//! history from the store until it has caught up. A mailbox is bounded, and a watcher whose events do not fit starts
+//! lagging from there, so a slow client costs a cursor rather than a queue and never slows the apply loop. Mailboxes
+//! share their events (`change`), which are encoded only once.
 
 mod change;
 mod hub;

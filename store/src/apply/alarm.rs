@@ -1,4 +1,4 @@
-//! The alarms that are on: a replicated table.
+//! Replicated table of active alarms (NOSPACE, CORRUPT).
 
 use std::collections::BTreeMap;
 

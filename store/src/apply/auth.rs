@@ -1,4 +1,4 @@
-//! Changes of who may do what.
+//! Applies auth commands: changes to users, roles and permissions.
 
 use super::{Effect, Effects, EntryContext, Error, Reply, State};
 use crate::auth::{self, Notice, Tables};

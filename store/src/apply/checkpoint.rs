@@ -1,4 +1,5 @@
-//! The state besides keys, as it stands in a checkpoint and at the head of the log.
+//! Checkpoint metadata: the replicated state other than keys, as stored in a backend checkpoint and at the head of the
+//! WAL.
 
 use prost::Message;
 use proto::authpb::{Role, User};
@@ -33,7 +34,7 @@ pub struct Meta {
     /// Index of the last command in the checkpoint.
     #[prost(uint64, tag = "1")]
     pub applied_index: u64,
-    /// Its term.
+    /// Term of the last applied entry.
     #[prost(uint64, tag = "2")]
     pub applied_term: u64,
     /// Ids of the voters; in a joint configuration of the new ones. See [`Meta::conf`].
@@ -137,7 +138,7 @@ pub struct LeaseMeta {
     /// Its id.
     #[prost(sfixed64, tag = "1")]
     pub id: i64,
-    /// Seconds granted.
+    /// Granted TTL in seconds.
     #[prost(int64, tag = "2")]
     pub ttl: i64,
     /// Seconds left when last noted, 0 for all.
@@ -168,9 +169,9 @@ pub enum MetaError {
     /// A lease stands twice, or is beyond the limits.
     #[error("lease {id:x} in the checkpoint is not valid")]
     Lease {
-        /// The lease.
+        /// ID of the invalid lease.
         id: i64,
-        /// Why.
+        /// Why the lease table rejected it.
         source: crate::lease::Error,
     },
 }
@@ -186,7 +187,7 @@ impl Meta {
         }
     }
 
-    /// Who votes.
+    /// Returns the Raft configuration.
     pub fn conf(&self) -> Conf {
         Conf {
             voters: self.voters.clone(),

@@ -1,4 +1,4 @@
-//! What alarms forbid, looked at in the order of the log so that every member decides alike.
+//! Rejects commands that an active alarm forbids. The check runs in log order, so every member reaches the same result.
 
 use proto::etcdserverpb::AlarmType;
 

@@ -1,4 +1,4 @@
-//! Put, DeleteRange and Compact.
+//! Applies the KV commands Put, DeleteRange and Compact.
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
@@ -35,7 +35,7 @@ pub(super) fn delete_range(
     Ok(response)
 }
 
-/// Forgets history.
+/// Applies a Compact command.
 pub(super) fn compact(
     state: &mut State,
     request: &pb::CompactionRequest,

@@ -1,4 +1,4 @@
-//! LeaseGrant, LeaseRevoke, expiry and checkpoints.
+//! Applies the lease commands: LeaseGrant, LeaseRevoke, expiry and TTL checkpoints.
 
 use proto::etcdserverpb as pb;
 

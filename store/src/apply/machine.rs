@@ -1,6 +1,5 @@
-//! The state machine without its thread: carries out batches of entries, and keeps account of
-//! what has to happen besides. Whoever runs it performs the effects: a thread ([`super::worker`]),
-//! or a simulation.
+//! The replicated state machine, without threads: applies batches of Raft entries and collects their side effects. The
+//! caller, [`super::worker`] or the simulation, performs the effects.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -30,7 +29,7 @@ const LOG_OVERHEAD: usize = 32;
 /// Versions removed in one slice of a physical compaction, as in etcd.
 const COMPACT_SLICE_VERSIONS: usize = 1_000;
 
-/// See the module.
+/// The state machine, with its bookkeeping for checkpoints, compaction and hashes.
 pub struct Machine {
     /// The state; this alone writes it.
     pub state: Shared,
@@ -48,7 +47,7 @@ pub struct Machine {
     /// The next of them has to wait for a checkpoint or a backup; or all that is left of a
     /// compaction is to wait for its hash.
     is_hash_waiting: bool,
-    /// Hashes under way.
+    /// Number of hash jobs in flight.
     hashes_running: usize,
     /// The last entry that the log held at the start: up to it, the past is carried out again.
     replay_end: u64,
@@ -76,7 +75,7 @@ pub struct Applied {
     pub revision: i64,
     /// The revision of users and roles now.
     pub auth_revision: u64,
-    /// What was done.
+    /// Counts of the applied commands, for metrics.
     pub tally: ApplyStats,
 }
 
@@ -85,7 +84,7 @@ pub struct Applied {
 pub enum Compaction {
     /// Nothing is to be removed, or not now.
     Idle,
-    /// More is left.
+    /// The compaction needs further steps.
     More,
     /// That was the last slice.
     Done,

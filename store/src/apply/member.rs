@@ -1,4 +1,4 @@
-//! Changes of the membership.
+//! Applies cluster membership changes.
 
 use proto::etcdserverpb as pb;
 

@@ -1,4 +1,4 @@
-//! The metrics of the thread that carries commands out.
+//! Prometheus metrics and slow-request warnings of the apply loop.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::{ApplyStats, CommandKind};
 use crate::clock;
 use crate::metrics::Metrics;
 
-/// See the module.
+/// Records the apply loop's metrics and logs slow requests.
 pub(super) struct ApplyMetrics {
     metrics: Arc<Metrics>,
     /// `--warning-apply-duration`.

@@ -1,4 +1,4 @@
-//! What a caller may do with keys and leases, looked at where it is carried out.
+//! Authorization of KV and lease requests, checked at the point where they are executed.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::request_op::Request;

@@ -1,8 +1,8 @@
-//! When something that failed is tried again: soon at first, then after ever longer pauses.
+//! Exponential backoff for retrying a failed checkpoint.
 
 use std::time::{Duration, Instant};
 
-/// The first pause.
+/// Backoff after the first failure.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// The longest: what kept it from working may end at any time, and nothing else tells.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
@@ -15,7 +15,7 @@ pub(super) struct Retry {
 }
 
 impl Retry {
-    /// An attempt failed.
+    /// Records a failed attempt and increases the backoff.
     pub(super) fn failed(&mut self, now: Instant) {
         let pause = match self.pause {
             None => BACKOFF_MIN,

@@ -1,4 +1,4 @@
-//! Everything that commands change, in one place behind one lock.
+//! The replicated state: everything that commands change, behind one lock.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ use crate::{mvcc, v2};
 pub struct State {
     /// Keys and their history.
     pub store: mvcc::Store,
-    /// Leases.
+    /// The lease table.
     pub leases: Table,
-    /// Members.
+    /// The cluster's members.
     pub members: Members,
     /// Who of them votes.
     pub conf: Conf,
-    /// Alarms.
+    /// The active alarms.
     pub alarms: Alarms,
     /// Users and roles.
     pub auth: Tables,
@@ -32,5 +32,6 @@ pub struct State {
     pub applied: (u64, u64),
 }
 
-/// The state as the parts of a member share it. Only the apply thread writes.
+/// The state as a member's components share it. Only the holder of the apply queue's consumer lock writes it: the
+/// apply thread, or a producer that applies inline.
 pub type Shared = Arc<RwLock<State>>;

@@ -1,4 +1,4 @@
-//! What a batch of commands did, for who counts it.
+//! Statistics of one applied batch, used for metrics.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::response_op::Response;
@@ -9,18 +9,18 @@ use crate::command::Command;
 /// Commands of one kind, and whether they were carried out.
 pub type Kind = (&'static str, bool);
 
-/// See the module. As in etcd, a range or a put within a transaction counts as one too.
+/// Operation counts of an applied batch. As in etcd, a range or put inside a transaction counts too.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct ApplyStats {
-    /// Ranges.
+    /// Number of range reads.
     pub ranges: u64,
-    /// Puts.
+    /// Number of puts.
     pub puts: u64,
     /// Deletions, each of a key or a range.
     pub deletes: u64,
     /// Transactions of more than one of these.
     pub txns: u64,
-    /// Events.
+    /// Number of watch events.
     pub events: u64,
     /// Bytes of keys and values that were put.
     pub put_bytes: u64,

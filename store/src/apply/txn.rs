@@ -1,8 +1,7 @@
-//! Transactions: compare, choose a branch, check it, carry it out.
+//! Applies Txn requests: evaluate the compares, choose a branch, validate it, execute it.
 //!
-//! All compares, those of nested transactions included, are answered by the state before the
-//! first write; the branches they choose are checked as a whole before anything is written, so a
-//! transaction either does all it says or nothing.
+//! All compares, including those of nested transactions, are evaluated against the state before the first write. The
+//! chosen branches are validated as a whole before anything is written, so a transaction is atomic.
 
 use std::cmp::Ordering;
 

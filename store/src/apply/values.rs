@@ -1,4 +1,4 @@
-//! Values that are not in a checkpoint yet can be read back from the log.
+//! Reads values that are not yet in a checkpoint back from the WAL.
 
 use std::io;
 

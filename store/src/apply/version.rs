@@ -1,4 +1,4 @@
-//! Changes of the version of the cluster.
+//! Applies cluster version and downgrade changes.
 
 use crate::cluster::Versions;
 use crate::command::{VersionChange, VersionStep};

@@ -1,6 +1,8 @@
-//! Who runs the state machine ([`crate::combining_queue`]): changes the state batch by batch, tells the watchers,
-//! then answers who waits. It also starts checkpoints, clears away compacted history between
-//! commands, and puts a received snapshot in the state's place.
+//! The apply loop: applies batches of committed entries, publishes watch events, then responds to waiting requests.
+//!
+//! It is the consumer of a [`crate::combining_queue`], so it runs either on the apply thread or inline on a producer's
+//! thread, always under the queue's consumer lock. It also starts checkpoints, removes compacted history between
+//! commands, and installs received Raft snapshots.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -35,13 +37,13 @@ const COMMANDS_PER_HOLD_MAX: usize = 128;
 
 /// What there is to do.
 pub enum Task {
-    /// Carry these out.
+    /// Apply these committed entries.
     Apply(Vec<Committed>),
     /// Tell them once this index has been carried out.
     Read {
-        /// The index.
+        /// The read index that must be applied first.
         index: u64,
-        /// Who waits.
+        /// The reads that wait for it.
         waiters: Vec<read::Waiter>,
     },
     /// The hash of a compaction is known, or cannot be.
@@ -81,17 +83,17 @@ pub trait Snapshots: Send {
     fn discard(&self, path: &Path);
 }
 
-/// See the module.
+/// The apply loop's dependencies; [`Worker::start`] runs it.
 pub struct Worker {
     /// The state machine; nobody else runs it.
     pub machine: Machine,
-    /// Work.
+    /// Receiving end of the apply queue.
     pub tasks: Inbox<Task>,
     /// Where it is left.
     pub desk: Arc<CombiningQueue<Task>>,
     /// To tell raft how far this got.
     pub raft: Handle,
-    /// Where answers go.
+    /// Delivers results to waiting requests.
     pub answers: Responder,
     /// Who is told of changes.
     pub hub: Arc<watch::Hub>,
@@ -109,7 +111,7 @@ pub struct Worker {
     pub compacting: tokio::sync::watch::Sender<bool>,
     /// Where received states lie.
     pub snapshots: Box<dyn Snapshots>,
-    /// Counters.
+    /// The member's metrics.
     pub metrics: Arc<Metrics>,
     /// `--warning-apply-duration`.
     pub warn_after: Duration,

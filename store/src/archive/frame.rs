@@ -1,4 +1,4 @@
-//! What stands in an archive's files; drawn in [`super`].
+//! Frame encoding of archive files. [`super`] has the layout.
 
 use bytes::Bytes;
 use prost::Message;
@@ -16,7 +16,7 @@ const PAYLOAD_BYTES_MAX: usize = 1 << 30;
 /// Who wrote a file.
 #[derive(Clone, PartialEq, Message)]
 pub struct Head {
-    /// The form.
+    /// Version of the archive format.
     #[prost(uint32, tag = "1")]
     pub format: u32,
     /// The member, and what its cluster began with.
@@ -39,7 +39,7 @@ pub struct Entry {
     /// 0 for a command, 1 for one that changes the configuration, 2 for the end of such a change.
     #[prost(uint32, tag = "4")]
     kind: u32,
-    /// The command.
+    /// The encoded command.
     #[prost(bytes = "bytes", tag = "5")]
     data: Bytes,
 }

@@ -1,4 +1,4 @@
-//! Entries of an archive, in the order of their indexes.
+//! Archive reader: yields the entries of all archive files in index order.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -22,7 +22,7 @@ pub struct Reader {
     rest: Bytes,
     /// The cluster that all files are of.
     identity: Identity,
-    /// The next index.
+    /// Index of the next entry to return.
     next: u64,
 }
 

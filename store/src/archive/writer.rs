@@ -1,4 +1,4 @@
-//! The thread that writes the archive of a member.
+//! Archive writer: the background thread that appends applied commands to the archive.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! Who asks.
+//! Identity of a request's caller: user name and auth revision.
 
 use prost::Message;
 

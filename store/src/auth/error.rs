@@ -1,4 +1,4 @@
-//! Why something is not permitted, or cannot be changed.
+//! Authentication and authorization errors.
 
 /// Each has its own text and code in etcd; see `rpc/status.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -12,7 +12,7 @@ pub enum Error {
     /// A user of that name exists.
     #[error("user name already exists")]
     UserExists,
-    /// Nobody is named.
+    /// The user name is empty.
     #[error("user name is empty")]
     UserEmpty,
     /// There is no such user.

@@ -1,4 +1,4 @@
-//! Tokens that tell user and revision by themselves (RFC 7519), with the options of etcd's
+//! JWT auth tokens (RFC 7519), which carry the user and auth revision. The options are those of etcd's
 //! `--auth-token=jwt,...`.
 
 use std::fs;

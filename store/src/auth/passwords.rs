@@ -1,4 +1,4 @@
-//! Passwords: slow to check by intent, so what was found right is remembered.
+//! Password hashing and verification with bcrypt. It is slow by design, so successful checks are cached.
 
 use std::collections::HashSet;
 
@@ -18,7 +18,7 @@ const REMEMBERED_MAX: usize = 4_096;
 const COSTS: std::ops::RangeInclusive<u32> = 4..=31;
 const COST_DEFAULT: u32 = 10;
 
-/// See the module. Whoever hashes or checks waits for long: not on a thread that serves others.
+/// Hashes and verifies passwords. Both block for a long time, so do not call them on an async worker thread.
 pub struct Passwords {
     cost: u32,
     /// Makes what is remembered worthless to anybody else.

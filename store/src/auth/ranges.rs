@@ -1,4 +1,4 @@
-//! A set of keys.
+//! Set of key ranges, used for permission checks.
 
 /// The `range_end` that stands for all keys from the first on.
 const OPEN: &[u8] = b"\0";

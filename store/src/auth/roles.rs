@@ -1,4 +1,4 @@
-//! What is done to roles.
+//! Role management: add, delete and list roles, grant and revoke permissions.
 
 use bytes::Bytes;
 use proto::authpb::permission::Type;

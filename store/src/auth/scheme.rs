@@ -1,11 +1,11 @@
-//! `--auth-token`: the kind of token, and its options.
+//! Parses `--auth-token`: the token type and its options.
 
 use super::Jwt;
 
 /// What is wrong with options, in etcd's words; what exactly is logged.
 pub(super) const INVALID: &str = "auth: invalid auth options";
 
-/// See the module.
+/// The token type selected by `--auth-token`.
 #[derive(Debug)]
 pub enum Scheme {
     /// Random tokens that members keep in memory, each for as long as it is used.

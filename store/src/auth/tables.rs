@@ -1,4 +1,4 @@
-//! The tables, and what they permit.
+//! The auth store: replicated tables of users and roles, and the permission checks on them.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,4 +1,4 @@
-//! How a member finds out who a request comes from, by a token.
+//! Auth token provider: issues simple tokens or JWTs and resolves a token to its user.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,7 +23,7 @@ pub enum Notice {
     Enabled(bool),
     /// A user has shown its password.
     Assigned {
-        /// Whose.
+        /// The user who owns the token.
         user: String,
         /// The simple token.
         token: String,
@@ -32,7 +32,7 @@ pub enum Notice {
     Ended(String),
 }
 
-/// See the module.
+/// A member's token provider, for simple tokens or JWTs.
 #[derive(Debug)]
 pub struct Tokens {
     scheme: Scheme,

@@ -1,4 +1,4 @@
-//! What is done to users.
+//! User management: add, delete and list users, change passwords, grant and revoke roles.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -37,7 +37,7 @@ impl Tables {
         Ok(())
     }
 
-    /// A user goes.
+    /// Deletes a user.
     ///
     /// # Errors
     /// There is none, or nobody would be in charge.

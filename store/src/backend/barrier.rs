@@ -1,12 +1,12 @@
-//! Real durability for the engine's files.
+//! fsync barrier that makes sled's files durable.
 //!
 //! sled 0.34 "flushes" with `sync_file_range`, which writes no metadata and leaves the disk's cache alone.
 //! It never syncs its `conf`, the files in `blobs/` (pages of more than 128 KiB) or a directory.
 //!
-//! Syncing at the end of a checkpoint is not enough. sled takes its own flush for durable: it records that in
-//! the header of a later segment, and overwrites segments and deletes blob files that the flushed pages have
-//! replaced, which may belong to the last checkpoint. It does so only once a further whole segment has been
-//! written, so a barrier is also due within every segment's worth of writes.
+//! An fsync at the end of a checkpoint is not enough. sled treats its own flush as durable: it records that in the
+//! header of a later segment, then overwrites segments and deletes blob files that the flushed pages replaced, which
+//! may belong to the last checkpoint. It does so only after a further whole segment has been written, so a barrier is
+//! also due within every segment's worth of writes.
 
 use std::collections::HashSet;
 use std::ffi::OsString;

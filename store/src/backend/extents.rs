@@ -1,15 +1,15 @@
-//! Blobs that are too large for sled's pages: extents of one file, of which the engine keeps the places (docs/adr/0018).
+//! Extent file for blobs that are too large for sled's pages; sled stores only their locations (docs/adr/0018).
 //!
-//! sled reads a page whole and keeps it in memory. Of an extent, whoever wants one value reads the part that has it, and
-//! only the system caches it.
+//! sled reads a page whole and keeps it in memory. From an extent, a reader fetches only the part that holds its value,
+//! and only the OS page cache keeps it.
 //!
 //! ```text
 //! file:   | slot 4 | slot 0      | gap | slot 1 | ...      each begins at a sector
 //! place:  | offset, 8 BE | length, 8 BE |
 //! ```
 //!
-//! Two rules make a crash harmless: the engine hears of a place only when its bytes are durable, and an extent is written
-//! over only when it is durable that nothing names it.
+//! Two rules make this crash-safe: a location is written to sled only after its bytes are durable, and an extent is
+//! overwritten only after the removal of the last reference to it is durable.
 
 mod space;
 
@@ -55,10 +55,10 @@ impl Extent {
     }
 }
 
-/// See the module.
+/// The extent file, and the extent of each slot.
 pub(super) struct Extents {
     file: Box<dyn DiskFile>,
-    /// By slot.
+    /// The extent of each slot, indexed by slot number.
     places: RwLock<Vec<Option<Extent>>>,
     writer: Mutex<Writer>,
 }

@@ -1,11 +1,10 @@
-//! An engine that is not opened before there is something to keep in it.
+//! Backend wrapper that opens sled on the first write and protects it from a full disk.
 //!
-//! sled takes memory and time as soon as it is open. A member whose log has not been cut yet has no
-//! checkpoint, and does without.
+//! An open sled costs memory and time. A member whose WAL has not been truncated yet has no checkpoint and does not
+//! need it.
 //!
-//! Nor does the engine get to see a full disk: once a write of its own has failed, sled 0.34 fails
-//! or hangs for as long as it is open. So before each write there must be room for it and for
-//! what the engine still holds in its buffers.
+//! Once one of its writes has failed, sled 0.34 fails or hangs for as long as it is open. So each write first checks
+//! that there is disk space for it and for what sled still has buffered.
 
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};

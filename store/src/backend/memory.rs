@@ -1,4 +1,4 @@
-//! A backend in memory, for tests and simulation: what was flushed can be reopened after a "crash".
+//! In-memory backend for tests and the simulation. Flushed data can be reopened after a simulated crash.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow, Range};

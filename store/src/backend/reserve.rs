@@ -1,7 +1,7 @@
-//! Room on the disk that is kept for opening the engine.
+//! Disk space reserved so that sled can open on a full disk.
 //!
-//! sled writes while it opens: the rest of its last segment, and its table of pages. A member has to start on a full disk
-//! all the same, and serve reads. So an empty file takes as much room, and gives it up when there is no other.
+//! sled writes while it opens: the rest of its last segment, and its page table. A member must still start and serve
+//! reads on a full disk. So a placeholder file holds that much space and releases it when no other is free.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ const BYTES_PER_SLOT: u64 = 512;
 /// The file grows by so many bytes at once, so that it gets what there is of too little room.
 const STEP_BYTES: u64 = 256 << 10;
 
-/// See the module. Nothing here fails: an engine without a reserve works for as long as there is room.
+/// The placeholder file. Errors are ignored: without a reserve the engine works for as long as the disk has space.
 pub(super) struct Reserve(PathBuf);
 
 impl Reserve {

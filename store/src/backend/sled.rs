@@ -1,4 +1,4 @@
-//! The backend on sled 0.34, arranged around what it does with large values (docs/adr/0003).
+//! Backend implementation on sled 0.34, laid out around how sled handles large values (docs/adr/0003).
 //!
 //! Facts about sled 0.34.7 that shape this file:
 //!
@@ -10,9 +10,8 @@
 //!   large pages are never evicted;
 //! - its flush does not survive a power cut: see [`super::barrier`].
 //!
-//! So each blob has a leaf of its own: beside the blob's key stand fillers that never hold
-//! anything. Before the blob is written the fillers are touched nine times, so that the blob's own
-//! write is the whole one, which frees its predecessor at once.
+//! So each blob gets its own leaf, padded with empty filler keys. Before the blob is written the fillers are touched
+//! nine times, so that the blob's write rewrites the whole leaf, which frees its predecessor at once.
 //!
 //! ```text
 //! tree "headers" or "values":  slot, 4 BE | 0       -> the blob
@@ -20,8 +19,8 @@
 //! tree "places":               slot, 4 BE | 0       -> the extent that has its values
 //! ```
 //!
-//! And after every 16 MiB that went through the cache, small pages of all shards are read so often
-//! that the large ones go. Values of 4 KiB and more lie in [`super::extents`].
+//! After every 16 MiB that passed through the cache, small pages in all shards are read often enough to evict the large
+//! ones. Values of 4 KiB and more are stored in [`super::extents`].
 
 use std::fs::File;
 use std::ops::{ControlFlow, Range};

@@ -1,4 +1,4 @@
-//! The check of a whole file: what bbolt's own `check` command finds, this finds.
+//! Consistency check of a whole bbolt file, equivalent to `bbolt check`.
 
 use super::cursor::{Pages, Value, Walk};
 use super::format::{FIRST_DATA_PAGE, HEADER_BYTES, Kind, NO_FREE_LIST, u64_at};

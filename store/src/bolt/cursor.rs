@@ -1,8 +1,7 @@
-//! Walks one bucket in the order of its keys, refusing what no bbolt would have written.
+//! bbolt cursor: iterates over one bucket in key order and rejects malformed trees.
 //!
-//! Invariants checked on the way, each of which also bounds the walk: a page is visited once, the
-//! tree is at most [`DEPTH_MAX`] high, keys ascend strictly, and a leaf's keys lie in the range
-//! that the branches above it promise.
+//! These invariants are checked on the way, and each also bounds the walk: a page is visited once, the tree is at most
+//! [`DEPTH_MAX`] deep, keys ascend strictly, and a leaf's keys are within the range given by the branches above it.
 
 use bytes::Bytes;
 
@@ -16,7 +15,7 @@ const DEPTH_MAX: usize = 48;
 /// What a bucket holds under a key.
 #[derive(Debug, Clone)]
 pub enum Value {
-    /// Plain bytes.
+    /// A plain value, not a nested bucket.
     Data(Bytes),
     /// A bucket within the bucket.
     Bucket(BucketHandle),

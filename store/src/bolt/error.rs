@@ -1,4 +1,4 @@
-//! What can go wrong with a bbolt file.
+//! Errors from reading and writing bbolt files.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ pub enum Error {
     /// The file cannot be opened.
     #[error("open {path}: {source}", path = path.display())]
     Open {
-        /// The file.
+        /// Path of the bbolt file.
         path: PathBuf,
         /// What the operating system said.
         source: io::Error,
@@ -17,7 +17,7 @@ pub enum Error {
     /// The operating system failed to read a page.
     #[error("read page {page} of {path}: {source}", path = path.display())]
     Read {
-        /// The file.
+        /// Path of the bbolt file.
         path: PathBuf,
         /// The page's number.
         page: u64,
@@ -35,25 +35,25 @@ pub enum Error {
     /// The file is shorter than two meta pages.
     #[error("file size too small {bytes}: {path}", path = path.display())]
     TooSmall {
-        /// The file.
+        /// Path of the bbolt file.
         path: PathBuf,
-        /// Its length.
+        /// File size in bytes.
         bytes: u64,
     },
     /// Neither meta page is valid: this is no bbolt file.
     #[error("invalid database: {path}: neither meta page is valid", path = path.display())]
     NotBolt {
-        /// The file.
+        /// Path of the bbolt file.
         path: PathBuf,
     },
     /// A page contradicts the format.
     #[error("{path}: page {page}: {what}", path = path.display())]
     Damaged {
-        /// The file.
+        /// Path of the bbolt file.
         path: PathBuf,
         /// The page's number.
         page: u64,
-        /// The contradiction.
+        /// Description of the inconsistency.
         what: String,
     },
     /// A key of no bytes, which bbolt cannot hold.
@@ -62,19 +62,19 @@ pub enum Error {
     /// A key above [`super::KEY_BYTES_MAX`].
     #[error("bbolt key of {bytes} bytes exceeds {max}", max = super::KEY_BYTES_MAX)]
     KeyTooLong {
-        /// Its length.
+        /// Key length in bytes.
         bytes: usize,
     },
     /// A value above [`super::VALUE_BYTES_MAX`].
     #[error("bbolt value of {bytes} bytes exceeds {max}", max = super::VALUE_BYTES_MAX)]
     ValueTooLong {
-        /// Its length.
+        /// Value length in bytes.
         bytes: usize,
     },
     /// Input must ascend strictly; this key does not.
     #[error("bbolt keys must ascend: {key:02x?} came after {previous:02x?}")]
     OutOfOrder {
-        /// The key.
+        /// The key that is out of order.
         key: Vec<u8>,
         /// The key before it.
         previous: Vec<u8>,

@@ -1,4 +1,4 @@
-//! The fixed-size parts of the format, to and from bytes. The drawing is in the parent module.
+//! Encoding of bbolt's fixed-size structures: page headers and meta blocks. The parent module has the layout.
 
 /// Bytes of a page header.
 pub(super) const HEADER_BYTES: usize = 16;

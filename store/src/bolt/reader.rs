@@ -1,8 +1,8 @@
-//! Opens a bbolt file and reads pages from it, trusting nothing in them.
+//! bbolt file reader, which treats every page as untrusted input.
 //!
-//! The file is only read, never locked or mapped. Every page is checked when read: its number, its
-//! type, and that all its elements lie within it. What spans pages (order, each page used once) is
-//! checked by the cursor; what spans the file by [`Reader::check`].
+//! The file is only read, never locked or mapped. Each page is validated when read: its id, its type, and that all its
+//! elements are within it. The cursor checks properties that span pages (key order, each page used once), and
+//! [`Reader::check`] those of the whole file.
 
 use std::collections::BTreeMap;
 use std::fs::File;

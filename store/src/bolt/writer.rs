@@ -1,8 +1,7 @@
-//! Writes a fresh bbolt file in one pass.
+//! bbolt file writer: builds a new file in one pass over sorted input.
 //!
-//! Input comes bucket by bucket, keys ascending. A leaf page goes out as soon as it is full; of
-//! what went out only the page's first key and number are kept, one branch page's worth per level
-//! of the tree, so memory does not grow with the number of keys:
+//! Input arrives bucket by bucket, keys ascending. A leaf page is written as soon as it is full. Only its first key and
+//! page id are kept, at most one branch page's worth per tree level, so memory does not grow with the number of keys:
 //!
 //! ```text
 //! level 1            [k0 p9] [k7 …                     kept: at most one page of entries
@@ -10,9 +9,9 @@
 //! leaf      [k0 …] → page 3  [k3 …] → page 4  [k6 …    kept: the page being filled
 //! ```
 //!
-//! Meta pages come last, once the root is known: until [`Writer::finish`] the output is no
-//! database. Invariants: keys of a bucket ascend strictly; every branch page has two children or
-//! more, as bbolt's own have; pages are numbered in the order written, without gaps.
+//! Meta pages are written last, once the root is known: the output is not a valid database until [`Writer::finish`].
+//! Invariants: keys of a bucket ascend strictly; every branch page has at least two children, as in bbolt; pages are
+//! numbered in write order, without gaps.
 
 use std::io::{BufWriter, Seek, SeekFrom, Write};
 use std::mem;

@@ -1,14 +1,13 @@
-//! Changes of the membership, checked by etcd's rules (server/etcdserver/api/membership, its
-//! ValidateConfigurationChange), and what they make of the members and of raft's configuration.
+//! Validates membership changes by etcd's rules (`ValidateConfigurationChange` in server/etcdserver/api/membership),
+//! and computes the resulting members and Raft configuration.
 //!
-//! Everything here is pure, and is done when a change is applied: every member decides alike. What
-//! only the proposer can know, who is connected and how far a learner has come, is in
-//! [`super::strict`].
+//! Everything here is pure and runs when a change is applied, so every member reaches the same result. Checks that only
+//! the proposer can make (which peers are connected, a learner's progress) are in [`super::strict`].
 
 use super::{Conf, ConfError, Error, Member, Members};
 use crate::raft::Change;
 
-/// One change.
+/// A single membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
     /// A new member, with a vote or as a learner.
@@ -17,9 +16,9 @@ pub enum MemberChange {
     Remove(u64),
     /// A member is reached elsewhere.
     UpdatePeerUrls {
-        /// Which.
+        /// ID of the member to update.
         id: u64,
-        /// Where.
+        /// The new peer URLs.
         peer_urls: Vec<String>,
     },
     /// A learner gets a vote.
@@ -42,9 +41,9 @@ impl MemberChange {
 /// The cluster after an accepted change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changed {
-    /// The members.
+    /// The members after the change.
     pub members: Members,
-    /// Who votes.
+    /// The Raft configuration after the change.
     pub conf: Conf,
     /// What raft is told; nothing when only URLs changed.
     pub raft: Vec<Change>,

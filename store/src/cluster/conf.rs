@@ -1,4 +1,4 @@
-//! Whose votes and acknowledgements count: raft's configuration, as a value.
+//! Raft configuration (`ConfState`): the voters and learners, including those of a joint configuration.
 
 /// The configuration at some index of the log. Lists are sorted.
 ///

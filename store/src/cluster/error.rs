@@ -1,4 +1,4 @@
-//! Why the membership does not change.
+//! Reasons for rejecting a membership change.
 
 /// Why a change of the membership was refused. [`crate::rpc`] has etcd's codes and texts for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,5 +1,5 @@
-//! The ids of members and clusters, computed as etcd does, so that a restored or bootstrapped
-//! cluster has the ids its operators know from etcd.
+//! Member IDs and cluster IDs, computed as etcd does, so that a restored or bootstrapped cluster has the IDs that its
+//! operators know from etcd.
 //!
 //! ```text
 //! member id  = first 8 bytes, big-endian, of SHA-1( peer URLs, sorted and joined
@@ -8,8 +8,8 @@
 //! cluster id = first 8 bytes, big-endian, of SHA-1( member ids, ascending, 8 bytes big-endian each )
 //! ```
 //!
-//! The time is part of the id only of members added to a running cluster, so that a member removed
-//! and added again is a new one; the token is then left out.
+//! Only members added to a running cluster have the time in their ID, so that a member that is removed and added again
+//! gets a new one; the token is then left out.
 
 use sha1::{Digest, Sha1};
 

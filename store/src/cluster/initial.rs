@@ -1,4 +1,4 @@
-//! The members a cluster starts with, from the flags that name them.
+//! Static bootstrap: the initial members, parsed from `--initial-cluster` and related flags.
 //!
 //! ```text
 //! --initial-cluster              one=http://10.0.0.1:2380,two=http://10.0.0.2:2380

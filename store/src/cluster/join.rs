@@ -1,7 +1,7 @@
-//! A member without data meets the cluster it is to belong to: a new member of a running cluster
-//! takes its id from there, and a member of a new one must not have been in it before.
+//! Bootstrap checks for a member without data: one that joins an existing cluster takes its ID from that cluster, and
+//! one that starts a new cluster must not have been bootstrapped before.
 //!
-//! Nothing here asks anybody: what the others say is handed in. The texts are etcd's
+//! There is no I/O here: the peers' responses are passed in. The error texts are etcd's
 //! (server/etcdserver/bootstrap.go).
 
 use std::fmt;
@@ -18,7 +18,7 @@ use crate::config::{Url, quote};
 pub struct Remote {
     /// The cluster's id.
     pub cluster_id: u64,
-    /// Its members.
+    /// The remote cluster's members.
     pub members: Vec<Member>,
     /// The members that it began with: the log of a new member begins there too.
     pub founders: Vec<Member>,
@@ -53,9 +53,9 @@ pub enum JoinError {
     /// The cluster is not the one that the flags describe.
     #[error("error validating peerURLs {cluster}: {why}")]
     Other {
-        /// The cluster.
+        /// Description of the remote cluster.
         cluster: String,
-        /// The difference.
+        /// How it differs from the local flags.
         why: String,
     },
     /// The cluster has more learners than `--max-learners` allows.

@@ -1,4 +1,4 @@
-//! One member as the cluster knows it, and its JSON form.
+//! A cluster member's attributes and their JSON encoding.
 
 use serde::{Deserialize, Deserializer, Serialize};
 

@@ -1,4 +1,4 @@
-//! Who the members are: a replicated table.
+//! Replicated table of cluster members and removed member IDs.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! From one configuration to the next, as raft goes there.
+//! Raft configuration changes, simple and by joint consensus, computed as raft-rs does.
 //!
 //! ```text
 //!              one change                        several changes

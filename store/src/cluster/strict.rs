@@ -1,8 +1,8 @@
-//! What `--strict-reconfig-check` asks before the membership changes: that enough members have
-//! started, and that enough are connected (etcd's server/etcdserver, mayAddMember and its kin).
+//! Quorum checks of `--strict-reconfig-check`: before a membership change, enough members must have started and be
+//! connected (`mayAddMember` and related functions in etcd's server/etcdserver).
 //!
-//! Only the member that is asked looks at this, before it proposes. Pure: who is connected is
-//! handed in.
+//! Only the member that receives the request checks this, before it proposes. There is no I/O: the connected peers are
+//! passed in.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const CONNECTED_MIN: Duration = Duration::from_secs(5);
 
 /// The cluster as the member that is asked sees it.
 pub struct View<'a> {
-    /// That member.
+    /// ID of the local member.
     pub own: u64,
     /// All members.
     pub members: &'a Members,

@@ -1,4 +1,4 @@
-//! The version that all members agree on, and the way down to the one before it.
+//! Cluster version negotiation and downgrade validation.
 
 #[cfg(test)]
 mod tests;
@@ -38,7 +38,7 @@ impl Version {
         Some(Self { minor, ..self })
     }
 
-    /// `3.7`.
+    /// Formats the version as major and minor, such as `3.7`.
     #[must_use]
     pub fn short(self) -> String {
         format!("{}.{}", self.major, self.minor)

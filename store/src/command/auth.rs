@@ -1,11 +1,11 @@
-//! A change of who may do what, as it is replicated.
+//! Encoding of replicated auth commands: changes to users, roles and tokens.
 
 use prost::{Message, Oneof};
 use proto::etcdserverpb as pb;
 
 use super::DecodeError;
 
-/// See the module.
+/// A replicated auth command.
 #[derive(Clone, PartialEq, Message)]
 pub struct Auth {
     /// The change; always there.
@@ -26,13 +26,13 @@ pub enum AuthChange {
     /// A user gets a simple token.
     #[prost(message, tag = "3")]
     Assign(Assign),
-    /// A new user.
+    /// Adds a user.
     #[prost(message, tag = "4")]
     UserAdd(pb::AuthUserAddRequest),
-    /// A user goes.
+    /// Deletes a user.
     #[prost(message, tag = "5")]
     UserDelete(pb::AuthUserDeleteRequest),
-    /// Another password.
+    /// Changes a user's password.
     #[prost(message, tag = "6")]
     UserChangePassword(pb::AuthUserChangePasswordRequest),
     /// A user gets a role.
@@ -41,10 +41,10 @@ pub enum AuthChange {
     /// A user loses a role.
     #[prost(message, tag = "8")]
     UserRevokeRole(pb::AuthUserRevokeRoleRequest),
-    /// A new role.
+    /// Adds a role.
     #[prost(message, tag = "9")]
     RoleAdd(pb::AuthRoleAddRequest),
-    /// A role goes.
+    /// Deletes a role.
     #[prost(message, tag = "10")]
     RoleDelete(pb::AuthRoleDeleteRequest),
     /// A role permits more.
@@ -58,7 +58,7 @@ pub enum AuthChange {
 /// A user gets a simple token.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Assign {
-    /// Whose it is.
+    /// The user who owns the token.
     #[prost(string, tag = "1")]
     pub user: String,
     /// Its random letters; the command's index is put behind them.

@@ -1,7 +1,7 @@
-//! A change of the membership as it is replicated.
+//! Encoding of replicated membership changes.
 //!
 //! ```text
-//! 1: repeated   changes, carried out in order, all or none; each is one of
+//! 1: repeated   changes, applied in order, all or none; each is one of
 //!      1: Member          add
 //!      2: fixed64         remove
 //!      3: Member          other peer URLs for the member of that id
@@ -15,13 +15,13 @@ use proto::etcdserverpb as pb;
 use super::DecodeError;
 use crate::cluster::{Member, MemberChange};
 
-/// See the module.
+/// A replicated command of membership changes, applied atomically.
 #[derive(Clone, PartialEq, Message)]
 pub struct Membership {
-    /// The changes.
+    /// The changes, in order.
     #[prost(message, repeated, tag = "1")]
     changes: Vec<Change>,
-    /// The proposer's limit.
+    /// The proposer's `--max-learners`.
     #[prost(int64, tag = "2")]
     pub learners_max: i64,
 }
@@ -65,7 +65,7 @@ impl Membership {
         }
     }
 
-    /// The changes again.
+    /// Returns the decoded changes.
     pub fn changes(&self) -> Vec<MemberChange> {
         let kinds = self.changes.iter().filter_map(|change| change.kind.clone());
         let unwrap = |kind| match kind {

@@ -1,11 +1,11 @@
-//! A change of the version of the cluster, as it is replicated.
+//! Encoding of replicated cluster version and downgrade changes.
 
 use prost::{Message, Oneof};
 
 use super::DecodeError;
 use crate::cluster::Version;
 
-/// See the module.
+/// A replicated change of the cluster version.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct VersionChange {
     #[prost(oneof = "Kind", tags = "1, 2, 3")]
@@ -22,7 +22,7 @@ enum Kind {
     Cancel(bool),
 }
 
-/// What changes.
+/// The kind of version change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VersionStep {
     /// The version that all members speak.
@@ -45,7 +45,7 @@ impl From<VersionStep> for VersionChange {
 }
 
 impl VersionChange {
-    /// The change again.
+    /// Returns the decoded change.
     ///
     /// # Errors
     /// It was written by a newer release, or damaged.

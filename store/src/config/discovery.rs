@@ -1,4 +1,4 @@
-//! What the flags say of finding the other members, where they do not name them.
+//! Settings of the `--discovery-*` flags: the v3 discovery service and DNS SRV discovery.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,7 +1,7 @@
-//! Settings from variables: `ETCD_LISTEN_CLIENT_URLS` is `--listen-client-urls`.
+//! Settings from environment variables: `ETCD_LISTEN_CLIENT_URLS` sets `--listen-client-urls`.
 //!
-//! A variable never overrides a flag: the same setting by both ends the start, since one of the
-//! two is a mistake. Variables that name no setting only earn a warning.
+//! A variable never overrides a flag: setting both is a fatal error, since one of the two is a mistake. Unknown
+//! variables only cause a warning.
 
 use super::settings::Settings;
 use super::{Error, Loudness, Notice, flags, quote};

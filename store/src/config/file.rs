@@ -1,8 +1,7 @@
-//! The configuration file: YAML, of which JSON is a part; see [`super::yaml`].
+//! Reads `--config-file`, in YAML or JSON; see [`super::yaml`].
 //!
-//! Names are those of the flags, save for a few that stand in sections. Values are typed: a
-//! number where a number belongs, a list for `log-outputs`, and durations as whole nanoseconds.
-//! Names nobody knows are passed over, as etcd does.
+//! Keys are the flag names, except for a few that are nested in sections. Values are typed: numbers for numeric
+//! settings, a list for `log-outputs`, and durations as whole nanoseconds. Unknown keys are ignored, as in etcd.
 
 use super::flags::{self, File, Flag};
 use super::settings::Settings;

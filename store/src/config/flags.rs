@@ -1,7 +1,7 @@
-//! The one table of all settings: name, kind, default, help, and whether it works here.
+//! Table of all `etcd` flags: name, type, default, help text, and whether the flag has an effect in Pintle.
 //!
-//! Flags, `ETCD_*` variables, the configuration file, `--help` and the checks for features that
-//! come later all read this table, so a setting is added in one line.
+//! Flag parsing, `ETCD_*` variables, the configuration file, `--help` and the warnings about flags without effect all
+//! read this table, so a setting is added in one line.
 
 use super::value::Kind;
 use File::{In, Same};
@@ -23,47 +23,47 @@ pub enum File {
     Same,
     /// In a section under a name of its own.
     In(&'static str, &'static str),
-    /// Nowhere.
+    /// Not available in the configuration file.
     None,
 }
 
 /// The heading under which `--help` lists a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Group {
-    /// Member.
+    /// Flags of the local member.
     Member,
-    /// Clustering.
+    /// Bootstrap and cluster flags.
     Clustering,
-    /// Security.
+    /// TLS and HTTP access flags.
     Security,
-    /// Auth.
+    /// Authentication flags.
     Auth,
-    /// Profiling and Monitoring.
+    /// Profiling and metrics flags.
     Monitoring,
-    /// Logging.
+    /// Logging flags.
     Logging,
-    /// Distributed tracing.
+    /// OpenTelemetry flags.
     DistributedTracing,
-    /// Features.
+    /// Flags of optional features.
     Features,
-    /// Unsafe feature.
+    /// Flags that can lose data.
     UnsafeFeature,
-    /// Other.
+    /// Flags in no other group.
     Other,
 }
 
-/// One setting.
+/// Definition of one flag.
 #[derive(Debug, Clone, Copy)]
 pub struct Flag {
     /// Its name, as in `--name`.
     pub name: &'static str,
-    /// What it holds.
+    /// The type of its value.
     pub kind: Kind,
     /// The text of its default.
     pub default: &'static str,
-    /// Its heading.
+    /// Its heading in `--help`.
     pub group: Group,
-    /// Whether it works.
+    /// Whether it has an effect in Pintle.
     pub status: Status,
     /// What it is for; empty for flags that help does not list.
     pub help: &'static str,
@@ -250,7 +250,7 @@ pub const ALL: &[Flag] = &[
 ];
 
 impl Group {
-    /// The heading.
+    /// Returns the group's heading in `--help`.
     #[must_use]
     pub fn title(self) -> &'static str {
         match self {

@@ -1,14 +1,14 @@
-//! Feature gates: named switches given as `--feature-gates=A=true,B=false`.
+//! Feature gates, given as `--feature-gates=A=true,B=false`.
 //!
-//! Every gate of etcd 3.7 is known, so that manifests written for it start. Those that concern
-//! bbolt or pauses have nothing to switch.
+//! Every gate of etcd 3.7 is accepted, so that manifests written for it start. Those that concern bbolt or
+//! defragmentation pauses have no effect.
 
 /// How ready a feature is, in Kubernetes' words.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// Off unless asked for.
     Alpha,
-    /// On unless refused.
+    /// Enabled by default.
     Beta,
 }
 

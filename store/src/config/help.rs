@@ -1,4 +1,4 @@
-//! `--help`: the usage and the table of settings under its headings.
+//! Renders `etcd --help`: the usage, then the flags by group.
 
 use super::flags::{ALL, Status};
 use super::gates::KNOWN;

@@ -1,4 +1,4 @@
-//! `--log-rotation-config-json`: when a log file is put away, and for how long it is kept.
+//! Log rotation settings of `--log-rotation-config-json`: maximum file size and retention.
 
 use serde::Deserialize;
 
@@ -35,7 +35,7 @@ impl Rotation {
         megabytes.saturating_mul(1024 * 1024)
     }
 
-    /// Reads the flag.
+    /// Parses the flag's JSON value.
     ///
     /// # Errors
     /// Gives etcd's text.

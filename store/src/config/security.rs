@@ -1,4 +1,4 @@
-//! What the flags of TLS say, for clients and for other members.
+//! Client and peer TLS settings, built from the flags.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use super::{Error, quote};
 /// TLS on one side of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Security {
-    /// Files and rules.
+    /// Certificate files and verification settings.
     pub tls: tls::Settings,
     /// Whether a certificate is made where none is given.
     pub is_automatic: bool,

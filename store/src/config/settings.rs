@@ -1,4 +1,4 @@
-//! The values of all settings, in the order of the table, and which of them were given.
+//! Raw values of all flags, in table order, and which of them were set explicitly.
 
 use super::flags;
 use super::gates::Gates;

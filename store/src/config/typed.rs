@@ -1,4 +1,4 @@
-//! The configuration as the server uses it: typed, checked, with its units.
+//! The typed, validated server configuration.
 
 use super::discovery::{self, Discovery};
 use super::gates::Gates;
@@ -24,14 +24,14 @@ const PEER_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 /// The least level that is logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum LogLevel {
-    /// Everything.
+    /// Debug messages and above.
     Debug,
     /// What is worth knowing.
     #[default]
     Info,
     /// What is worth a look.
     Warn,
-    /// What failed.
+    /// Errors and above.
     Error,
     /// What ends the process.
     Fatal,
@@ -65,9 +65,9 @@ pub enum LogFormat {
 /// How and where to log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogConfig {
-    /// The least level.
+    /// The minimum level that is logged.
     pub level: LogLevel,
-    /// The form.
+    /// The format of log lines.
     pub format: LogFormat,
     /// `default`, `stderr`, `stdout`, [`JOURNAL`] or paths.
     pub outputs: Vec<String>,
@@ -115,7 +115,7 @@ pub enum ClusterState {
 /// What is compacted on its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AutoCompaction {
-    /// Nothing.
+    /// Auto compaction is disabled.
     Off,
     /// What is older than this.
     Periodic(Duration),
@@ -187,7 +187,7 @@ pub struct Config {
     pub max_request_bytes: u64,
     /// The most streams on one connection.
     pub max_concurrent_streams: u32,
-    /// The most learners.
+    /// `--max-learners`.
     pub max_learners: i64,
     /// Pings on client connections.
     pub keepalive: Keepalive,
@@ -249,7 +249,7 @@ pub struct Config {
     pub bcrypt_cost: u32,
     /// How many years a certificate is valid that a member makes for itself.
     pub self_signed_years: u64,
-    /// How to log.
+    /// Logging settings.
     pub log: LogConfig,
 }
 

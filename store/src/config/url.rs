@@ -1,7 +1,7 @@
-//! The URLs of flags: `http://127.0.0.1:2379`, several separated by commas.
+//! Parses the comma-separated URLs of the listen and advertise flags, such as `http://127.0.0.1:2379`.
 //!
-//! Only what etcd lets through is let through: a scheme of four, host and port, no path. The
-//! texts of the errors are those people search for, so they are kept as etcd words them.
+//! Accepts only what etcd accepts: one of four schemes, host and port, no path. The error texts are etcd's, because
+//! users search for them.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ pub enum Scheme {
     Unixs,
 }
 
-/// One checked URL.
+/// A validated URL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Url {
     /// The scheme.
@@ -32,7 +32,7 @@ pub struct Url {
 }
 
 impl Url {
-    /// Reads one URL.
+    /// Parses and validates one URL.
     ///
     /// # Errors
     /// Gives etcd's text.

@@ -1,4 +1,4 @@
-//! Checks that settings fit together, with the texts of etcd.
+//! Configuration validation across flags, with etcd's error texts.
 
 use super::rotation::Rotation;
 use super::settings::Settings;

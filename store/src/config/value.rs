@@ -1,7 +1,7 @@
-//! The kinds of values a setting can have, and how each is read from a flag or variable.
+//! Flag value types, and how each is parsed from a flag or environment variable.
 //!
-//! Reading follows Go's `flag` and `strconv`: integers may be written `0x10` or `1_000`,
-//! booleans `t` or `TRUE`. The texts of errors are Go's, since people search for them.
+//! Parsing follows Go's `flag` and `strconv`: integers may be written `0x10` or `1_000`, booleans `t` or `TRUE`. The
+//! error texts are Go's, because users search for them.
 
 use super::gates::Gates;
 use super::url::Url;
@@ -48,7 +48,7 @@ pub enum Value {
     Int(i64),
     /// An unsigned number of either width.
     Uint(u64),
-    /// Nanoseconds.
+    /// A duration in nanoseconds.
     Duration(i64),
     /// URLs, sorted, each once.
     Urls(Vec<Url>),

@@ -1,5 +1,5 @@
-//! Discovery by DNS: the SRV records `_etcd-server-ssl._tcp` and `_etcd-server._tcp` of a domain name
-//! the members. The one that is reached where this member advertises to be is this member.
+//! DNS SRV discovery: a domain's `_etcd-server-ssl._tcp` and `_etcd-server._tcp` records list the members. The record
+//! that resolves to one of this member's advertised peer URLs identifies the local member.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

@@ -1,7 +1,7 @@
-//! The members that a discovery service knows, in the order in which they came. Pure.
+//! Key layout of the v3 discovery service, and the members registered there in registration order. No I/O.
 //!
 //! ```text
-//! /_etcd/registry/<token>/_config/size            how many there are to be
+//! /_etcd/registry/<token>/_config/size            expected cluster size
 //! /_etcd/registry/<token>/members/<id in hex>     name=URL[,name=URL]
 //! ```
 
@@ -31,7 +31,7 @@ pub(super) fn parse_size(value: &[u8]) -> Option<usize> {
     (size > 0).then_some(size)
 }
 
-/// See the module.
+/// The members registered at the discovery service.
 #[derive(Debug, Default)]
 pub(super) struct Registry {
     /// Revision at which each came, its key, its URLs.

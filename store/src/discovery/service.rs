@@ -1,5 +1,5 @@
-//! Discovery by another cluster: each member writes itself down there, and waits until as many have
-//! as there are to be.
+//! Client of the v3 discovery service: each member registers in another etcd cluster and waits until the expected
+//! number of members has registered.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub enum Failed {
     /// That is no number.
     #[error("discovery: size key is bad")]
     BadSize,
-    /// Others came first.
+    /// The expected number of members registered before this one.
     #[error("discovery: cluster is full")]
     Full,
     /// The certificates cannot be used.
@@ -77,7 +77,7 @@ struct Session<'a> {
     retries: u32,
 }
 
-/// What the service knows.
+/// The cluster's size and members, as read from the discovery service.
 struct ClusterInfo {
     size: usize,
     registry: Registry,

@@ -1,4 +1,4 @@
-//! A byte buffer whose first byte is aligned as writes past the page cache need it.
+//! Byte buffer aligned for direct I/O (`O_DIRECT`).
 
 /// What every direct write accepts: the largest block size in use, and a page.
 const ALIGNMENT: usize = 4096;
@@ -32,7 +32,8 @@ impl AlignedBuffer {
         self.len = len;
     }
 
-    /// The same without the alignment, for a read through the page cache: a sector then costs no two pages of zeros.
+    /// Resets the buffer without aligning it, for a read through the page cache: a sector then does not cost two zeroed
+    /// pages.
     pub fn reset_anywhere(&mut self, len: usize) {
         self.bytes.clear();
         self.bytes.resize(len, 0);
@@ -46,7 +47,7 @@ impl AlignedBuffer {
         }
     }
 
-    /// The bytes.
+    /// Returns the buffer's contents.
     pub fn as_slice(&self) -> &[u8] {
         &self.bytes[self.start..self.start + self.len]
     }

@@ -1,17 +1,15 @@
-//! A disk in memory that can lose power, fill up and fail, for tests and the simulation.
+//! In-memory disk with fault injection (power loss, disk full, I/O errors), for tests and the simulation.
 //!
-//! Each file keeps its sectors as a program reads them now, and beside each sector that was
-//! written since the last sync, what the platter held before:
+//! Each file keeps its current sectors and, for each sector written since the last fsync, the previous durable content:
 //!
 //! ```text
 //! sectors   0 1 2 3 4 ...      what reads see
 //! unsynced      2 3            what each held at the last sync
 //! ```
 //!
-//! [`MemoryDisk::crash`] lets a seed decide, sector by sector, which of the two survives. Names
-//! work likewise: a name created or removed since the last `sync_dir` may or may not be there.
-//! Handles that were open before a crash fail from then on, so that a thread of the "dead"
-//! process can no longer write.
+//! [`MemoryDisk::crash`] uses a seed to decide, sector by sector, which of the two survives. Directory entries work
+//! likewise: a name created or removed since the last `sync_dir` may or may not exist. Handles opened before a crash
+//! fail afterwards, so that a thread of the crashed process can no longer write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

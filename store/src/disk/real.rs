@@ -1,10 +1,10 @@
-//! The file system, with writes past the page cache where it allows them.
+//! [`Disk`] on the real file system, with direct I/O (`O_DIRECT`) where it is supported.
 //!
-//! A small frame written through the page cache costs a whole 4 KiB page, and again for each
-//! further frame in the same page; written directly it costs its own sectors. Reads into aligned
-//! memory bypass the cache too: pages of a reserved part, once cached, would be taken for data by
-//! [`DiskFile::next_data`]. Other reads go through the cache, and what is read ahead is said
-//! ([`DiskFile::fetch`]), for the same reason; the kernel keeps it coherent with direct writes.
+//! A small frame written through the page cache costs a whole 4 KiB page, and again for each further frame in that
+//! page; written directly it costs only its own sectors. Reads into aligned memory bypass the cache too: cached pages
+//! of a preallocated region would be mistaken for data by [`DiskFile::next_data`]. Other reads go through the cache,
+//! with explicit readahead ([`DiskFile::fetch`]) for the same reason; the kernel keeps the cache coherent with direct
+//! writes.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -134,7 +134,7 @@ fn fill(
 
 struct RealFile {
     file: File,
-    /// The same file without the page cache.
+    /// The file opened with `O_DIRECT`, if that is supported.
     direct: Option<File>,
 }
 

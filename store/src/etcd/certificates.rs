@@ -1,4 +1,4 @@
-//! The certificates of a member: told in the log, and made where the flags ask for it.
+//! Logs the TLS configuration and generates self-signed certificates for `--auto-tls` and `--peer-auto-tls`.
 
 use std::path::Path;
 

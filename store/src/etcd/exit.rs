@@ -1,4 +1,4 @@
-//! Ways out: what goes to stdout, stderr or the log when nothing starts, and the exit codes.
+//! Exit paths of the `etcd` command: what is printed or logged on failure, and the exit codes.
 
 use super::log_notices;
 use crate::config::{Error, LogConfig, Notice, USAGE, help_text};

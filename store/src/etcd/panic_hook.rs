@@ -1,10 +1,8 @@
-//! The end after a panic: one line in the log, whatever thread it happened on and however the
-//! build treats panics.
+//! Panic hook: logs one line and ends the process, whichever thread panicked and whatever the build's panic strategy.
 //!
-//! A panic of ours means that an invariant does not hold, so nothing more may be acknowledged; the
-//! process aborts, which leaves a core dump to those who want one. A panic of the checkpoint's
-//! engine is most likely damage of its files, which is no reason for either: it ends the process
-//! as every refused start does, with exit code 1. What was acknowledged is in the log.
+//! A panic in Pintle's code means that an invariant is violated, so nothing more may be acknowledged: the process
+//! aborts, which can leave a core dump. A panic in the storage engine most likely means corrupt files, so it exits with
+//! code 1 like any failed start. Acknowledged writes are in the WAL.
 
 use std::any::Any;
 use std::backtrace::Backtrace;

@@ -1,4 +1,4 @@
-//! Telling the world that clients are served: the log lines harnesses wait for, and systemd.
+//! Readiness notification: the log lines that test harnesses wait for, and systemd's `sd_notify`.
 
 use crate::serve::Bound;
 

@@ -1,4 +1,4 @@
-//! One call: from the body of the HTTP request through the service to the answer.
+//! Executes one gateway call: passes the HTTP request body to the gRPC service and encodes the response.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Errors of calls as HTTP has them.
+//! Maps gRPC status codes to the gateway's HTTP error responses.
 
 use axum::http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};

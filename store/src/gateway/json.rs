@@ -1,4 +1,4 @@
-//! Messages as JSON, both ways.
+//! Protobuf JSON encoding and decoding for the gateway.
 
 use bytes::Bytes;
 use prost::Message as _;

@@ -1,4 +1,4 @@
-//! The body of a request: JSON values one behind the other, as they come in.
+//! Incremental parser that splits a gateway request body into JSON values.
 
 use axum::body::{Body, BodyDataStream};
 use bytes::BytesMut;
@@ -6,7 +6,7 @@ use futures::StreamExt as _;
 use serde_json::value::RawValue;
 use tonic::Status;
 
-/// See the module.
+/// Splits a request body into JSON values as it arrives.
 pub(super) struct Requests {
     body: BodyDataStream,
     /// What has come and has not been given out.

@@ -1,4 +1,4 @@
-//! Which path is which call.
+//! Gateway routing table: maps each HTTP path to a gRPC method.
 
 use std::collections::HashMap;
 

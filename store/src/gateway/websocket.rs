@@ -1,4 +1,4 @@
-//! Calls over a WebSocket, as etcd offers them to browsers.
+//! WebSocket transport for gateway calls, as etcd offers it to browsers.
 //!
 //! Each message from the client is a request, and each line of the HTTP response is a text message. The socket
 //! closes when the call ends. Browsers cannot set headers, so the token comes from the subprotocols

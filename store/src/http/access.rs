@@ -1,4 +1,4 @@
-//! Who may call over plain HTTP: `--host-whitelist` against DNS rebinding, and `--cors`.
+//! HTTP access control: `--host-whitelist` against DNS rebinding, and `--cors`.
 
 use super::response::plain;
 use axum::Router;

@@ -1,6 +1,6 @@
-//! `/health`: one answer for all, kept for those who do not know `/livez` and `/readyz`.
+//! The `/health` endpoint: one combined check, for clients that do not use `/livez` and `/readyz`.
 //!
-//! `?serializable=true` asks for this member alone; `?exclude=NOSPACE` passes over an alarm.
+//! `?serializable=true` checks only the local member; `?exclude=NOSPACE` ignores that alarm.
 
 use super::response::{TEXT, not_allowed, plain, query, typed};
 use super::{Alarm, Probe, Shared};

@@ -1,14 +1,14 @@
-//! What the port for other members answers over plain HTTP: what operators and tools look at.
+//! HTTP endpoints of the peer port, used by operators and tools.
 //!
-//! | path | answer |
+//! | path | response |
 //! |---|---|
 //! | `/version` | as on the client port |
 //! | `/members` | the members as JSON, the cluster's id in `X-Etcd-Cluster-Id` |
 //! | `/raft/probing` | `{"OK":true,"Now":"2026-11-25T22:33:50.737658969Z"}` |
-//! | `/downgrade/enabled` | `true` while the cluster is on its way to the version before, else `false` |
+//! | `/downgrade/enabled` | `true` while a downgrade is in progress, else `false` |
 //!
-//! Everything else, health and metrics included, is `404 page not found`, as it is in etcd. Members
-//! themselves speak gRPC with each other: `proto/proto/pintle/peer.proto`.
+//! Every other path, including health and metrics, returns `404 page not found`, as in etcd. Members use gRPC among
+//! themselves: `proto/proto/pintle/peer.proto`.
 
 use super::response::{TEXT, not_allowed, page_not_found, plain, typed};
 use super::{Probe, version_text};

@@ -1,4 +1,4 @@
-//! Percent-encoding, as in Go's `net/url`.
+//! URL percent-encoding and decoding, as in Go's `net/url`.
 
 /// Undoes the percent-encoding of a path.
 ///

@@ -1,4 +1,4 @@
-//! What the HTTP paths ask the member.
+//! The [`Probe`] trait, through which the HTTP endpoints query the member's health and status.
 
 use crate::cluster::Member;
 use crate::metrics::Metrics;
@@ -11,7 +11,7 @@ pub enum Alarm {
     NoSpace,
     /// The data of members differ.
     Corrupt,
-    /// Anything else.
+    /// An alarm of any other type.
     Unknown,
 }
 

@@ -1,4 +1,4 @@
-//! `/livez` and `/readyz`: lists of checks, each with a path of its own.
+//! The `/livez` and `/readyz` endpoints: lists of health checks, each also served at its own subpath.
 //!
 //! `?verbose` lists the checks, `?exclude=name` leaves one out. A failure always lists them:
 //!

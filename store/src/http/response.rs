@@ -1,4 +1,4 @@
-//! Answers in the form of Go's `http.Error` and friends.
+//! Helpers for plain-text HTTP responses in the format of Go's `http.Error`.
 
 use super::percent;
 use axum::body::Body;

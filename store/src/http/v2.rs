@@ -1,14 +1,14 @@
-//! API 2, behind `--enable-v2`: what etcd 3.4 answers below `/v2/`.
+//! HTTP handlers of the etcd v2 API under `/v2/`, enabled by `--enable-v2` and compatible with etcd 3.4.
 //!
-//! | path | answer |
+//! | path | response |
 //! |---|---|
 //! | `/v2/keys/…` | the keys: [`keys`], [`watch`] |
-//! | `/v2/members…`, `/v2/machines` | who belongs to the cluster: [`members`] |
-//! | `/v2/stats/{self,leader,store}` | what was counted: [`stats`] |
-//! | `/v2/auth/…` | users and roles of this API, which are not those of API 3: [`auth`] |
+//! | `/v2/members…`, `/v2/machines` | cluster members: [`members`] |
+//! | `/v2/stats/{self,leader,store}` | statistics: [`stats`] |
+//! | `/v2/auth/…` | v2 users and roles, separate from those of v3: [`auth`] |
 //!
-//! Writes go through the log ([`crate::command::Command::V2`]); reads are of what this member has,
-//! unless a quorum is asked for.
+//! Writes go through the Raft log ([`crate::command::Command::V2`]). Reads are served from local state unless the
+//! request sets `quorum`.
 
 mod auth;
 mod form;
@@ -161,7 +161,7 @@ impl Refusal {
 /// Why something could not be had of the key space.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    /// It refused.
+    /// The v2 store rejected the request.
     #[error(transparent)]
     Refused(#[from] v2::Error),
     /// The cluster did not carry it out.

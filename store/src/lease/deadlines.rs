@@ -1,13 +1,12 @@
-//! When leases run out, as the leader reckons it.
+//! Lease expiry deadlines, tracked by the leader.
 //!
-//! Time is a number of milliseconds since some moment of this process, handed in by the caller.
+//! Time is in milliseconds since an arbitrary point in this process, passed in by the caller.
 //!
-//! Deadlines survive a restart and a change of leader without a write per renewal: a lease that
-//! is kept alive in time is never written, since its whole TTL is what it would get anyway. A
-//! lease of which half the time has passed without a renewal gets a checkpoint (the seconds it
-//! has left), another when half of that has passed, and so on; after a restart it lives at most
-//! twice as long as it should have. When such a lease is renewed, the checkpoint is taken back in
-//! the log before the renewal is acknowledged: a lease must never end early.
+//! Deadlines survive a restart or leader change without a write per renewal. A lease that is renewed in time is never
+//! written, since it would get its full TTL anyway. When half of its TTL has passed without a renewal, its remaining
+//! seconds are checkpointed; again when half of that has passed, and so on. After a restart it therefore lives at most
+//! twice as long as it should. When such a lease is renewed, the checkpoint is cleared through the log before the
+//! renewal is acknowledged: a lease must never expire early.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
@@ -21,7 +20,7 @@ const CHECKPOINT_MIN_MS: u64 = 2_000;
 /// A lease, and not another that gets its id later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Which {
-    /// Its id.
+    /// The lease ID.
     pub id: i64,
     /// See [`super::Lease::granted`].
     pub granted: u64,
@@ -59,7 +58,7 @@ pub enum Due {
 pub struct Noted {
     /// The lease.
     pub lease: Which,
-    /// Counts its checkpoints.
+    /// Number of checkpoints of the lease.
     pub number: u64,
 }
 
@@ -100,7 +99,7 @@ pub enum Renewal {
     Unknown,
 }
 
-/// See the module.
+/// The leader's expiry and checkpoint deadlines of all leases.
 #[derive(Debug, Default)]
 pub struct Deadlines {
     leases: HashMap<i64, Deadline>,

@@ -1,4 +1,4 @@
-//! The leader's care for leases: renewals, and what has to be proposed when time passes.
+//! The lessor: on the leader, renews leases and proposes their expiry and TTL checkpoints.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -37,7 +37,7 @@ pub enum RenewError {
     Propose(#[from] ProposeError),
 }
 
-/// See the module.
+/// Tracks lease deadlines on the leader, and handles renewals and expiry.
 pub struct Lessor {
     begin: Instant,
     deadlines: Mutex<Deadlines>,

@@ -1,4 +1,4 @@
-//! Which leases exist, and which keys hang on them: a pure table, the same on every member.
+//! Replicated table of leases and their attached keys. No I/O and no clock.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -13,7 +13,7 @@ pub struct Lease {
     /// Index of the log entry that granted it; 0 for one that came with a backup. Ids are used
     /// again, this never: it tells a lease from another that had its id.
     pub granted: u64,
-    /// Seconds granted.
+    /// Granted TTL in seconds.
     pub ttl: i64,
     /// Seconds left when the leader last noted it; 0 when it has its whole time.
     pub remaining: i64,
@@ -50,7 +50,7 @@ pub enum Error {
     TtlTooLarge,
 }
 
-/// See the module.
+/// All leases by ID, with their attached keys.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     leases: HashMap<i64, Lease>,

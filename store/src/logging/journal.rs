@@ -1,4 +1,4 @@
-//! The journal of systemd, by its own protocol: one datagram for each line.
+//! Log output to the systemd journal, in its native protocol: one datagram per line.
 
 #[cfg(test)]
 mod tests;
@@ -12,7 +12,7 @@ use crate::config::LogLevel;
 /// Where the journal listens.
 pub(super) const SOCKET: &str = "/run/systemd/journal/socket";
 
-/// See the module.
+/// A socket to the systemd journal.
 pub(super) struct Journal {
     socket: UnixDatagram,
     /// What the lines are found under.

@@ -1,4 +1,4 @@
-//! One line: its fields collected from an event, and its two forms.
+//! Formats a `tracing` event as a JSON or console log line.
 
 use crate::config::{LogFormat, LogLevel};
 use jiff::Timestamp;

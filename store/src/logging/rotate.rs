@@ -1,7 +1,7 @@
-//! A log file that is put away when it is full.
+//! Log file rotation by size.
 //!
-//! `etcd.log` becomes `etcd-2026-11-27T07-25-00.123.log`, and a new `etcd.log` begins. The names, and
-//! what is kept of them, are those of the library that etcd uses (lumberjack).
+//! `etcd.log` is renamed to `etcd-2026-11-27T07-25-00.123.log`, and a new `etcd.log` is started. Names and retention
+//! follow lumberjack, the library that etcd uses.
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +25,7 @@ const TIME: &str = "%Y-%m-%dT%H-%M-%S%.3f";
 /// What ends the name of a packed file.
 const PACKED: &str = ".gz";
 
-/// See the module.
+/// A log file that is rotated when it reaches its size limit.
 pub(super) struct Rotating {
     path: PathBuf,
     rotation: Rotation,
@@ -91,7 +91,7 @@ fn append(path: &Path) -> io::Result<File> {
 /// What files that were put away are called.
 struct Names {
     directory: PathBuf,
-    /// Before the time.
+    /// The part of a rotated file's name before the timestamp.
     begin: String,
     /// After it, with the dot.
     end: String,

@@ -1,4 +1,4 @@
-//! Where lines go: the standard streams, files, or the journal of systemd.
+//! Log outputs: stdout, stderr, files and the systemd journal.
 
 use super::Error;
 use super::journal::{Journal, SOCKET};

@@ -1,5 +1,5 @@
-//! How a member comes into being: as one of the first of a new cluster, as a new one of a running
-//! cluster, or as all that is left of one (`--force-new-cluster`).
+//! Member bootstrap: start a new cluster, join an existing one, or force a single-member cluster
+//! (`--force-new-cluster`).
 
 use std::ops::ControlFlow;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The checkpoints of a member, and how one becomes the state.
+//! Opens a member's backend checkpoints, its own or a received Raft snapshot, and removes replaced ones.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::snapshot_transfer::{DiskStaging, Staging};
 /// How long whoever still reads a checkpoint that was replaced may take.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// See the module.
+/// Opens, installs and discards a member's checkpoints.
 pub struct Checkpoints {
     /// Where values are read that are only in the log.
     pub(super) values: Arc<dyn ValueSource>,

@@ -1,4 +1,4 @@
-//! Automatic compaction: by age (`periodic`) or by a number of revisions (`revision`).
+//! Auto compaction, by age (`periodic`) or by number of revisions (`revision`).
 
 use std::collections::VecDeque;
 use std::time::Duration;

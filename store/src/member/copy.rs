@@ -1,8 +1,8 @@
-//! A copy of a member's data directory, as one of a cluster of its own: what `etcdctl backup` of API 2
-//! makes, and what `etcdutl snapshot restore` makes of the directory of a dead member.
+//! Copies a member's data directory into that of a new cluster, for the v2 `etcdctl backup` and for
+//! `etcdutl snapshot restore` from a dead member's directory.
 //!
-//! The files are copied first, and the copy is opened as a member opens its own: what it holds is
-//! whole whether or not the member runs. What comes of it is restored like a backup that a member sent.
+//! The files are copied first, and the copy is opened with the member's normal recovery, so it is consistent whether or
+//! not the member is running. The result is then restored like any other backup.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -52,7 +52,7 @@ pub enum CopyError {
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// The reason.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// What was copied is damaged.

@@ -1,5 +1,5 @@
-//! Compares this member's data with that of the others, and raises the CORRUPT alarm; what counts
-//! as corrupt is settled in [`crate::corrupt`].
+//! Corruption checker: fetches the peers' KV hashes and raises the CORRUPT alarm on a mismatch. [`crate::corrupt`]
+//! decides what counts as corrupt.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

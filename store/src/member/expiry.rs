@@ -1,4 +1,4 @@
-//! Keys of API 2 that run out: the leader says when, and the log makes it so on all members.
+//! TTL expiry of v2 keys: the leader proposes it, and every member applies it from the log.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tells whether the cluster has been without a leader for long.
+//! Leader loss monitor: reports when the cluster has had no leader for several election timeouts.
 
 use std::time::Duration;
 

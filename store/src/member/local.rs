@@ -1,4 +1,4 @@
-//! The member, as the transport between members sees it.
+//! Implements the peer transport's `Local` trait: handles Raft messages, snapshots and forwarded requests from peers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,7 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to look whether it did.
 const INSTALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// See the module.
+/// The local member as the peer transport calls it.
 pub(super) struct Local {
     pub(super) member: Arc<Member>,
     /// Where received state arrives.

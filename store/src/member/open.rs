@@ -1,4 +1,4 @@
-//! From a data directory to a member's state: the checkpoint first, then the log behind it.
+//! Recovery at startup: loads the backend checkpoint, then reads the WAL entries after it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

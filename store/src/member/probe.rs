@@ -1,4 +1,4 @@
-//! What the HTTP paths learn of the member.
+//! Implements `Probe` for a member, which feeds the HTTP health and version endpoints.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;

@@ -1,4 +1,4 @@
-//! Starts the threads and tasks of an opened member, and stops them in order.
+//! Starts a member's threads and background tasks, and shuts them down in order.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The member as the `etcd` command runs it: opened, started, served on its listeners, stopped.
+//! Runs a member for the `etcd` command: opens and starts it, serves its peer and client listeners, then shuts it down.
 
 use std::pin::pin;
 use std::sync::Arc;

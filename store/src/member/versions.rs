@@ -1,4 +1,4 @@
-//! The version of the cluster: the leader looks after it.
+//! Cluster version monitor: the leader proposes version updates and downgrades.
 
 use std::time::Duration;
 

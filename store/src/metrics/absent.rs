@@ -1,4 +1,4 @@
-//! Names that etcd shows for parts that do not exist here. They stay at zero.
+//! Always-zero metrics for etcd components that Pintle does not have.
 
 use super::Error;
 use super::register::Register;

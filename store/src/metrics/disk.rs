@@ -1,4 +1,4 @@
-//! Metrics: the log and the backend.
+//! Disk metrics: WAL and backend latencies.
 
 use super::Error;
 use super::register::Register;

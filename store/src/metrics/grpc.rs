@@ -1,7 +1,7 @@
-//! Calls by method and outcome, as go-grpc-prometheus counts them.
+//! gRPC server metrics by method and status code, as go-grpc-prometheus exports them.
 //!
-//! Every method and code is there from the start, at zero, so that rates of the first failure
-//! are seen. A call costs one look into a table by its path and three atomic additions.
+//! Every method and code is exported from the start, at zero, so that `rate()` sees the first failure. A call costs one
+//! table lookup by path and three atomic additions.
 
 use super::Error;
 use super::register::Register;
@@ -131,7 +131,7 @@ impl Code {
     /// The outcome is not known.
     pub const UNKNOWN: Code = Code(2);
 
-    /// Its number.
+    /// Returns the numeric status code.
     #[must_use]
     pub fn number(self) -> i32 {
         self.0.into()
@@ -158,7 +158,7 @@ struct Method {
     seconds: Option<Histogram>,
 }
 
-/// All methods.
+/// The metrics of all gRPC methods.
 pub struct Grpc {
     by_path: HashMap<String, Arc<Method>>,
 }

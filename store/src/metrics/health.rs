@@ -1,14 +1,14 @@
-//! Metrics: health checks.
+//! Health check metrics.
 
 use super::Error;
 use super::register::Register;
 use prometheus::{IntCounter, IntCounterVec, IntGaugeVec};
 
-/// Health checks.
+/// Health check metrics.
 pub struct Health {
-    /// `/health` answered well.
+    /// Successful `/health` checks.
     pub success: IntCounter,
-    /// `/health` answered badly.
+    /// Failed `/health` checks.
     pub failures: IntCounter,
     check: IntGaugeVec,
     checks: IntCounterVec,

@@ -1,26 +1,26 @@
-//! The time until another member answers, as `/v2/stats/leader` tells it.
+//! Peer round-trip latency statistics, as `/v2/stats/leader` reports them.
 
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-/// In milliseconds.
+/// Round-trip statistics, in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Latency {
-    /// Answers.
+    /// Number of samples.
     pub count: u64,
-    /// The last.
+    /// The latest sample.
     pub current: f64,
     sum: f64,
     squares: f64,
-    /// The shortest.
+    /// The minimum.
     pub minimum: f64,
-    /// The longest.
+    /// The maximum.
     pub maximum: f64,
 }
 
 impl Latency {
-    /// Notes an answer.
+    /// Records a sample.
     pub fn observe(&mut self, took: Duration) {
         let took = took.as_secs_f64() * 1e3;
         self.minimum = match self.count {

@@ -1,10 +1,10 @@
-//! Metrics: leases.
+//! Lease metrics: grants, revocations, renewals and TTLs.
 
 use super::Error;
 use super::register::Register;
 use prometheus::{Histogram, IntCounter};
 
-/// Leases.
+/// Lease metrics.
 pub struct Lease {
     /// Leases granted.
     pub granted: IntCounter,

@@ -1,18 +1,18 @@
-//! Metrics: the key space.
+//! MVCC metrics: operations, keys, revisions, compaction and database size.
 
 use super::Error;
 use super::register::Register;
 use prometheus::{Histogram, IntCounter, IntGauge};
 
-/// The key space.
+/// MVCC metrics.
 pub struct Mvcc {
-    /// Ranges.
+    /// Number of range reads.
     pub range: IntCounter,
-    /// Puts.
+    /// Number of puts.
     pub put: IntCounter,
-    /// Deletes.
+    /// Number of deletes.
     pub delete: IntCounter,
-    /// Transactions.
+    /// Number of transactions.
     pub txn: IntCounter,
     /// Keys that exist.
     pub keys: IntGauge,

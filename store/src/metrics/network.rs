@@ -1,4 +1,4 @@
-//! Metrics: bytes to and from clients.
+//! Network metrics: client gRPC traffic and known peers.
 
 use super::Error;
 use super::register::Register;

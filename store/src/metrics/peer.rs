@@ -1,7 +1,6 @@
-//! Traffic between members.
+//! Peer network metrics: traffic, round-trip time and snapshot transfers.
 //!
-//! Members are labelled with their ids in hexadecimal. A family shows nothing of a member before
-//! there is something to show, as etcd's do.
+//! Peers are labelled with their IDs in hexadecimal. As in etcd, a peer's series appears only once it has a value.
 
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use super::Latency;
 use super::register::Register;
 use prometheus::{Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
-/// The families.
+/// Metric families of peer traffic.
 pub struct Peer {
     active: IntGaugeVec,
     disconnected: IntCounterVec,
@@ -44,7 +43,7 @@ pub struct PeerMetrics {
     pub sent_failures: IntCounter,
     /// The time until it answers.
     pub round_trip: Histogram,
-    /// The same, as API 2 tells it.
+    /// Round-trip statistics for the v2 API.
     pub latency: Arc<Mutex<Latency>>,
 }
 
@@ -52,7 +51,7 @@ pub struct PeerMetrics {
 pub struct SnapshotMetrics {
     /// Transfers that went well.
     pub success: IntCounter,
-    /// Transfers under way.
+    /// Transfers in flight.
     pub inflight: IntGauge,
     /// Transfers that failed.
     pub failures: IntCounter,

@@ -1,10 +1,10 @@
-//! What `etcd grpc-proxy` counts. A member shows the names too, at zero, as etcd does.
+//! Metrics of `etcd grpc-proxy`. A member exports them too, at zero, as etcd does.
 
 use super::Error;
 use super::register::Register;
 use prometheus::{IntCounter, IntGauge};
 
-/// See the module.
+/// Cache and watch coalescing metrics of the gRPC proxy.
 pub struct Proxy {
     /// Answers that are kept.
     pub cache_keys: IntGauge,

@@ -1,4 +1,4 @@
-//! Metrics are made and put into the registry in one step.
+//! Helpers that create a Prometheus metric and register it in one step.
 
 use super::Error;
 use prometheus::core::Collector;

@@ -1,4 +1,4 @@
-//! Metrics: requests of clients, by kind, and by the version that the client says it speaks.
+//! Client request metrics, by request type and by the client's API version.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +18,7 @@ const VERSION_LETTERS_MAX: usize = 16;
 /// What further versions are counted as.
 const OTHERS: &str = "other";
 
-/// See the module.
+/// Counters and latency histograms of client requests.
 pub struct Requests {
     durations: HistogramVec,
     /// Those of [`FREQUENT`], first of the failed ones.

@@ -1,4 +1,4 @@
-//! Metrics: raft, proposals and versions.
+//! Server metrics: Raft leadership, proposals and versions.
 
 use super::Error;
 use super::register::Register;

@@ -1,14 +1,14 @@
-//! Metrics: watchers.
+//! Watch metrics: streams, watchers, pending events and send latency.
 
 use super::Error;
 use super::register::Register;
 use prometheus::{Histogram, IntGauge};
 
-/// Watchers.
+/// Watch metrics.
 pub struct Watch {
     /// Open streams.
     pub streams: IntGauge,
-    /// Watchers.
+    /// Number of watchers.
     pub watchers: IntGauge,
     /// Watchers that read history to catch up.
     pub slow_watchers: IntGauge,
@@ -16,7 +16,7 @@ pub struct Watch {
     pub pending_events: IntGauge,
     /// The time to send a reply with events.
     pub send_loop: Histogram,
-    /// The same, divided by the number of events.
+    /// Time to send a response, divided by its number of events.
     pub send_loop_per_event: Histogram,
     /// The time to send a created or cancelled reply.
     pub send_loop_control: Histogram,

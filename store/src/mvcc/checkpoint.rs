@@ -1,16 +1,16 @@
-//! Checkpoints: bring everything up to a revision, and entries of the caller, into the backend.
+//! Backend checkpoints (etcd's backend commit): persist all records up to a revision, together with the caller's
+//! metadata entries.
 //!
 //! ```text
-//! apply thread                         another thread
+//! apply loop                           another thread
 //! begin_checkpoint(extra) -> job  -->  job.run(): chunks one by one, flush,
-//!    ... writes go on ...                         then manifest + extra in one batch, flush
+//!    ... writes continue ...                      then manifest + extra in one batch, flush
 //! finish_checkpoint(done)         <--  done
 //! ```
 //!
-//! The manifest's batch is what makes the checkpoint count: after a crash before it the old one
-//! stands, and the new chunks lie in slots that nobody names. Only one job may be under way. If it
-//! fails, the next one starts from the same state, but keeps off the slots that the failed one
-//! wrote: its manifest may have become durable all the same.
+//! Writing the manifest commits the checkpoint. After an earlier crash the old checkpoint is still valid, and the new
+//! chunks are in unreferenced slots. Only one job may run at a time. If it fails, the next one starts from the same
+//! state but avoids the slots that the failed one wrote, since its manifest may have become durable anyway.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! The two entries in which the checkpoint keeps a run of records.
+//! On-disk format of a checkpoint chunk: a run of MVCC records, stored as two backend entries.
 //!
-//! Records go to the backend in runs because single ones cost it six times their size in writes
-//! (docs/adr/0003). Headers and values are apart, so that a restart reads no values.
+//! Records are stored in runs because single records cause sixfold write amplification in the backend (docs/adr/0003).
+//! Headers and values are separate, so that a restart reads no values.
 //!
 //! ```text
 //! headers: | crc32c, 4 LE | count | first.main | first.sub | header * count |
@@ -18,11 +18,10 @@
 //! place:   | main and sub as above | flags, only bit 1 | value length | lease if any |
 //! ```
 //!
-//! A block has whole values, about 2 KiB of them. Where it is stored in fewer bytes it is one of LZ4, and for all but
-//! the first block the first is the dictionary. So one value takes the table, its own block and perhaps the first one.
+//! A block holds about 2 KiB of whole values. If its stored size is smaller it is LZ4-compressed, with the first block
+//! as the dictionary for all later ones. So reading one value needs the table, its block and possibly the first block.
 //!
-//! All numbers are LEB128. An entry's checksum covers everything behind it, as it is stored. Deletions have
-//! an empty value.
+//! All numbers are LEB128. An entry's checksum covers all stored bytes after it. Tombstones have an empty value.
 
 mod earlier;
 mod values;
@@ -76,7 +75,7 @@ pub(super) struct Built {
     pub(super) first: Revision,
     pub(super) last: Revision,
     pub(super) records: usize,
-    /// Keys and values.
+    /// Total bytes of keys and values.
     pub(super) bytes: usize,
     pub(super) headers: Vec<u8>,
     pub(super) values: Vec<u8>,

@@ -1,11 +1,11 @@
-//! The chunks of the checkpoint, as memory knows them: which revisions lie in which slot of the
-//! backend, and which of their records are dead.
+//! In-memory directory of checkpoint chunks: which backend slot holds which revisions, and which records are dead
+//! (compacted).
 //!
-//! A slot is a pair of blobs of the backend, headers and values, under one number. Slots that no
-//! chunk needs any more are used again, lowest first, so their numbers stay dense.
+//! A slot is a numbered pair of backend blobs, headers and values. Free slots are reused lowest first, so slot numbers
+//! stay dense.
 //!
-//! Invariants: chunks ascend and do not overlap; a slot belongs to at most one chunk; a slot that
-//! a published directory names is not written to.
+//! Invariants: chunks ascend and do not overlap; a slot belongs to at most one chunk; a slot referenced by a published
+//! directory is never written.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::{Range, RangeInclusive};
@@ -33,7 +33,7 @@ pub(super) struct Dead {
     pub(super) sub: u32,
 }
 
-/// One chunk.
+/// Directory entry of one checkpoint chunk.
 #[derive(Debug, Clone)]
 pub(super) struct Chunk {
     pub(super) first: Revision,
@@ -97,7 +97,7 @@ impl Chunk {
         self.damaged(format!("values: {detail}"))
     }
 
-    /// All values.
+    /// Reads all values of the chunk.
     pub(super) fn values(&self, backend: &dyn Backend) -> Result<Values, Error> {
         let values = Values::open(self.read_values(backend, WHOLE)?);
         values.map_err(|detail| self.damaged_values(detail))

@@ -1,9 +1,8 @@
-//! Compaction: history below a revision goes. The rule is etcd's (mvcc/key_index.go): of each key
-//! the newest version at or below the revision stays, unless it is a deletion older than it.
+//! MVCC compaction: removes history below a revision. The rule is etcd's (mvcc/key_index.go): each key keeps its newest
+//! version at or below the revision, unless that is a tombstone older than the revision.
 //!
-//! [`Store::compact`] only moves the bound, which takes effect at once for readers;
-//! [`Store::compact_step`] removes versions in slices, so that writes wait for no walk. Only
-//! branches of the index that have history are visited.
+//! [`Store::compact`] only moves the compact revision, which readers see at once. [`Store::compact_step`] removes
+//! versions in batches, so that writes never wait for a full scan. Only index subtrees that have history are visited.
 
 use std::ops::ControlFlow;
 

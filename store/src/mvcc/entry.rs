@@ -1,7 +1,7 @@
-//! One key of the index with all its versions.
+//! MVCC index entry: one key with all its versions (etcd's `keyIndex`).
 //!
-//! Almost every key has one version once history is compacted, so one version lies in the entry
-//! and only several cost an allocation. An entry is 40 bytes beside the bytes of its key.
+//! After compaction almost every key has one version, so a single version is stored inline and only several need an
+//! allocation. An entry takes 40 bytes plus its key.
 
 use super::revision::Version;
 

@@ -1,4 +1,4 @@
-//! What the multi-version store can answer instead of data.
+//! Errors of the MVCC store.
 
 use crate::backend;
 
@@ -22,7 +22,7 @@ pub enum Error {
     Log {
         /// Main revision of the record.
         revision: i64,
-        /// The reason.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
     /// The checkpoint holds something that cannot have been written by this store.

@@ -1,4 +1,4 @@
-//! History as events, for watchers that catch up: first from chunks, then from the recents.
+//! Reads MVCC history as watch events for unsynced watchers: first from checkpoint chunks, then from recent records.
 
 use bytes::Bytes;
 use proto::mvccpb::event::EventType;

@@ -1,4 +1,4 @@
-//! The hash by which members compare their data, bit by bit etcd's (server/storage/mvcc/hash.go).
+//! HashKV: the hash with which members compare their data, bit for bit equal to etcd's (server/storage/mvcc/hash.go).
 //!
 //! It is CRC-32C over the three bytes `key`, then over each record in revision order as etcd's
 //! bolt file would hold it:
@@ -7,7 +7,7 @@
 //! | main, 8 bytes BE | '_' | sub, 8 bytes BE | 't' if a deletion | KeyValue, protobuf |
 //! ```
 //!
-//! Which records count, [`self::plan`] tells.
+//! [`self::plan`] selects the records to hash.
 
 mod plan;
 

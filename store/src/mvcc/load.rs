@@ -1,7 +1,7 @@
-//! From versions of the index to pairs: where the record lies, and what is read to get it.
+//! Loads key-value pairs for index hits, from recent records or checkpoint chunks.
 //!
-//! Records of chunks are read in revision order, chunk by chunk, whatever the order of the answer:
-//! so a range over all keys opens each chunk once.
+//! Chunk records are read in revision order regardless of the response's order, so a range over all keys opens each
+//! chunk once.
 
 use bytes::{Bytes, BytesMut};
 use proto::mvccpb::KeyValue;
@@ -48,7 +48,7 @@ impl Store {
         Ok(kvs)
     }
 
-    /// The same without the values that only the log has.
+    /// Loads the hits, except for values that are only in the WAL.
     pub(super) fn load_most(&self, hits: &[Hit<'_>]) -> Result<(Vec<KeyValue>, Unread), Error> {
         let mut kvs = Vec::with_capacity(hits.len());
         let mut cold: Vec<(Revision, usize)> = Vec::new();

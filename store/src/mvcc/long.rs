@@ -1,16 +1,16 @@
-//! A range read of many keys in steps, between which the store may change: so that who keeps it
-//! behind a lock can let writers in.
+//! Incremental range read over many keys. The caller can release the store's lock between steps, so that writers are
+//! not blocked.
 //!
 //! ```text
 //! select, select, ...   keys and versions at the pinned revision, in key order
 //! arrange               filters, order and limit; needs no store
 //! load, load, ...       values, in revision order, so that each chunk is opened about once; those that
-//!                       only the log has come between the steps
+//!                       are only in the WAL are read between the steps
 //! finish
 //! ```
-//! The answer is that of [`Store::range`] at the revision at which the read began. Records that are
-//! visible there live until a compaction goes beyond it; then the read fails as one that comes too
-//! late.
+//!
+//! The result equals that of [`Store::range`] at the revision at which the read began. Records visible there remain
+//! until a compaction passes that revision; the read then fails as compacted.
 
 use std::ops::ControlFlow;
 

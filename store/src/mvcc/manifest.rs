@@ -1,5 +1,5 @@
-//! The entry of the backend that makes a checkpoint valid: chunks that it does not name do not
-//! count, so chunks may be written before it in any order.
+//! Checkpoint manifest: the backend entry that commits a checkpoint. Chunks that it does not list are ignored, so they
+//! may be written before it in any order.
 //!
 //! ```text
 //! "mvcc" -> | crc32c, 4 LE | format = 6 | revision | compact revision, zigzag |
@@ -7,9 +7,9 @@
 //! dead:     | step of main to the previous dead one (or to the chunk's first) | sub |
 //! ```
 //!
-//! Dead records must be known exactly: were a deletion gone from its chunk but the put before it
-//! not yet from its own, the key would come back. The checksum tells a chunk from an older one in
-//! the same slot, which an engine with damaged files may bring back.
+//! Dead records must be tracked exactly: if a tombstone were dropped from its chunk while the preceding put remained in
+//! another, the key would reappear. The checksum distinguishes a chunk from an older one in the same slot, which an
+//! engine with corrupt files may bring back.
 
 use super::chunks::{Chunk, Dead};
 use super::error::Error;
@@ -25,7 +25,7 @@ const FORMAT: u64 = 6;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Named {
     pub(super) slot: u32,
-    /// Of its headers.
+    /// Checksum of the chunk's headers.
     pub(super) checksum: u32,
     pub(super) dead: Vec<Dead>,
 }
@@ -35,7 +35,7 @@ pub(super) struct Named {
 pub(super) struct Manifest {
     pub(super) revision: i64,
     pub(super) compacted: i64,
-    /// In revision order.
+    /// The chunks, in revision order.
     pub(super) chunks: Vec<Named>,
 }
 

@@ -1,8 +1,7 @@
-//! A block of recent records in one buffer, once their values need not be in memory.
+//! Compact in-memory encoding of a block of recent MVCC records whose values can be read from the WAL.
 //!
-//! Records that wait in memory for the next checkpoint are many and seldom read; packed they take
-//! about a fifth of what they take as [`Record`]s. The coding is that of the headers in a chunk
-//! ([`super::chunk`]), followed by what tells where the value is:
+//! Records that wait in memory for the next checkpoint are many and rarely read; packed, they take about a fifth of the
+//! memory of [`Record`]s. The encoding is that of chunk headers ([`super::chunk`]), followed by the value's location:
 //!
 //! ```text
 //! bytes:   | run of RUN_RECORDS records | run | ... | the last run may be shorter |
@@ -13,8 +12,8 @@
 //!          another segment
 //! ```
 //!
-//! Each run is coded without regard to what is before it, so that a read decodes one run at most.
-//! The bytes never leave the process: that they are malformed means memory is broken, and panics.
+//! Each run is encoded independently, so a read decodes at most one run. The bytes never leave the process, so
+//! malformed bytes mean memory corruption and cause a panic.
 
 use bytes::Bytes;
 
@@ -37,7 +36,7 @@ const HELD: u8 = 0;
 const SAME_SEGMENT: u8 = 1;
 const OTHER_SEGMENT: u8 = 2;
 
-/// See the module. Never empty.
+/// A packed block of records. Never empty.
 #[derive(Debug, Clone)]
 pub(super) struct Packed {
     bytes: Box<[u8]>,

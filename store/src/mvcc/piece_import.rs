@@ -1,7 +1,7 @@
-//! An empty backend that takes in the [`Piece`]s of views, and becomes a checkpoint.
+//! Imports the [`Piece`]s of a received Raft snapshot into an empty backend, which becomes a checkpoint.
 //!
-//! Everything that comes is checked here: a broken or malicious sender is refused, and what was
-//! taken in before stays good. Until [`PieceImporter::finish`] the backend holds no checkpoint.
+//! All input is validated: data from a faulty or malicious sender is rejected, and what was imported before stays
+//! valid. The backend holds no checkpoint until [`PieceImporter::finish`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ fn refused(what: impl Into<String>) -> PieceImportError {
     PieceImportError::Refused(what.into())
 }
 
-/// See the module.
+/// Builds a checkpoint from the pieces of a snapshot transfer.
 pub struct PieceImporter {
     backend: Arc<dyn Backend>,
     directory: Vec<Chunk>,

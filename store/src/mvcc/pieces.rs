@@ -1,9 +1,9 @@
-//! All records of a view on their way to another member, in runs that have the form of chunks.
+//! Splits an MVCC view into chunk-shaped pieces for a Raft snapshot transfer.
 //!
-//! Records never change and have their places in history, so whoever has those up to some place may
-//! get the rest from a later view, even of another member. What is missing from the later view has
-//! been compacted meanwhile, and its absence must be told: were only the records behind the place
-//! shown, a key whose deletion was compacted would live on. That is what roll calls are for.
+//! Records are immutable and ordered by revision, so a receiver that has them up to some revision can get the rest from
+//! a later view, even another member's. Records missing from the later view were compacted meanwhile, and the receiver
+//! must learn of that: if it got only the newer records, a key whose tombstone was compacted would stay alive. So the
+//! sender first sends *rolls* ([`LiveRevisions`]), which list the earlier records that still exist.
 //!
 //! ```text
 //! chunks of the view:   [a b - d] [e f g h] [i - - l]      records in memory:  [m n o]
@@ -34,7 +34,7 @@ const SMALL_PART: usize = 4;
 pub struct Piece {
     /// Everything but the values.
     pub headers: Bytes,
-    /// The values.
+    /// The chunk's values entry.
     pub values: Bytes,
 }
 
@@ -57,7 +57,7 @@ impl Piece {
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveRevisions {
-    /// Up to where.
+    /// The last revision that the list covers.
     pub upto: Revision,
     /// The places of the records.
     pub present: Bytes,
@@ -97,7 +97,7 @@ impl Pieces {
         }
     }
 
-    /// The view.
+    /// Returns the underlying export.
     pub fn view(&self) -> &ExportJob {
         &self.job
     }

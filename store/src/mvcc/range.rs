@@ -2,10 +2,10 @@
 //!
 //! Facts that are easy to miss:
 //!
-//! - `count` is all keys of the range, whatever the limit and the revision filters say;
+//! - `count` is all keys of the range, regardless of the limit and the revision filters;
 //! - a limit applies before sorting if the order is `NONE`, even with a target other than `KEY`,
 //!   which is then sorted ascending;
-//! - `keys_only` is answered from the index, so the lease is missing, unless the target is `VALUE`.
+//! - `keys_only` is served from the index, so the lease is missing, unless the target is `VALUE`.
 //!
 //! Filtering, sorting and the limit need only the index, except for target `VALUE`, so records are
 //! read only for what is returned.
@@ -104,7 +104,7 @@ impl RangeQuery {
 /// Answer to a range read.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct RangeResult {
-    /// The pairs.
+    /// The matching key-value pairs.
     pub kvs: Vec<KeyValue>,
     /// All keys of the range at the revision.
     pub count: i64,
@@ -115,7 +115,7 @@ pub struct RangeResult {
 /// A part of a long range in key order.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Slice {
-    /// The pairs.
+    /// The key-value pairs of this slice.
     pub kvs: Vec<KeyValue>,
     /// The key to go on from; `None` at the end of the range.
     pub next: Option<Bytes>,
@@ -173,7 +173,7 @@ impl Store {
         Ok(result)
     }
 
-    /// The same without the values that only the log has.
+    /// Reads a range, except for values that are only in the WAL.
     pub fn range_most(&self, query: &RangeQuery) -> Result<(RangeResult, Unread), Error> {
         let main = self.readable(query.revision)?;
         if query.count_only {

@@ -1,8 +1,7 @@
-//! Records in memory: everything younger than the checkpoint, and a cache of some older ones.
+//! In-memory MVCC records: everything newer than the last checkpoint, and a cache of some older ones.
 //!
-//! Records stand in revision order in blocks behind `Arc`, so that a checkpoint takes a consistent
-//! copy by cloning a few pointers; whoever changes a block that a checkpoint still holds gets a
-//! copy of its own (`Arc::make_mut`).
+//! Records are kept in revision order in copy-on-write blocks (`Arc::make_mut`), so a checkpoint takes a consistent
+//! copy by cloning a few pointers.
 //!
 //! ```text
 //! front                                                               back
@@ -51,7 +50,7 @@ pub trait ValueCursor: Send {
     /// The bytes of a value, verified.
     fn read(&mut self, place: LogRef) -> std::io::Result<Bytes>;
 
-    /// The same if no disk has to be waited for; otherwise nothing, as always where nobody can tell. Those up to `last`,
+    /// Reads a value only if that is known not to wait for the disk; otherwise returns nothing. Those up to `last`,
     /// which lies in the same segment, will be asked for next.
     fn read_ready(&mut self, place: LogRef, last: LogRef) -> std::io::Result<Option<Bytes>> {
         let _ = (place, last);
@@ -195,7 +194,7 @@ struct Slot {
     block: Arc<Block>,
 }
 
-/// See the module.
+/// The in-memory records, in revision order.
 #[derive(Debug)]
 pub(super) struct Recents {
     blocks: VecDeque<Slot>,
@@ -267,7 +266,7 @@ impl Recents {
         self.written.load(Ordering::Relaxed)
     }
 
-    /// The same, to be watched from other threads.
+    /// Returns the counter of written bytes, for other threads to read.
     pub(super) fn written(&self) -> Arc<AtomicU64> {
         Arc::clone(&self.written)
     }

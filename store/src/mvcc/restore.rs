@@ -1,5 +1,5 @@
-//! Opening: the index is rebuilt from the headers of the chunks that the manifest names. One thread reads and sorts them,
-//! another puts the versions into the index.
+//! Rebuilds the MVCC index at startup from the headers of the checkpoint's chunks. One thread reads and sorts them
+//! while another inserts the versions.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;

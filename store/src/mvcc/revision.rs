@@ -1,4 +1,4 @@
-//! Revisions, and the 32-byte form in which the index keeps one version of a key.
+//! MVCC revisions, and the 32-byte index record of one version of a key.
 
 use std::num::NonZeroU64;
 
@@ -67,7 +67,7 @@ impl Version {
         Self::new(rev, create, (number as u64) << 1, value_len)
     }
 
-    /// A deletion.
+    /// Creates the version of a deletion.
     pub(super) fn tombstone(rev: Revision) -> Self {
         Self::new(rev, 0, 1, 0)
     }

@@ -1,4 +1,4 @@
-//! The store itself: what it is made of, how it opens, and reads of single keys.
+//! The MVCC [`Store`]: its fields, opening, and single-key reads.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -50,7 +50,7 @@ pub struct KeyMeta {
     pub value_len: usize,
 }
 
-/// See the module.
+/// The MVCC key-value store: index, recent records and checkpoint chunks.
 pub struct Store {
     pub(super) tree: Tree,
     pub(super) recents: Recents,

@@ -1,19 +1,18 @@
-//! All records, out to a backup and in from one, in the order of their revisions.
+//! Export and import of all MVCC records in revision order, for backup and restore.
 //!
 //! ```text
 //! any thread                            another thread
 //! begin_export() -> job            -->  job.run(visit): chunks, then what was in memory
-//!    ... writes go on ...
+//!    ... writes continue ...
 //!    (no checkpoint begins)        <--  job dropped
 //! ```
 //!
-//! The way out is a view: what is written, compacted or deleted after [`Store::begin_export`] does
-//! not show. It rests on what a checkpoint would take away (slots of old chunks, values that lie
-//! only in the log), so none may begin before the job is gone; see [`Store::is_exporting`]. Views
-//! do not disturb each other, so there may be several.
+//! An export is a consistent view: writes, compactions and deletions after [`Store::begin_export`] are not visible. It
+//! depends on data that a checkpoint would release (slots of old chunks, values that are only in the WAL), so no
+//! checkpoint may begin until the job is dropped; see [`Store::is_exporting`]. Several exports may run at once.
 //!
-//! The way in is a checkpoint from nothing: [`Import`] fills an empty backend, which
-//! [`Store::open`] then opens like any other.
+//! An import builds a checkpoint from scratch: [`Import`] fills an empty backend, which [`Store::open`] then opens like
+//! any other.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! The index: a B+-tree from key to versions that counts what lies below every branch.
+//! The MVCC key index: a counted B+-tree from key to versions.
 //!
 //! The counts make `count`, and skipping of deleted keys or of keys without history, cost
 //! O(log n) instead of a walk.
@@ -27,7 +27,7 @@ const NODE_MAX: usize = if cfg!(test) { 8 } else { 64 };
 pub(super) struct Sums {
     /// Keys whose newest version is not a deletion.
     pub(super) live: usize,
-    /// Keys.
+    /// Number of keys.
     pub(super) keys: usize,
     /// Versions of all keys.
     pub(super) versions: usize,
@@ -106,7 +106,7 @@ impl Delta {
     }
 }
 
-/// See the module.
+/// A B+-tree of index entries, with counts per subtree.
 #[derive(Debug)]
 pub(super) struct Tree {
     root: Node,

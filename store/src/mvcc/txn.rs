@@ -1,4 +1,4 @@
-//! Write transactions: all changes of one share a main revision, and see each other.
+//! MVCC write transactions: all changes in one share a main revision and see each other.
 
 use bytes::Bytes;
 use proto::mvccpb::event::EventType;

@@ -1,4 +1,4 @@
-//! Gets the values of records, wherever they are.
+//! Reads the values of recent MVCC records, from memory or from the WAL.
 
 use std::sync::Arc;
 

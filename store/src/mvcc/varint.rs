@@ -1,4 +1,4 @@
-//! Numbers in few bytes: LEB128, with zigzag for those that may be negative.
+//! Varint encoding: LEB128, with zigzag for signed numbers.
 
 /// Appends `value`, seven bits per byte, least significant first.
 pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {

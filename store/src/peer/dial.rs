@@ -1,5 +1,4 @@
-//! Connections to other members: TCP or a Unix socket, TLS where the URL asks for it, HTTP/2, and the metadata on
-//! every call.
+//! Dials peers: TCP or a Unix socket, TLS if the URL requires it, HTTP/2, and the identifying metadata on every call.
 
 use std::io;
 use std::net::SocketAddr;
@@ -33,7 +32,7 @@ const SEND_BUFFER_BYTES: usize = 256 * 1024;
 /// The largest message that is read. etcd's members have the same bound.
 pub(super) const MESSAGE_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// How long the other end may take.
+/// Timeouts of a peer connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
     /// To take a connection.
@@ -54,27 +53,27 @@ pub enum DialError {
     /// Who answers there is not who should, or does not take this member for who it is.
     #[error("{address}: {source}")]
     Tls {
-        /// Where.
+        /// The peer's address.
         address: String,
-        /// Why.
+        /// The TLS error.
         source: tls::Rejected,
     },
-    /// Nobody answers there.
+    /// The socket could not be connected.
     #[error("dial {network} {address}: {source}")]
     Socket {
         /// `tcp` or `unix`.
         network: &'static str,
-        /// Where.
+        /// The peer's address.
         address: String,
-        /// Why.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// Something answers there, but not in HTTP/2.
     #[error("{address}: {source}")]
     Http {
-        /// Where.
+        /// The peer's address.
         address: String,
-        /// Why.
+        /// The HTTP/2 error.
         source: hyper::Error,
     },
 }

@@ -1,4 +1,4 @@
-//! Who speaks to whom: the metadata of every call, and why a call is refused.
+//! Peer handshake metadata (cluster ID, member IDs, versions) on every call, and the reasons for rejecting a call.
 
 use http::{HeaderMap, HeaderName, HeaderValue, Request};
 use tonic::{Code, Status};

@@ -1,8 +1,8 @@
-//! Which stream a message takes.
+//! Routes each Raft message to the control stream or the append stream.
 //!
-//! Messages are opaque, but for their first two bytes: raft's encoding begins with the type, and
-//! only those with log entries must keep their order and may be large. Proposals that a follower
-//! passes on to its leader have entries, too. The answers to entries go with them, since the same thread has both.
+//! Messages are opaque except for their first two bytes, which hold the type. Only messages with log entries must stay
+//! in order and may be large; that includes proposals that a follower forwards to its leader. Append responses use the
+//! append stream too, since the same thread handles both.
 
 /// The streams from one member to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

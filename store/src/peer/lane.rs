@@ -1,16 +1,16 @@
-//! Keeps one stream to another member up, for as long as it runs.
+//! Maintains one outgoing Raft stream to a peer, reconnecting with backoff.
 //!
 //! ```text
-//!            ┌──────── refused, lost, silent: what waits is dropped, raft is told ───────┐
+//!            ┌──────── rejected, lost, timed out: drop the queue and notify raft ────────┐
 //!            ▼                                                                           │
-//!  pause ── 10 ms ... 1 s ──▶ dial the next URL ──▶ open the stream ──▶ send what is queued
-//!            │                      ▲   what raft says meanwhile waits in the queue
-//!            └── heard of it ───────┘
+//!  delay ── 10 ms ... 1 s ──▶ dial the next URL ──▶ open the stream ──▶ send what is queued
+//!            │                      ▲   new messages are queued meanwhile
+//!            └── peer active ───────┘
 //! ```
 //!
-//! Small messages and log entries have a connection each, since two streams of one connection
-//! share its window and its place in the kernel's buffer: a heartbeat must not wait behind 512 KiB
-//! of entries. The connection of small messages also carries single calls.
+//! Control messages and log entries use separate connections, because streams on one connection share its flow-control
+//! window and socket buffer: a heartbeat must not wait behind 512 KiB of entries. The control connection also carries
+//! unary RPCs.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -32,7 +32,7 @@ use crate::inline_executor::InlineExecutor;
 
 /// The first pause after a failure; each further one is twice as long.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
-/// The longest pause.
+/// Maximum reconnect backoff.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// How long an attempt may have gone on before word from the other side begins a new one: packets
 /// lost in a cut are repeated more slowly than a new attempt is made.

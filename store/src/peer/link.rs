@@ -1,4 +1,4 @@
-//! One other member: its URLs, its streams, and what is known of it.
+//! Connection state of one peer: its URLs, send queues, status and metrics.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -20,7 +20,7 @@ const CONTROL_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// others their memory; what is dropped here, raft sends again.
 const APPEND_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// See the module.
+/// The state shared by all connections to one peer.
 pub(super) struct Link {
     pub(super) id: u64,
     control: Queue,

@@ -1,4 +1,4 @@
-//! What the transport asks of the member it serves.
+//! The [`Local`] trait, through which the peer transport calls into the local member.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -12,7 +12,7 @@ use tonic::Status;
 pub struct Frames {
     /// To the other member.
     pub outgoing: mpsc::Sender<Bytes>,
-    /// From it.
+    /// Frames from the peer.
     pub incoming: mpsc::Receiver<Bytes>,
 }
 
@@ -23,7 +23,7 @@ pub trait Local: Send + Sync + 'static {
     /// Hands on raft's messages from a member, in order. Never blocks.
     fn step(&self, from: u64, messages: Vec<Bytes>);
 
-    /// The same on a thread that may wait for the disk.
+    /// Steps messages from a thread that may block on the disk.
     fn step_and_stay(&self, from: u64, messages: Vec<Bytes>) {
         self.step(from, messages);
     }

@@ -1,4 +1,4 @@
-//! All other members.
+//! The set of remote peers: follows membership changes and routes outgoing Raft messages.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,9 +31,9 @@ const REMOTES_MAX: usize = 16;
 /// Who this member is, and how patient.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The cluster.
+    /// The cluster ID.
     pub cluster_id: u64,
-    /// This member.
+    /// The local member's ID.
     pub member_id: u64,
     /// How long a connection may take to come about.
     pub dial_timeout: Duration,

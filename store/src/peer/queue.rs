@@ -1,8 +1,8 @@
-//! What waits to be sent to one member on one stream: bounded, in order, taken in batches.
+//! Bounded send queue of one peer stream, drained in order and in batches.
 //!
-//! Whoever sends never waits: what finds no room, or comes while nobody connects, is dropped and
-//! counted, since raft repeats what matters. Whoever reads takes everything there is at once, so
-//! the busier the stream, the larger its batches; nothing waits for a timer.
+//! Senders never block: a message is dropped and counted if the queue is full or no connection is being attempted,
+//! since Raft retransmits what matters. The reader takes everything queued at once, so batches grow with load and
+//! nothing waits for a timer.
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 /// Bytes of messages in a batch at most, unless one message alone has more.
 pub(super) const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
-/// See the module.
+/// A bounded queue of encoded Raft messages for one stream.
 pub(super) struct Queue {
     inner: Mutex<Inner>,
     bytes_max: usize,

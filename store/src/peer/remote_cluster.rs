@@ -1,4 +1,4 @@
-//! Questions to a cluster this member does not belong to yet.
+//! Fetches the member list from a remote cluster that this member has not joined yet.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::inline_executor::InlineExecutor;
 /// Why a question was not answered.
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
-    /// Nobody is there.
+    /// The peer could not be reached.
     #[error(transparent)]
     Dial(#[from] DialError),
     /// The answer is an error.

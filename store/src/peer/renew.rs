@@ -1,7 +1,7 @@
-//! Renewals of leases on their way to the leader.
+//! Forwards lease renewals to the leader in batches.
 //!
-//! Clients keep leases alive at whichever member they are connected to, but only the leader knows
-//! the deadlines. What comes in while calls are under way waits and then goes in one call.
+//! Clients send keepalives to any member, but only the leader tracks deadlines. Renewals that arrive while calls are in
+//! flight wait and are then sent in one call.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ const CALLS_MAX: usize = 8;
 /// Leases in one call.
 const LEASES_MAX: usize = 4096;
 
-/// See the module.
+/// Lease renewals waiting to be forwarded to one peer.
 #[derive(Default)]
 pub(super) struct Renewals {
     inner: Mutex<Inner>,

@@ -1,4 +1,4 @@
-//! What other members call here.
+//! gRPC server side of the peer protocol: inbound Raft streams, snapshots and forwarded requests.
 
 use std::collections::{HashMap, HashSet};
 use std::pin::Pin;
@@ -65,7 +65,7 @@ impl Inbounds {
     }
 }
 
-/// See the module.
+/// The gRPC service that peers call.
 pub(super) struct Service {
     peers: Arc<Peers>,
 }

@@ -1,13 +1,14 @@
-//! Snapshots on their way: frames between two threads of two members.
+//! Transport of Raft snapshots: carries frames between the sending and receiving threads of two members.
 //!
 //! ```text
 //!  Local::send_snapshot        here                              there        Local::receive_snapshot
 //!  outgoing ─▶ channel ─▶ request  ══ connection of its own ══▶ request ─▶ channel ─▶ incoming
 //!  incoming ◀─ channel ◀─ response ◀═══════════════════════════ response ◀─ channel ◀─ outgoing
 //! ```
-//! The channels hold few frames, and the connection's window bounds what is under way, so a slow
-//! receiver slows its sender and nothing piles up. What the frames say is up to the two ends. The
-//! receiver's last word is how the stream ends: well, or with an error.
+//!
+//! The channels hold few frames and the flow-control window bounds the bytes in flight, so a slow receiver exerts
+//! backpressure on the sender. The frames are opaque here. The receiver reports its result in the stream's final
+//! status.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -40,7 +41,7 @@ enum SendError {
     /// The sender's own end.
     #[error("{0}")]
     Local(String),
-    /// The receiver's.
+    /// The receiver reported an error.
     #[error("{0}")]
     Remote(String),
 }

@@ -1,4 +1,4 @@
-//! Whether a member is reached, since when, and what of it is worth a line in the log.
+//! Tracks whether and since when a peer is active, and suppresses repeated log lines about it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -8,7 +8,7 @@ use prometheus::{IntCounter, IntGauge};
 
 use super::greeting::Refusal;
 
-/// See the module.
+/// Whether a peer is active, and what has been logged about it.
 pub(super) struct Status {
     id: u64,
     active_since: Mutex<Option<Instant>>,

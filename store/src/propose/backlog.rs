@@ -1,7 +1,7 @@
-//! The bounds on proposals under way; one more is refused with "too many requests".
+//! Backpressure for proposals: limits those in flight and rejects the excess with "too many requests".
 //!
-//! etcd refuses at a gap of 5,000 between committed and applied. These bounds are on memory, since what is committed is
-//! applied at once here.
+//! etcd rejects at a gap of 5,000 between the committed and applied indexes. These limits are on memory instead, since
+//! committed entries are applied at once here.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -18,7 +18,7 @@ pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// end, and history is compacted.
 const PARTS: usize = 16;
 
-/// See the module.
+/// Counts the proposals in flight and their bytes.
 pub(super) struct Backlog {
     count: AtomicUsize,
     bytes: AtomicUsize,

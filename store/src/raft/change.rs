@@ -1,4 +1,4 @@
-//! Changes of the configuration.
+//! A proposed Raft configuration change (`ConfChange`).
 
 /// One step of a change of the configuration. Several at once make a joint change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

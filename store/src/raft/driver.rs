@@ -1,21 +1,19 @@
-//! The sole owner of raft's state machine: events in, actions out, no I/O and no clock.
+//! Raft driver: owns the raft-rs `RawNode` and turns events into actions, with no I/O and no clock.
 //!
-//! The order that raft asks for is kept here:
+//! It enforces the ordering that Raft requires:
 //!
-//! 1. messages of a leader leave at once, so replication overlaps the leader's own sync; but first
-//!    its vote has to be durable, which a sole voter elects itself by: it could lead in the same term
-//!    again after a crash, with other entries;
-//! 2. entries go into the window ([`super::log`]) and, with a changed vote or term, to the WAL;
-//! 3. messages that promise something leave only when what they promise has been persisted;
-//!    heartbeats are answered, and proposals passed on, without waiting for the disk;
-//! 4. raft learns of persistence by [`Event::Persisted`], and what is then committed is applied;
-//! 5. a received snapshot is named in the WAL first, then takes the state's place, then entries
-//!    behind it are applied.
+//! 1. A leader's messages are sent at once, so replication overlaps its own fsync. But its vote must be durable first:
+//!    a sole voter elects itself, and after a crash could otherwise lead the same term again with different entries.
+//! 2. Entries go to the in-memory log ([`super::log`]) and, with any changed vote or term, to the WAL.
+//! 3. Messages that acknowledge state are sent only after that state is persisted. Heartbeat responses and forwarded
+//!    proposals do not wait for the disk.
+//! 4. Raft learns of persistence through [`Event::Persisted`], and entries committed as a result are applied.
+//! 5. A received snapshot is first recorded in the WAL, then replaces the state, and then later entries are applied.
 //!
-//! `event` holds what goes in and out, `round` what a round asks of raft, `proposals` what is to be
-//! proposed and what got lost, `reads` the questions to the quorum, `quorum` whom they go to, `changes`
-//! what follows from a change of the configuration, `snapshots` what follows from a received state,
-//! `leading` what only a leader does, `disk` its judgement of its own disk, `vanished` what is done about a leader that died.
+//! Submodules: `event` (inputs and outputs), `round` (submitting a round's batch), `proposals` (forwarding and retry),
+//! `reads` (ReadIndex), `quorum` (which voters confirm a read), `changes` (configuration changes), `snapshots`
+//! (received snapshots), `leading` (leader duties), `disk` (stalled disk detection) and `leader_failure` (fast
+//! failover).
 
 mod changes;
 mod disk;
@@ -65,7 +63,7 @@ const COMMITTED_BYTES_PER_READY_MAX: u64 = 16 * 1024 * 1024;
 /// behind, so while the disk stands still nothing else bounds them.
 pub(super) const UNCOMMITTED_BYTES_MAX: u64 = 2 * propose::PROPOSAL_BYTES_MAX as u64;
 
-/// See the module.
+/// The Raft state machine of one member.
 pub struct Driver {
     raw: RawNode<Log>,
     conf: Conf,

@@ -1,15 +1,16 @@
-//! Who runs the driver: a thread of its own, or whoever has something for it just now.
+//! Raft event loop: runs the driver on a dedicated thread, or inline on the thread that submits an event.
 //!
-//! Waking a thread takes longer than most rounds of the driver, and a read of a cluster would wait
-//! for six of them. So while little is under way, whoever brings an event runs the round itself if
-//! nobody else does; the thread sees to time. With much under way all events go to the thread: while
-//! one round runs they gather, and many requests cost one round, one append, one message.
+//! Waking a thread takes longer than most driver rounds, and a read in a cluster would wait for six wakeups. So with
+//! few requests in flight, the submitter runs the round itself unless one is already running, and the thread handles
+//! ticks. Under load all events go to the thread: they accumulate during a round, so many requests share one round, one
+//! append and one message.
 //!
 //! ```text
 //! propose, read, another member's message, the WAL ──event──▶ queue ──▶ round, here or on the thread
 //! ```
-//! The queue is not bounded itself; what enters it is: at most [`crate::propose::PROPOSALS_MAX`]
-//! proposals and [`crate::read::READS_MAX`] reads are under way at once, and each passes it once.
+//!
+//! The queue itself is unbounded, but its inputs are not: at most [`crate::propose::PROPOSALS_MAX`] proposals and
+//! [`crate::read::READS_MAX`] reads are in flight, and each passes through it once.
 
 use std::sync::atomic::{AtomicUsize, Ordering, fence};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -44,7 +45,7 @@ const INLINE_IN_FLIGHT_MAX: usize = 4;
 /// Rounds that one caller runs at most, since others may bring events meanwhile.
 const ROUNDS_MAX: usize = 4;
 
-/// See the module.
+/// The Raft event queue, and the lock under which any thread may run a round.
 pub(super) struct Engine {
     events: Sender<Event>,
     /// Events that no round has taken in.
@@ -114,7 +115,7 @@ impl Engine {
         self.apply_queue.wake();
     }
 
-    /// The same on a thread that nobody else needs: what is little is written and carried out here as well.
+    /// Enqueues events from a thread that may block: small batches are also written and applied on it.
     pub(super) fn push_and_run_blocking(&self, events: impl Iterator<Item = Event>) {
         events.for_each(|event| self.push(event));
         if self.is_busy() {
@@ -128,8 +129,8 @@ impl Engine {
         self.apply_queue.run_inline();
     }
 
-    /// The same of entries that have become durable: unless much is under way, those that are committed by that are
-    /// carried out here as well. Whoever tells of them looks for more to write afterwards.
+    /// Reports entries as durable. With few requests in flight, the entries that this commits are
+    /// also applied on this thread. The caller checks for more to write afterwards.
     pub(super) fn persisted(&self, event: Event) {
         self.push(event);
         match self.is_busy() {

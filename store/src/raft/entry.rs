@@ -1,4 +1,4 @@
-//! Entries of the log, for those who read and write them without raft.
+//! Encodes and decodes Raft log entries for callers that use the WAL without running Raft.
 
 use bytes::Bytes;
 use raft::eraftpb::EntryType;

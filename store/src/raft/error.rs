@@ -1,4 +1,4 @@
-//! Why raft does not do what it was asked for.
+//! Errors of Raft proposals and ReadIndex requests.
 
 /// Why a command was not ordered, or its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

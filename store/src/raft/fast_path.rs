@@ -1,10 +1,10 @@
-//! Whether the log is written on the spot, by whoever has brought a command.
+//! Inline fast path for WAL writes: decides whether the thread that submitted a command also writes it.
 //!
-//! Waking the log's thread, and being woken by it, takes about as long as a quick disk does. But the caller's thread does
-//! nothing else meanwhile, and is one of the few that serve all clients: so that is done for a client who is alone. Nor is
-//! it done by a member that others wait for: what it has to send them leaves by the same threads.
+//! Waking the WAL thread and being woken by it takes about as long as a fast disk's write. But the caller's thread is
+//! blocked meanwhile, and it is one of the few that serve all clients, so the fast path is used only for a lone client.
+//! It is also limited to a sole voter, because messages to peers are sent by the same threads.
 //!
-//! A follower's entries come on a thread of their own, which has nothing to send before they are written.
+//! A follower receives entries on a dedicated thread, which has nothing to send until they are written.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -20,7 +20,7 @@ const CALM_STREAK_MIN: u32 = 16;
 /// An append that takes longer is left to the thread.
 const INLINE_LATENCY_MAX: Duration = Duration::from_millis(1);
 
-/// See the module.
+/// Tracks recent write load and latency to decide whether to write inline.
 pub(super) struct FastPath {
     link: Arc<Link>,
     metrics: Arc<Metrics>,

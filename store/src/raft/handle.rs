@@ -1,4 +1,4 @@
-//! The way to the driver.
+//! Handle through which other components submit proposals, reads and peer messages to the Raft driver.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What is known of raft without asking the driver.
+//! Shared Raft status (term, leader, committed and applied index), readable without going through the driver.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::driver::{Appends, LeaderStatus};
 
-/// See the module.
+/// Raft status that any thread can read.
 #[derive(Debug, Default)]
 pub struct Link {
     term: AtomicU64,

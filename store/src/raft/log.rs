@@ -1,5 +1,4 @@
-//! The part of the log that raft looks at: the newest entries in memory, in raft's own form, and
-//! where the WAL keeps some that came before.
+//! raft-rs `Storage` implementation: the newest log entries in memory, and WAL positions of some older ones.
 //!
 //! ```text
 //!            before        first in memory            last
@@ -8,8 +7,8 @@
 //!              for members that lag, read from the WAL
 //! ```
 //!
-//! The durable log is the WAL's. Entries leave the memory from its front once they are applied,
-//! and are forgotten once there are enough behind the applied one for members that lag.
+//! The WAL is the durable log. Entries are evicted from memory, oldest first, once applied. Their positions are dropped
+//! when enough later entries remain for slow followers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -73,7 +72,7 @@ struct Reference {
     position: Position,
 }
 
-/// The window.
+/// The in-memory window of the Raft log.
 pub(super) struct Log {
     hard_state: HardState,
     conf_state: ConfState,

@@ -1,4 +1,4 @@
-//! raft-rs speaks slog; the rest of the store speaks tracing. This passes the one on to the other.
+//! Adapter that forwards raft-rs's `slog` records to `tracing`.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The way to other members, as raft sees it.
+//! The [`Outbox`] trait, through which Raft sends messages and snapshots to peers.
 
 use bytes::Bytes;
 

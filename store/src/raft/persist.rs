@@ -1,4 +1,4 @@
-//! Who makes entries durable: everything that waits becomes one append and one sync.
+//! WAL writer with group commit: all pending entries become one append and one fsync.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ const BYTES_PER_COMMAND: usize = 4096;
 
 /// What there is to do.
 pub enum Job {
-    /// Make this durable.
+    /// Append this to the WAL and fsync it.
     Persist(PersistJob),
     /// A checkpoint is durable: segments with nothing from index `before` on are not needed any
     /// more.
     Cut {
-        /// The checkpoint.
+        /// Index and term of the checkpoint.
         mark: SnapshotMark,
         /// The first entry that is still wanted.
         before: u64,
@@ -52,13 +52,13 @@ impl Work for Job {
 /// Jobs that become one append.
 #[derive(Debug, Default)]
 pub struct Gathered {
-    /// What is appended.
+    /// The merged batch to append.
     pub batch: Batch,
     /// The last of them.
     pub number: Option<u64>,
     /// The first entry that is still wanted, once a checkpoint covers those before.
     pub cut_before: Option<u64>,
-    /// Nothing comes after.
+    /// Whether the writer stops after this batch.
     pub stop: bool,
 }
 
@@ -95,7 +95,7 @@ pub fn gather(jobs: &mut VecDeque<Job>) -> Gathered {
     gathered
 }
 
-/// See the module.
+/// The WAL writer: consumer of the queue of [`Job`]s.
 pub(super) struct Persister {
     pub(super) wal: Wal,
     pub(super) jobs: Inbox<Job>,

@@ -1,4 +1,4 @@
-//! Starts the threads: one for the driver ([`super::engine`]), one for the WAL.
+//! Starts the Raft threads: one for the driver ([`super::engine`]) and one for the WAL writer.
 //!
 //! ```text
 //! propose, read ──Event──▶ driver ──Job──▶ wal
@@ -42,15 +42,15 @@ pub struct Start {
     pub settings: Settings,
     /// `--heartbeat-interval`.
     pub tick: Duration,
-    /// The log.
+    /// The write-ahead log.
     pub wal: Wal,
     /// Where committed entries and confirmed reads go.
     pub desk: Arc<CombiningQueue<Task>>,
     /// The way to other members.
     pub outbox: Arc<dyn Outbox>,
-    /// Where answers go.
+    /// Delivers results to waiting requests.
     pub answers: Responder,
-    /// Counters.
+    /// The member's metrics.
     pub metrics: Arc<Metrics>,
     /// Fires when the log cannot be written any more.
     pub failed: tokio::sync::oneshot::Sender<()>,
@@ -117,7 +117,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         driver,
         inbox,
         log,
-        desk,
+        apply_queue: desk,
         outbox,
         answers,
         link,

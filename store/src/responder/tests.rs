@@ -28,12 +28,18 @@ fn all_are_told(answers: &Responder, count: usize) {
 fn everybody_is_told_be_they_few_or_many() {
     let runtime = Runtime::new().unwrap();
     let answers = Responder::start(runtime.handle(), Threads::for_writers());
-    for count in [0, 1, FEW, FEW + 1, 10 * FEW] {
+    for count in [
+        0,
+        1,
+        INLINE_BATCH_MAX,
+        INLINE_BATCH_MAX + 1,
+        10 * INLINE_BATCH_MAX,
+    ] {
         all_are_told(&answers, count);
     }
     // Nobody delivers any more but whoever brings them.
     drop(runtime);
-    all_are_told(&answers, 10 * FEW);
+    all_are_told(&answers, 10 * INLINE_BATCH_MAX);
 }
 
 #[test]
@@ -43,7 +49,7 @@ fn those_for_whom_no_room_is_left_are_told_at_once() {
         .build()
         .unwrap();
     let answers = Responder::start(runtime.handle(), Threads::for_writers());
-    let batch = || (0..=FEW).map(|_| oneshot::channel::<Result<(), _>>());
+    let batch = || (0..=INLINE_BATCH_MAX).map(|_| oneshot::channel::<Result<(), _>>());
     let mut waiting = Vec::new();
     for _ in 0..BATCHES_MAX {
         let (waiters, ready): (Vec<_>, Vec<_>) = batch().unzip();

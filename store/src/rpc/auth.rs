@@ -1,7 +1,7 @@
-//! Auth: AuthEnable, AuthDisable, AuthStatus, Authenticate, and what is done to users and roles.
+//! The Auth gRPC service: AuthEnable, AuthDisable, AuthStatus, Authenticate, and user and role management.
 //!
-//! Changes go through the log, and passwords are hashed before. What only asks is a linearizable
-//! read; etcd sends that through its log too, which shows in nothing but its index.
+//! Changes go through the Raft log, with passwords hashed beforehand. Queries are linearizable reads; etcd sends those
+//! through its log too, which is visible only in its Raft index.
 
 use std::sync::Arc;
 

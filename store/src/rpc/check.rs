@@ -1,4 +1,4 @@
-//! Checks that need nothing but the request, in the order in which etcd makes them.
+//! Stateless validation of KV requests, in the same order as etcd.
 
 use std::collections::HashSet;
 

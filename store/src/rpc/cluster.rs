@@ -1,4 +1,4 @@
-//! Cluster: MemberAdd, MemberRemove, MemberUpdate, MemberList, MemberPromote.
+//! The Cluster gRPC service: MemberAdd, MemberRemove, MemberUpdate, MemberList and MemberPromote.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a request brings along to say who it comes from, and who that is.
+//! Authenticates a gRPC request from its token or client certificate.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -20,7 +20,7 @@ const GATEWAY: &str = "grpcgateway-accept";
 #[derive(Clone, Debug)]
 pub struct CommonName(pub Arc<str>);
 
-/// See the module. Nothing is looked at while nobody has to say who they are.
+/// The credentials of a request. They are not read while auth is disabled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Credentials(Option<Box<Shown>>);
 
@@ -49,7 +49,7 @@ impl Member {
         Credentials(name.map(|name| Box::new(Shown::Name(name.0.clone()))))
     }
 
-    /// Who that is.
+    /// Resolves credentials to a caller.
     ///
     /// # Errors
     /// A token that does not count, or a member that cannot find out.

@@ -1,4 +1,4 @@
-//! Maintenance.Downgrade: the way of the cluster down to the version before.
+//! The Maintenance.Downgrade RPC: validates, enables or cancels a downgrade to the previous minor version.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::downgrade_request::DowngradeAction;

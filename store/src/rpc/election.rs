@@ -1,5 +1,5 @@
-//! Election: whoever created the oldest key under a name leads; the key's value is what the
-//! leader proclaims.
+//! The Election gRPC service: the creator of the oldest key under a prefix is the leader, and that key holds the
+//! proclaimed value.
 
 use std::sync::Arc;
 

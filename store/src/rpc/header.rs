@@ -1,4 +1,4 @@
-//! The header of every reply.
+//! Builds the `ResponseHeader` of every response.
 
 use proto::etcdserverpb::ResponseHeader;
 

@@ -1,4 +1,4 @@
-//! The standard gRPC health service: the server as a whole (service "") serves.
+//! The standard gRPC health service (`grpc.health.v1`), which reports the whole server (service "") as serving.
 
 use proto::health as pb;
 use proto::health::health_check_response::ServingStatus;

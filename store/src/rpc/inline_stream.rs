@@ -1,7 +1,7 @@
-//! Streams of answers that are made where they are sent.
+//! gRPC response stream that polls its producer inline.
 //!
-//! Were a session a task of its own, each answer would wake a second one that sends it. So the session is a part of the
-//! stream: whoever asks for the next answer has the session go on until there is one.
+//! If the producing session were a separate task, each response would have to wake the task that sends it. So the
+//! session is part of the stream: polling for the next response runs the session until it yields one.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -21,7 +21,7 @@ struct Slot<T> {
     is_awaited: bool,
 }
 
-/// See the module.
+/// A response stream that owns and polls the future producing its items.
 pub(super) struct InlineStream<T> {
     session: Option<BoxFuture<'static, ()>>,
     /// Whoever sends asks for answers until there is none, and again when it has sent them.

@@ -1,4 +1,4 @@
-//! KV: Range, RangeStream, Put, DeleteRange, Txn, Compact.
+//! The KV gRPC service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
 
 use std::sync::Arc;
 use std::time::Instant;

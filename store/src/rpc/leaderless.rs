@@ -1,5 +1,5 @@
-//! Streams whose client wants to know when the cluster has no leader (`hasleader`): they end with
-//! "no leader" once there has been none for three election time-outs, as in etcd.
+//! Require-leader streams (`hasleader` metadata): they end with "no leader" after three election timeouts without one,
+//! as in etcd.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};

@@ -1,4 +1,4 @@
-//! Lease: LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive, LeaseLeases.
+//! The Lease gRPC service: LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive and LeaseLeases.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,5 +1,4 @@
-//! Renewals and what leases have left: only the leader knows deadlines, so whoever does not lead
-//! asks it.
+//! Lease renewal and time-to-live queries. Only the leader tracks deadlines, so followers forward these to it.
 
 use std::time::{Duration, Instant};
 

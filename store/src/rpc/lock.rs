@@ -1,4 +1,4 @@
-//! Lock: whoever created the oldest key under a name holds it.
+//! The Lock gRPC service: the creator of the oldest key under a prefix holds the lock.
 
 use std::sync::Arc;
 

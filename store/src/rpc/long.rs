@@ -1,14 +1,14 @@
-//! Long answers are encoded while they are sent.
+//! Incremental encoding of large Range responses while they are sent.
 //!
-//! tonic encodes a message whole before its first byte leaves. With all that a store holds that is as much memory again, and
-//! the client waits for it. So whoever answers a range at length gives a [`Long`] beside an empty message, and [`LongResponses`]
-//! puts it in that message's place:
+//! tonic encodes a whole message before sending its first byte. For a range over the entire store that doubles the
+//! memory and delays the client. So the handler returns an empty message with a [`Long`] attached, and
+//! [`LongResponses`] substitutes it:
 //!
 //! ```text
 //! | prefix, header | pairs | pairs | ... | more, count | trailers
 //! ```
 //!
-//! Parts of a message that follow one another are the message (protobuf: "Last One Wins", repeated fields add up).
+//! Concatenated parts of a protobuf message decode as one message ("Last One Wins"; repeated fields are appended).
 
 use std::convert::Infallible;
 use std::iter;

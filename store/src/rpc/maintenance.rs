@@ -1,4 +1,4 @@
-//! Maintenance: Alarm, Status, Defragment, Hash, HashKV, Snapshot, MoveLeader, Downgrade.
+//! The Maintenance gRPC service: Alarm, Status, Defragment, Hash, HashKV, Snapshot, MoveLeader and Downgrade.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
-//! Changes of the membership, as asked for by clients and by other members: what can be known
-//! before they are ordered is checked here, and the outcome awaited.
+//! Membership change requests from clients and peers: runs the checks that precede the proposal, then waits for the
+//! result.
 
 use std::time::{Duration, Instant};
 

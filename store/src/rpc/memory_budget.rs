@@ -1,7 +1,7 @@
-//! Room for long answers.
+//! Memory budget for large Range responses.
 //!
-//! Any client may ask for all there is, a hundred times at once, and take its time to read it. What long answers hold
-//! together has a bound: one that finds no room waits for it, in the order of the questions, and is refused in the end.
+//! Any client may request the whole keyspace a hundred times at once and read the responses slowly. So the memory held
+//! by large responses is bounded: a request over budget waits in FIFO order and is rejected after a timeout.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,28 +11,28 @@ use tonic::Status;
 
 use super::status;
 
-/// Answers up to so many bytes do not count: whoever asks for little never waits.
+/// Responses up to this size are not counted, so small requests never wait.
 const FREE: usize = 1 << 20;
-/// What room is counted in, since there are only so many permits.
+/// Bytes per semaphore permit, since the number of permits is limited.
 const UNIT: u64 = 1 << 10;
 
-/// See the module.
+/// Limits the total memory held by large responses.
 #[derive(Debug)]
 pub struct MemoryBudget {
     free: Arc<Semaphore>,
-    /// Units there are.
+    /// Total number of permits.
     all: u32,
     timeout: Duration,
 }
 
-/// The room of one answer, until the last clone of this goes.
+/// One response's share of the budget, released when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub struct MemoryPermit {
     _permit: Arc<OwnedSemaphorePermit>,
 }
 
 impl MemoryBudget {
-    /// For so many bytes at once. Who waits longer than `timeout` is refused.
+    /// Creates a budget of `bytes`. A request that waits longer than `timeout` is rejected.
     pub fn new(bytes: u64, timeout: Duration) -> Self {
         let all = u32::try_from(bytes / UNIT).unwrap_or(u32::MAX);
         let all = all.min(u32::try_from(Semaphore::MAX_PERMITS).unwrap_or(u32::MAX));

@@ -1,5 +1,5 @@
-//! What clients say beside the request: `hasleader`, `client-api-version`; and what they may not ask
-//! a learner.
+//! gRPC interceptor that checks the `hasleader` and `client-api-version` metadata, and rejects RPCs that a learner does
+//! not serve.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::{Member, leaderless, status};
 /// What a service does for who asks a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Learners {
-    /// Nothing.
+    /// Learners reject every call of the service.
     Refused,
     /// It depends on the call, which looks itself.
     Asked,

@@ -1,4 +1,4 @@
-//! What the services need of the other members.
+//! The [`Others`] trait, through which the gRPC services query peers and forward requests to them.
 
 use std::time::Instant;
 

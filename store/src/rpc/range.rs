@@ -1,5 +1,5 @@
-//! Range reads beside writers: short ones under one hold of the state's lock, long ones in steps. Values that only the log
-//! has are read while nobody is kept waiting.
+//! Executes Range requests concurrently with writes: short ones under one hold of the state lock, long ones in steps.
+//! Values that are only in the WAL are read with the lock released.
 
 use tonic::Status;
 
@@ -11,7 +11,7 @@ use crate::mvcc::{LongRange, RangeQuery, RangeResult, Unread};
 /// Of values on so few pages of the log it is tried first which are there without a disk; more are read in larger pieces.
 const CACHED_READ_PAGES_MAX: usize = 64;
 
-/// What was read.
+/// The result of a range read.
 pub(super) struct Answer {
     pub(super) result: RangeResult,
     /// The store's revision that it was read at.

@@ -1,8 +1,8 @@
-//! What the Lock and Election services have in common: keys below a name, each bound to a lease,
-//! and waiting until those that are older are gone.
+//! Shared logic of the Lock and Election services: lease-bound keys under a prefix, and waiting until all older keys
+//! are deleted.
 //!
-//! etcd runs these services through its own client, on which errors lose their code: all of them
-//! reach the caller as `Unknown`, with their text. That is kept.
+//! etcd implements these services with its own client, which loses gRPC status codes: every error reaches the caller as
+//! `Unknown` with its text. Pintle does the same.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::watch::{Spec, Stream, Update};
 /// Seconds of the lease that is granted where the caller brings none.
 const LEASE_TTL: i64 = 60;
 
-/// See the module.
+/// Replaces the status code with `Unknown`, as etcd's Lock and Election services do.
 pub(super) fn without_code(status: Status) -> Status {
     Status::new(Code::Unknown, status.message())
 }

@@ -1,7 +1,7 @@
-//! The one table that turns what went wrong into gRPC: code and text as etcd has them.
+//! Table of etcd's gRPC errors, and conversions of the store's errors into them.
 //!
-//! Clients of etcd recognise an error by its text, so the texts are part of the wire contract
-//! (api/v3rpc/rpctypes in etcd).
+//! etcd clients recognize an error by its text, so the texts are part of the wire protocol (api/v3rpc/rpctypes in
+//! etcd). A few errors that are specific to one handler or to the transport are built where they occur.
 
 use tonic::{Code, Status};
 

@@ -1,5 +1,5 @@
-//! Which of etcd's three time-outs it was that a write ran into (etcd's server/etcdserver,
-//! parseProposeCtxErr).
+//! Chooses which of etcd's three timeout errors a timed-out proposal returns (`parseProposeCtxErr` in etcd's
+//! server/etcdserver).
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ pub(super) enum Cause {
     LeaderFailure,
     /// The leader, or a quorum, was not connected all the time.
     ConnectionLost,
-    /// Neither.
+    /// Neither a leader change nor a lost connection explains it.
     Unknown,
 }
 

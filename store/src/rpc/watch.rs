@@ -1,4 +1,4 @@
-//! Watch: one stream of requests that creates and cancels watches, one of what they have to tell.
+//! The Watch gRPC service: a bidirectional stream of create, cancel and progress requests, and of event responses.
 
 use std::collections::HashMap;
 use std::future::poll_fn;

@@ -1,17 +1,17 @@
-//! Lets old Go clients in whose `:authority` is no authority.
+//! Rewrites the invalid HTTP/2 `:authority` header that old Go clients send.
 //!
-//! clientv3 3.5 may send `:authority: #initially=[127.0.0.1:2379]` (etcd issue 13192). Go's server
-//! takes it; the `h2` crate resets such a stream before anything of ours can see it. [`Lenient`]
-//! sits between the socket and `h2` and looks at the first request of each connection:
+//! clientv3 3.5 may send `:authority: #initially=[127.0.0.1:2379]` (etcd issue 13192). Go's server accepts it; the `h2`
+//! crate resets the stream before Pintle's code sees it. [`Lenient`] sits between the socket and `h2` and inspects the
+//! first request of each connection:
 //!
 //! ```text
 //! preface | SETTINGS | ... | HEADERS [CONTINUATION ...] | ...
 //!                            ^ decoded here; until then bytes pass as they come
 //! ```
 //!
-//! If its authority is fine, which holds for every other client, all bytes pass untouched from
-//! there on and nothing is copied twice. Otherwise every header block of the connection is decoded,
-//! its authority replaced, and written again without the dynamic table:
+//! If its authority is valid, as with every other client, all further bytes pass through without an extra copy.
+//! Otherwise every header block of the connection is decoded, given a valid authority, and re-encoded without the HPACK
+//! dynamic table:
 //!
 //! ```text
 //! +-----------------+------+--------------------+-----------------------------------------------+
@@ -19,10 +19,9 @@
 //! +-----------------+------+--------------------+-----------------------------------------------+
 //! ```
 //!
-//! Invariants: bytes other than header blocks are never changed or reordered; at most
-//! [`BLOCK_BYTES_MAX`] of a block and one read are held; nothing a client sends can panic, since
-//! what cannot be decoded is left to `h2` to refuse (or, once blocks are rewritten and `h2` no
-//! longer shares the table, ends the connection).
+//! Invariants: bytes other than header blocks are never changed or reordered; at most [`BLOCK_BYTES_MAX`] of a block
+//! and one read are buffered; no client input can cause a panic, since undecodable input is left for `h2` to reject (or
+//! closes the connection once blocks are being rewritten and `h2` no longer shares the table).
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use std::io;

@@ -1,15 +1,13 @@
-//! Small writes that belong together leave together.
+//! Write coalescing for HTTP/2 connections: batches small writes into one system call.
 //!
-//! h2 copies a payload behind its frame's head only below a limit that is four times as high for
-//! sockets which cannot write several pieces at once (1,024 instead of 256 bytes); at or above it,
-//! each payload takes system calls of its own. A store's answers are mostly between the two. So h2
-//! is told of a socket of that kind, and the pieces of larger payloads are put together here.
+//! h2 copies a payload after its frame header only below a threshold, which is 1,024 bytes for sockets without vectored
+//! writes and 256 with them; larger payloads each take their own system calls. Most responses are between the two. So
+//! this wrapper reports no vectored write support to h2, and joins the pieces of larger payloads itself.
 //!
-//! Answers on one connection also become ready together: when a log entry is applied, or the quorum
-//! has confirmed a read. The first of them wakes the connection at once. So what is to be flushed
-//! waits until the connection's task has had its turn behind those that are ready to run now. With
-//! a single request under way nothing more comes, and the turn costs a good part of a thread's waking;
-//! so while few requests are under way, and turn after turn was for nothing, most flushes do without.
+//! Responses on one connection also become ready together, when a log entry is applied or a ReadIndex round completes,
+//! and the first of them wakes the connection at once. So a flush first yields to the tasks that are ready to run. With
+//! a single request in flight nothing more arrives, and yielding costs much of a thread wakeup; so while few requests
+//! are in flight and recent yields gained nothing, most flushes skip it.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -33,7 +31,7 @@ const MISSES: u32 = 16;
 /// Flushes that then do without, before a turn is tried again.
 const SKIPS: u32 = 15;
 
-/// See the module.
+/// Socket wrapper that coalesces small writes.
 #[derive(Debug)]
 pub(super) struct Coalesce<S> {
     socket: S,

@@ -1,4 +1,4 @@
-//! One connection from its first byte to its last.
+//! Serves one accepted connection: TLS handshake, protocol detection, and dispatch of its requests to gRPC or HTTP.
 
 use super::authority::Lenient;
 use super::coalesce::Coalesce;
@@ -102,7 +102,7 @@ impl Front {
         }
     }
 
-    /// Answers one request.
+    /// Handles one request.
     async fn answer(
         &self,
         mut request: Request<Incoming>,

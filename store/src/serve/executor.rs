@@ -1,8 +1,8 @@
-//! Few requests of a connection are parts of its task.
+//! Request executor that runs a connection's first few concurrent requests inside the connection's task.
 //!
-//! Each task stands in line for a thread by itself: the connection's that reads a request, the request's own, and the
-//! connection's again to send the answer. Most requests are over in a moment, or wait for the log; so these are carried out
-//! where they were read. What may take longer has to see to it that others can go on; see [`crate::rpc`].
+//! Otherwise a request is scheduled three times: the connection's task reads it, its own task handles it, and the
+//! connection's task sends the response. Most requests finish quickly or just wait for Raft, so they run where they
+//! were read. A handler that may take longer must avoid blocking the others; see [`crate::rpc`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,5 +1,5 @@
-//! What etcd, being written in Go, tells of each request over HTTP/2 when its environment says
-//! `GODEBUG=http2debug=2`: the fields of the header, one a line, on stderr.
+//! Emulates `GODEBUG=http2debug=2`: prints the header fields of each HTTP/2 request to stderr, one per line, as etcd's
+//! Go runtime does.
 
 #[cfg(test)]
 mod tests;

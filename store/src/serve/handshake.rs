@@ -1,4 +1,4 @@
-//! What a connection has to pass before it is read: a handshake, where its listener has TLS.
+//! TLS handshake of an accepted connection, and logging of rejected ones.
 
 use tokio::time::timeout;
 use tokio_util::either::Either;
@@ -9,7 +9,7 @@ use super::listen::{Security, Traffic};
 use super::sniff::SNIFF_TIMEOUT;
 use super::socket::{Plain, Socket};
 
-/// See the module.
+/// Performs a listener's TLS handshakes and logs rejections.
 pub(super) struct Guard {
     security: Security,
     traffic: Traffic,

@@ -1,9 +1,10 @@
-//! Where a connection runs: it may move to [threads apart](crate::threads), and stays there.
+//! Moves connections to [dedicated runtimes](crate::threads): writers under high load, and peers' log entry streams. A
+//! moved connection stays there.
 //!
 //! ```text
-//! accept ─► first threads ──a write in a crowd──► writers' threads
-//!           │                                     all that these connections ask
-//!           └──a member's stream of log entries─► the thread of entries
+//! accept ─► main runtime  ──a write under load──► writers' threads
+//!           │                                     (all requests of these connections)
+//!           └──a peer's stream of log entries───► log entry thread
 //! ```
 
 use std::future::poll_fn;

@@ -1,4 +1,4 @@
-//! Opening the listeners, with Go's words for what can go wrong.
+//! Opens the TCP and Unix socket listeners, with the same error texts as Go.
 
 use super::socket::Plain;
 use crate::config::{Config, Url, url::split_host_port};
@@ -25,17 +25,17 @@ pub enum Error {
         address: String,
         /// `bind`, `listen` or `lookup`.
         step: &'static str,
-        /// The reason.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// The Unix socket cannot be listened on.
     #[error("listen unix {}: {step}: {}", .path.display(), words(.why))]
     Unix {
-        /// Where.
+        /// Path of the socket.
         path: PathBuf,
         /// `bind` or `remove`.
         step: &'static str,
-        /// The reason.
+        /// The underlying I/O error.
         why: io::Error,
     },
     /// Clients cannot be spoken to with TLS.
@@ -73,11 +73,11 @@ pub(super) enum Traffic {
     Both,
     /// gRPC, as HTTP has URLs of its own.
     Grpc,
-    /// HTTP.
+    /// HTTP only.
     Http,
     /// The metrics port.
     Metrics,
-    /// Other members.
+    /// Peer traffic.
     Peer,
 }
 
@@ -126,9 +126,9 @@ impl Drop for Removed {
 /// Whether connections are encrypted.
 #[derive(Debug, Clone)]
 pub(super) enum Security {
-    /// None is.
+    /// No connection uses TLS.
     Plain,
-    /// Each is.
+    /// Every connection uses TLS.
     Tls(tls::Server),
     /// Those are whose client wants it: the same address stands with both schemes.
     Either(tls::Server),
@@ -324,7 +324,7 @@ pub fn bind_at(authority: &str, tls: Option<tls::Server>) -> Result<Bound, Error
     open_at(authority, Traffic::Both, tls)
 }
 
-/// The same for those who ask for metrics.
+/// Binds a metrics listener at `authority`.
 ///
 /// # Errors
 /// As [`bind_at`].

@@ -1,7 +1,7 @@
-//! The body of an answer: bytes and messages counted, the outcome of a gRPC call noted.
+//! Response body wrapper that records metrics: bytes, messages and the gRPC status.
 //!
-//! The outcome stands in the trailers, or in the headers of an answer without messages. A body
-//! that is dropped before its trailers belongs to a client that went away.
+//! The status is in the trailers, or in the headers of a response without messages. A body that is dropped before its
+//! trailers means that the client disconnected.
 
 use super::messages::Scan;
 use super::slow::Slow;

@@ -1,4 +1,4 @@
-//! The messages of a gRPC request: counted, and bounded before they are read.
+//! Request body wrapper that counts gRPC messages and enforces the size limit before they are read.
 //!
 //! ```text
 //! +------------+-------------+----------------------+
@@ -6,9 +6,9 @@
 //! +------------+-------------+----------------------+
 //! ```
 //!
-//! A message that states a length above the bound fails the call at once, with the code and text
-//! of Go's server, which clients match. (The `tonic` of the day has another code and text.) So does
-//! a body that ends inside a message, and one for which there is [no room](super::receive_budget).
+//! A message that declares a length above the limit fails the call at once, with the code and text of grpc-go, which
+//! clients match (tonic's differ). So does a body that ends inside a message, or one that exceeds the [memory
+//! budget](super::receive_budget).
 
 use super::receive_budget::Share;
 use crate::metrics::Call;

@@ -1,8 +1,8 @@
-//! Room for large messages that have arrived in part.
+//! Memory budget for partially received large gRPC messages.
 //!
-//! A write is admitted when all of it is there ([`crate::propose`]), but thousands of large ones may be on their way at
-//! once. Bytes count as they come, not as they are announced, so that it takes as much to fill the room as it holds. A
-//! message whose next bytes find none is refused, which makes room for the others.
+//! A write is admitted only once it is complete ([`crate::propose`]), but thousands of large ones may be arriving at
+//! once. Bytes are charged as they arrive, not as announced, so a client has to send as much as it occupies. A message
+//! whose next bytes exceed the budget is rejected, which frees memory for the others.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

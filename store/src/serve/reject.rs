@@ -1,5 +1,4 @@
-//! gRPC calls that are refused for their headers, before any service sees them; HTTP status, code
-//! and text as Go's server has them.
+//! Rejects gRPC calls with invalid headers before they reach a service, with the HTTP status, code and text of grpc-go.
 
 use crate::metrics::Grpc;
 use axum::body::Body;

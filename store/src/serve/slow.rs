@@ -1,4 +1,4 @@
-//! Calls that take longer than `--warning-unary-request-duration`, told of as etcd does.
+//! Logs slow requests, those exceeding `--warning-unary-request-duration`, as etcd does.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! Telling HTTP/2 from HTTP/1 by the first bytes, which are kept for whoever reads on.
+//! Protocol detection: distinguishes HTTP/2 from HTTP/1 by a connection's first bytes, which are kept for the next
+//! reader.
 
 use super::authority::PREFACE;
 use bytes::BytesMut;

@@ -1,4 +1,4 @@
-//! What connections run over: TCP or a Unix socket, each with or without TLS.
+//! Socket type of a connection: TCP or Unix, each with or without TLS.
 
 use std::io;
 use std::net::SocketAddr;
@@ -72,7 +72,7 @@ impl Plain {
     }
 }
 
-/// The same socket, which wakes the threads that this is called on.
+/// Duplicates the socket and registers it with the current runtime.
 fn again(stream: &Either<TcpStream, UnixStream>) -> io::Result<Either<TcpStream, UnixStream>> {
     let copy = |fd: std::os::fd::BorrowedFd<'_>| -> io::Result<OwnedFd> { fd.try_clone_to_owned() };
     Ok(match stream {

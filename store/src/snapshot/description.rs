@@ -1,4 +1,4 @@
-//! The state of a store apart from its keys, free of any file format.
+//! A backup's content other than keys (members, leases, alarms, auth, Raft metadata), independent of the file format.
 
 use proto::authpb::{Role, User};
 use proto::etcdserverpb::AlarmMember;
@@ -16,7 +16,7 @@ pub struct Description {
     pub consistent_index: u64,
     /// The term of that index; 0 if unknown.
     pub term: u64,
-    /// Who votes.
+    /// The Raft configuration.
     pub configuration: Option<ConfState>,
     /// The version of the storage schema, e.g. "3.7.0"; etcd has one since 3.6.
     pub storage_version: Option<String>,
@@ -49,7 +49,7 @@ pub struct ConfState {
     /// Members with a vote.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub voters: Vec<u64>,
-    /// Members without.
+    /// IDs of the learners, which do not vote.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub learners: Vec<u64>,
     /// Members with a vote in the outgoing half of a joint configuration.

@@ -1,4 +1,4 @@
-//! The checksum at the end of a backup that was taken over the wire.
+//! SHA-256 trailer of a backup fetched through the Snapshot RPC.
 //!
 //! ```text
 //! | database: a multiple of 512 bytes | SHA-256 of it: 32 bytes |

@@ -1,4 +1,4 @@
-//! What can go wrong with a backup.
+//! Errors of snapshot save and restore.
 
 use std::io;
 use std::path::PathBuf;
@@ -15,9 +15,9 @@ pub enum Error {
     /// The operating system refused.
     #[error("{action} {path}: {source}", path = path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
-        /// On which file.
+        /// The file or directory concerned.
         path: PathBuf,
         /// What the operating system said.
         source: io::Error,
@@ -25,7 +25,7 @@ pub enum Error {
     /// The database is sound but holds something etcd would not have put there.
     #[error("{path}: bucket {bucket}, key {key:02x?}: {what}", path = path.display())]
     Content {
-        /// The file.
+        /// Path of the backup file.
         path: PathBuf,
         /// The bucket.
         bucket: String,

@@ -1,4 +1,4 @@
-//! From a description and records to a file.
+//! Writes a backup file in etcd's bbolt schema from a description and MVCC records.
 
 use std::io::{Seek, Write};
 

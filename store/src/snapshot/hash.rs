@@ -1,8 +1,8 @@
-//! What `etcdutl hashkv` tells of a file.
+//! Computes the KV hash of a backup file for `etcdutl hashkv`.
 
 use std::path::Path;
 
-use super::{Digest, Error, Import, taken};
+use super::{Digest, Error, Import, load};
 use crate::mvcc::HashKv;
 
 /// The hash that a server restored from the backup would tell for `revision`; 0 for its last one. The

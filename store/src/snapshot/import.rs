@@ -1,4 +1,4 @@
-//! From a file to a description and records.
+//! Reads a backup file in etcd's bbolt schema into a description and MVCC records.
 
 use std::collections::BTreeMap;
 use std::fs;

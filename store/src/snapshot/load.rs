@@ -1,4 +1,4 @@
-//! Records of a backup on their way into a store.
+//! Validates a backup's records and loads them into an MVCC store.
 
 use std::collections::BTreeMap;
 use std::path::Path;

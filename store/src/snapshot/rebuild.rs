@@ -1,11 +1,11 @@
-//! The state of a cluster at some moment, made again from its archive.
+//! Point-in-time restore: rebuilds the state at a given revision or time by replaying the command archive.
 //!
 //! ```text
 //! nothing, or a backup ─▶ state ─ commands of the archive ─▶ state of that moment ─▶ backup
 //! ```
 //!
-//! Commands are carried out as they were when they were new, by the same code, so that nothing else
-//! comes of them. What is made is a backup like any other, to be restored like any other.
+//! Commands are replayed by the same code that first applied them, so the result is identical. The output is an
+//! ordinary backup, restored like any other.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use proto::etcdserverpb as pb;
 
-use super::{Description, Digest, Error, Import, take, taken};
+use super::{Description, Digest, Error, Import, load, take};
 use crate::apply::machine::execute;
 use crate::apply::{Effects, Meta, State};
 use crate::archive::{self, Reader};

@@ -1,4 +1,4 @@
-//! One change of one key, as etcd's bucket `key` holds it.
+//! One MVCC record (a put or tombstone) as stored in etcd's `key` bucket.
 
 use bytes::Bytes;
 use prost::Message;

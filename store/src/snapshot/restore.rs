@@ -1,16 +1,15 @@
-//! From a backup to a data directory.
+//! Snapshot restore: creates a data directory from a backup.
 //!
 //! `member` is built inside the data directory under a temporary name, and renamed when it is complete and
 //! durable. It is private to its owner. A failed restore leaves nothing behind.
 //!
 //! ```text
 //! <data-dir>/member/sled/   a checkpoint: every record, leases, alarms, the new membership
-//! <data-dir>/member/wal/    a log that begins behind the checkpoint and names the new member
+//! <data-dir>/member/wal/    a WAL that begins after the checkpoint and names the new member
 //! ```
 //!
-//! The restored member belongs to a new cluster: its ids come from the flags, the log begins anew
-//! at index = number of members, term 1, as if the members had just been configured. Revisions,
-//! leases, alarms, users and roles go on as they were.
+//! The restored member belongs to a new cluster: its IDs come from the flags, and the log restarts at term 1 with index
+//! = number of members, as if they had just been configured. Revisions, leases, alarms, users and roles are preserved.
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +21,7 @@ use prost::Message;
 use proto::etcdserverpb as pb;
 
 use super::target::{Created, Target, staging_in};
-use super::{Description, Digest, Error, Import, taken};
+use super::{Description, Digest, Error, Import, load};
 use crate::apply::{Identity, META_KEY, Meta};
 use crate::backend::{Backend, SledBackend};
 use crate::cluster::Initial;
@@ -38,7 +37,7 @@ const FIRST_TERM: u64 = 1;
 /// What is restored, and to where.
 #[derive(Debug)]
 pub struct Restore<'a> {
-    /// The backup.
+    /// Path of the backup file.
     pub file: &'a Path,
     /// Whether its checksum must be right.
     pub digest: Digest,
@@ -53,7 +52,7 @@ pub struct Restore<'a> {
     pub bump_revision: u64,
 }
 
-/// What was restored.
+/// Summary of a completed restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Restored {
     /// The revision that the member starts at.
@@ -73,7 +72,7 @@ impl Restore<'_> {
         self.run_in(&Target::claim(self.data_dir)?)
     }
 
-    /// The same, in the data directory that the caller has claimed.
+    /// Restores into a data directory that the caller has claimed.
     pub(crate) fn run_in(&self, target: &Target) -> Result<Restored, Error> {
         let import = Import::open(self.file, self.digest)?;
         let staging = target.staging()?;

@@ -1,13 +1,12 @@
-//! A finished export, kept on disk while a client fetches it.
+//! Spools a finished backup to a temporary file while a client downloads it.
 //!
-//! Why a file, and not the export straight to the client: every message says how many bytes remain,
-//! so the size must be known before the first one, and the first page names the root, which is
-//! known only after the last. Sizing in a first pass would read all records twice and hold the view
-//! of the store for as long as the slowest client takes. With a file the view is held while a local
-//! disk writes, once, and the client may take its time. The price is free space for one copy.
+//! The export cannot be streamed directly: every message states the remaining bytes, so the size must be known up
+//! front, and the first page names the root, which is known only at the end. A sizing pass would read all records twice
+//! and hold the store's view for as long as the slowest client takes. With a file the view is held only for one local
+//! write. The cost is disk space for one copy.
 //!
-//! The file has no name from the start (`O_TMPFILE`, or unlinked at once), so neither a crash nor a
-//! client that went away leaves anything behind.
+//! The file is anonymous (`O_TMPFILE`, or unlinked at once), so neither a crash nor a disconnected client leaves
+//! anything behind.
 
 use std::fs::File;
 use std::io::{self, Read, Seek};

@@ -1,4 +1,4 @@
-//! A backup of a running member.
+//! Takes a backup (snapshot save) of a running member from a consistent view of its state.
 
 use std::path::Path;
 use std::thread;

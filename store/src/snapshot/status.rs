@@ -1,4 +1,4 @@
-//! What `etcdutl snapshot status` tells of a file.
+//! Computes the hash, revision, key count and size that `etcdutl snapshot status` prints.
 
 use std::collections::HashSet;
 use std::path::Path;

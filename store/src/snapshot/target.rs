@@ -1,4 +1,4 @@
-//! The data directory that a restore fills.
+//! Target data directory of a snapshot restore.
 //!
 //! An existing one is filled in place and never replaced: it may be a mount point or a symbolic link, belong
 //! to another user, or lie in a directory that this user cannot write.

@@ -1,4 +1,4 @@
-//! The values of the small buckets: a key or value each, to and from bytes.
+//! Key and value encodings of etcd's small bbolt buckets: leases, member IDs, counters and JSON.
 
 use prost::Message;
 use serde::de::DeserializeOwned;

@@ -1,4 +1,4 @@
-//! A thread of low priority for work that takes its time and must not be in the way of others.
+//! Runs snapshot transfer work on a low-priority (niced) thread, so that it does not delay requests.
 
 use std::future::Future;
 

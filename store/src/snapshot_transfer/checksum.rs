@@ -1,4 +1,4 @@
-//! The count and the hash by which both ends see in the end that they mean the same.
+//! Record count and running SHA-256 with which both ends verify a snapshot transfer.
 
 use sha2::{Digest, Sha256};
 

@@ -1,16 +1,16 @@
-//! Received state on a disk, and which of a member's checkpoints counts.
+//! On-disk staging directory for received Raft snapshots, and selection of the current checkpoint at startup.
 //!
 //! ```text
 //! <data-dir>/member/sled                      the checkpoint of a member that never received one
-//! <data-dir>/member/sled-<index, 16 digits>   received whole, as of that index; written on since
+//! <data-dir>/member/sled-<index, 16 digits>   received whole, as of that index; updated since
 //! <data-dir>/member/incoming                  being received
-//! <data-dir>/member/removed-<name>            on its way out
+//! <data-dir>/member/removed-<name>            being deleted
 //! ```
 //!
-//! A start takes the newest of those that the log's mark allows for: a state that was received but
-//! not named by the log yet must not be ahead of it, and one that the log went past without ever
-//! installing it must not be taken for the member's own. All others are removed, `incoming` first
-//! of all, since only what was published is known to be whole.
+//! Startup picks the newest checkpoint that the WAL's snapshot mark allows. A received snapshot that the WAL does not
+//! name yet must not be used ahead of the log, and one that the log passed without installing it must not be mistaken
+//! for the member's own. All others are removed, `incoming` first, since only a published snapshot is known to be
+//! complete.
 
 use std::fs::{self, File};
 use std::io;
@@ -34,7 +34,7 @@ pub struct DiskStaging {
 }
 
 impl DiskStaging {
-    /// In `<data-dir>/member`.
+    /// Creates a staging area in `member`, which is `<data-dir>/member`.
     pub fn new(member: impl Into<PathBuf>) -> Self {
         Self {
             member: member.into(),

@@ -1,4 +1,4 @@
-//! Why a transfer did not end well.
+//! Errors of a Raft snapshot transfer.
 
 use std::io;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ pub enum Error {
     Frame {
         /// Its number in the stream.
         number: u64,
-        /// What is wrong.
+        /// Description of the problem.
         what: String,
     },
     /// The other end says why it does not go on.
@@ -35,11 +35,11 @@ pub enum Error {
     /// What arrived is not what was sent, though each frame was; it is thrown away.
     #[error("{what} mismatch: received {ours}, sender reported {theirs}")]
     Mismatch {
-        /// Of what.
+        /// The quantity that differs.
         what: &'static str,
-        /// Here.
+        /// The receiver's value.
         ours: String,
-        /// There.
+        /// The sender's value.
         theirs: String,
     },
     /// A newer transfer takes the place of this one.
@@ -57,11 +57,11 @@ pub enum Error {
     /// The receiver's directory cannot be used.
     #[error("cannot {step} {path}", path = path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         step: &'static str,
-        /// On what.
+        /// The file or directory concerned.
         path: PathBuf,
-        /// Why it failed.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// A thread could not be started.

@@ -1,4 +1,4 @@
-//! What goes over the wire; drawn in [`super`].
+//! Wire format of snapshot transfer frames. [`super`] has the layout.
 
 #[cfg(test)]
 mod tests;
@@ -20,7 +20,7 @@ struct Envelope {
     frame: Option<Frame>,
 }
 
-/// One frame.
+/// A message of the snapshot transfer protocol.
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub(super) enum Frame {
     #[prost(message, tag = "1")]
@@ -39,14 +39,14 @@ pub(super) enum Frame {
     Verdict(Verdict),
 }
 
-/// Who begins.
+/// The sender's opening frame.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Hello {
     #[prost(uint32, tag = "1")]
     pub(super) format: u32,
     #[prost(fixed64, tag = "2")]
     pub(super) cluster_id: u64,
-    /// Raft's, opaque here.
+    /// The Raft snapshot message, opaque here.
     #[prost(bytes = "bytes", tag = "3")]
     pub(super) message: Bytes,
 }
@@ -71,7 +71,7 @@ pub(super) struct Position {
     pub(super) settled: Option<i64>,
 }
 
-/// What the records that follow are a view of.
+/// Identifies the view that the following records come from.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ViewHeader {
     #[prost(uint64, tag = "1")]

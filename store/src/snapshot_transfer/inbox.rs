@@ -1,4 +1,4 @@
-//! What a member has received so far, from one transfer to the next.
+//! Receiver state that is kept between snapshot transfers, so that an interrupted one can resume.
 
 use std::sync::Arc;
 

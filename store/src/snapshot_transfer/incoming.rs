@@ -1,4 +1,5 @@
-//! The receiver, without clock, threads and network: it is told what the sender says, and answers.
+//! Receiving end of a snapshot transfer as a state machine without I/O: takes the sender's frames and returns the
+//! replies.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ pub struct Received {
     pub message: Bytes,
     /// The last entry that the state contains.
     pub index: u64,
-    /// Its term.
+    /// Raft term of the snapshot.
     pub term: u64,
     /// Everything but the records, as it stands in the backend, too.
     pub meta: Meta,
@@ -30,9 +31,9 @@ pub struct Received {
 /// What comes of a frame.
 #[derive(Debug, PartialEq)]
 pub enum Heard {
-    /// Nothing to say.
+    /// No reply is needed.
     Nothing,
-    /// Answer this.
+    /// Send this frame in reply.
     Reply(Bytes),
     /// All has been received; the sender is to be told so.
     Received(Box<Received>, Bytes),

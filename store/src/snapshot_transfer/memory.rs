@@ -1,4 +1,4 @@
-//! A site in memory, for tests and the simulation.
+//! In-memory staging of received snapshots, for tests and the simulation.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use super::{Error, Staging};
 use crate::backend::{Backend, MemoryBackend};
 
-/// See the module. A crash of the member is for its owner to act out: [`MemoryStaging::abandon`]
-/// loses what is not published, as a start does.
+/// In-memory [`Staging`]. The owner simulates a crash of the member: [`MemoryStaging::abandon`]
+/// drops unpublished data, as a restart does.
 #[derive(Default)]
 pub struct MemoryStaging {
     inner: Mutex<Inner>,

@@ -1,4 +1,4 @@
-//! How a transfer behaves.
+//! Rate limits, timeouts and size thresholds of a snapshot transfer.
 
 use std::time::Duration;
 
@@ -28,8 +28,8 @@ pub struct Options {
     pub rounds_max: u32,
     /// Bytes of frames per second at most, as they are before they are packed.
     pub bytes_per_second: u64,
-    /// The same while commands are carried out at a rate of [`Options::busy_entries`]: what the two
-    /// ends do with frames costs processor time and disk, which those who use the store want, too.
+    /// The rate limit while commands are applied at a rate of [`Options::busy_entries`]: a transfer
+    /// competes with clients for CPU and disk at both ends.
     pub busy_bytes_per_second: u64,
     /// Commands per second from which on the member counts as busy.
     pub busy_entries: u64,

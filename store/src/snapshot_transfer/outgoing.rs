@@ -1,5 +1,5 @@
-//! The sender, without clock, threads and network: it is told what the receiver says, and asked
-//! what to send next.
+//! Sending end of a snapshot transfer as a state machine without I/O: takes the receiver's frames and returns the next
+//! frame to send.
 
 use std::sync::Arc;
 
@@ -24,9 +24,9 @@ pub struct Greeting {
 pub struct Sent {
     /// The last entry that the state contains that was sent last.
     pub index: u64,
-    /// Its term.
+    /// Raft term of the snapshot.
     pub term: u64,
-    /// Bytes of frames.
+    /// Total bytes of the frames sent.
     pub bytes: u64,
     /// Records that the receiver has now, and how many of them it had before.
     pub records: (u64, u64),
@@ -37,7 +37,7 @@ pub struct Sent {
 /// What to do next.
 #[derive(Debug, PartialEq)]
 pub enum Turn {
-    /// Send this.
+    /// Send this frame.
     Frame(Bytes),
     /// Nothing before the receiver has said something.
     Listen,
@@ -66,7 +66,7 @@ enum Stage {
     Done(ViewHeader),
 }
 
-/// See the module.
+/// State machine of the sending end.
 pub struct Outgoing {
     source: Arc<dyn ViewSource>,
     options: Options,

@@ -1,4 +1,4 @@
-//! The receiver over channels.
+//! Drives the receiving end of a snapshot transfer over channels.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The sender over channels.
+//! Drives the sending end of a snapshot transfer over channels, with rate limiting.
 
 use std::sync::Arc;
 use std::time::Duration;

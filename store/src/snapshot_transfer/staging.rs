@@ -1,4 +1,4 @@
-//! Where received state is kept.
+//! Staging area in which a received Raft snapshot is written and then published.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

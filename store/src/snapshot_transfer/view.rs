@@ -1,4 +1,4 @@
-//! Where a sender gets what it sends.
+//! Source of a snapshot transfer: a consistent view of the state machine.
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -11,11 +11,11 @@ use crate::mvcc::ExportJob;
 pub struct View {
     /// The last entry it contains.
     pub index: u64,
-    /// Its term.
+    /// Term of the last applied entry.
     pub term: u64,
     /// [`Meta`], encoded.
     pub meta: Bytes,
-    /// The records.
+    /// Export of the MVCC records.
     pub records: ExportJob,
 }
 

@@ -1,4 +1,4 @@
-//! The span of one call.
+//! OpenTelemetry span of one gRPC call.
 
 use opentelemetry::KeyValue;
 use opentelemetry::trace::{Span as _, Status};

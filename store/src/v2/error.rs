@@ -1,4 +1,4 @@
-//! Why a request of API 2 was refused.
+//! Error codes and JSON error bodies of the v2 API.
 
 use serde::Serialize;
 
@@ -76,11 +76,11 @@ impl Code {
     }
 }
 
-/// A refusal.
+/// An error of the v2 API.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{} ({cause})", code.told().1)]
 pub struct Error {
-    /// What went wrong.
+    /// The v2 error code.
     pub code: Code,
     /// With what: a path, or what was compared.
     pub cause: String,

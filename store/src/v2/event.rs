@@ -1,20 +1,20 @@
-//! What happened to a key, and how a key is shown.
+//! Events of the v2 store, and the node representation returned to clients.
 
 use prost::Message;
 
-/// What was done.
+/// The operation that caused an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum Action {
-    /// Read.
+    /// A key was read.
     Get = 0,
     /// Set, whatever was there.
     Set = 1,
     /// Made, where nothing was.
     Create = 2,
-    /// Changed.
+    /// A key was updated.
     Update = 3,
-    /// Removed.
+    /// A key was deleted.
     Delete = 4,
     /// Changed, if it was as expected.
     CompareAndSwap = 5,
@@ -25,7 +25,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// etcd's name.
+    /// Returns etcd's name for the action.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -70,10 +70,10 @@ pub struct Shown {
     pub created: u64,
 }
 
-/// What happened.
+/// The result of a v2 operation, also sent to watchers.
 #[derive(Clone, PartialEq, Message)]
 pub struct Event {
-    /// What was done.
+    /// The [`Action`], as its number.
     #[prost(enumeration = "Action", tag = "1")]
     action: i32,
     /// To what, as it is now.

@@ -1,4 +1,4 @@
-//! The last events, for those who watch from an index in the past.
+//! Event history of the v2 store, for watches that start at a past index.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use super::{Code, Error, Event, path};
 /// Events that are kept, as many as etcd keeps.
 const EVENTS_MAX: usize = 1_000;
 
-/// See the module. Each index has one event.
+/// The most recent events. Each index has one event.
 #[derive(Default)]
 pub(super) struct History {
     events: VecDeque<Arc<Event>>,

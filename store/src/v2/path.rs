@@ -1,4 +1,4 @@
-//! Paths of keys: absolute, without empty parts, dots and a slash at the end.
+//! Key paths of the v2 store, normalized: absolute, with no empty or dot segments and no trailing slash.
 
 /// The path in its one form, as Go's `path.Clean` has it below a root.
 #[must_use]

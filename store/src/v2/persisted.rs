@@ -1,4 +1,4 @@
-//! The key space as it stands in a checkpoint.
+//! Serialized form of the v2 store in a checkpoint or backup.
 
 use prost::Message;
 
@@ -19,7 +19,7 @@ pub struct Kept {
     /// The last events.
     #[prost(message, repeated, tag = "3")]
     events: Vec<Event>,
-    /// What was counted.
+    /// The operation counters.
     #[prost(message, optional, tag = "4")]
     stats: Option<Stats>,
 }
@@ -61,7 +61,7 @@ impl Kept {
         })
     }
 
-    /// The store again.
+    /// Rebuilds the store.
     #[must_use]
     pub fn restore(self) -> Store {
         let nodes = self.nodes.into_iter().map(|kept| {

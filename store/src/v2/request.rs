@@ -1,4 +1,4 @@
-//! A request as it is replicated.
+//! A v2 write request as replicated through the Raft log.
 
 use prost::Message;
 
@@ -22,7 +22,7 @@ pub struct Request {
     /// What is to be done.
     #[prost(enumeration = "Method", tag = "1")]
     pub method: i32,
-    /// Where; clean.
+    /// The key's normalized path.
     #[prost(string, tag = "2")]
     pub path: String,
     /// The value.
@@ -43,7 +43,7 @@ pub struct Request {
     /// When it runs out, in nanoseconds of Unix time; 0 for never.
     #[prost(sfixed64, tag = "8")]
     pub expires: i64,
-    /// All below it.
+    /// Whether the request covers the whole subtree.
     #[prost(bool, tag = "9")]
     pub recursive: bool,
     /// Only its time is set anew.

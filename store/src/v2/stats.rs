@@ -1,4 +1,4 @@
-//! How often what was done to the key space (`/v2/stats/store`).
+//! Operation counters of the v2 store (`/v2/stats/store`).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,52 +11,52 @@ use super::Action;
 #[derive(Clone, PartialEq, Message, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Stats {
-    /// Reads.
+    /// Successful reads.
     #[prost(uint64, tag = "1")]
     pub gets_success: u64,
     /// Reads of what is not there.
     #[prost(uint64, tag = "2")]
     pub gets_fail: u64,
-    /// Keys set.
+    /// Successful sets.
     #[prost(uint64, tag = "3")]
     pub sets_success: u64,
     /// Keys that could not be set.
     #[prost(uint64, tag = "4")]
     pub sets_fail: u64,
-    /// Removals.
+    /// Successful deletes.
     #[prost(uint64, tag = "5")]
     pub delete_success: u64,
-    /// Removals that failed.
+    /// Failed deletes.
     #[prost(uint64, tag = "6")]
     pub delete_fail: u64,
-    /// Changes.
+    /// Successful updates.
     #[prost(uint64, tag = "7")]
     pub update_success: u64,
-    /// Changes that failed.
+    /// Failed updates.
     #[prost(uint64, tag = "8")]
     pub update_fail: u64,
-    /// Keys made.
+    /// Successful creates.
     #[prost(uint64, tag = "9")]
     pub create_success: u64,
     /// Keys that could not be made.
     #[prost(uint64, tag = "10")]
     pub create_fail: u64,
-    /// Swaps.
+    /// Successful compare-and-swaps.
     #[prost(uint64, tag = "11")]
     pub compare_and_swap_success: u64,
-    /// Swaps that failed.
+    /// Failed compare-and-swaps.
     #[prost(uint64, tag = "12")]
     pub compare_and_swap_fail: u64,
     /// Removals of what was as expected.
     #[prost(uint64, tag = "13")]
     pub compare_and_delete_success: u64,
-    /// Such that failed.
+    /// Failed compare-and-deletes.
     #[prost(uint64, tag = "14")]
     pub compare_and_delete_fail: u64,
     /// Keys whose time was over.
     #[prost(uint64, tag = "15")]
     pub expire_count: u64,
-    /// Who watches now.
+    /// Number of active watchers.
     #[prost(uint64, tag = "16")]
     pub watchers: u64,
 }

@@ -1,4 +1,4 @@
-//! What is done to the key space.
+//! Operations of the v2 store: get, set, create, update, compare-and-swap, delete, expire and watch.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::{Action, Code, Error, Event, Method, Request, Shown, Stats, Watching,
 /// the version of the cluster in the same tree by then. Scripts count on it being more than 1.
 pub(super) const FIRST_INDEX: u64 = 3;
 
-/// See [the module](super).
+/// The v2 store: node tree, event history and watchers.
 pub struct Store {
     /// The index of the last change.
     pub(super) index: u64,
@@ -54,7 +54,7 @@ impl Store {
         self.index
     }
 
-    /// What was counted.
+    /// Returns the operation counters.
     #[must_use]
     pub fn stats(&self) -> Stats {
         let mut stats = self.stats.clone();

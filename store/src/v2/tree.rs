@@ -1,4 +1,4 @@
-//! Files and directories, by their paths.
+//! Node tree of the v2 store: files and directories by path, with their TTLs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -55,7 +55,7 @@ pub(super) fn sensible(expires: i64) -> i64 {
     if expires < EXPIRES_MIN { 0 } else { expires }
 }
 
-/// See the module. Invariant: every node but the root lies in a directory of the tree.
+/// The nodes by path. Invariant: the parent of every node but the root is a directory in the tree.
 pub(super) struct Tree {
     nodes: BTreeMap<String, Node>,
     /// Those that run out, by the time.

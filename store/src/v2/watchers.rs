@@ -1,4 +1,4 @@
-//! Who is told of what happens.
+//! Watcher hub of the v2 store: registers watches and delivers events to them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use super::{Event, path};
 /// Events that may wait for one watcher; one that is further behind is given up, as in etcd.
 const WAITING_MAX: usize = 100;
 
-/// What somebody wants to be told.
+/// The parameters of a watch.
 #[derive(Debug, Clone)]
 pub(super) struct WatchSpec {
     pub(super) key: String,
     /// Of all below it, too.
     pub(super) recursive: bool,
-    /// Again and again.
+    /// Whether the watch continues after its first event.
     pub(super) stream: bool,
     /// The first index that counts.
     pub(super) since: u64,

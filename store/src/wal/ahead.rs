@@ -1,9 +1,9 @@
-//! Reads neighbours into the page cache.
+//! Readahead for WAL reads.
 //!
-//! A log is written past the page cache, so the first read of each of its pages goes to the disk.
-//! Values are read one by one and all over the log: a page of 4 KiB holds a dozen small ones. So the
-//! first read in a chunk has the system fetch all of it, once it is known to be written to its end.
-//! Reserved space must not get into the cache; see [`crate::disk::Real`].
+//! The WAL is written with direct I/O, so the first read of each page goes to the disk. Values are read one by one from
+//! all over the log, and a 4 KiB page holds a dozen small ones. So the first read in a chunk prefetches the whole
+//! chunk, provided that it is completely written. Preallocated space must stay out of the page cache; see
+//! [`crate::disk::Real`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,7 +1,7 @@
-//! Reads entries that lie one behind the other with one call of the system for many.
+//! Buffered WAL cursor: reads many consecutive entries with one system call.
 //!
-//! Who writes a checkpoint, or answers a long range, wants thousands of small values in the order in which the log has
-//! them. One read for each costs more than all else that is done with it.
+//! A checkpoint or a large range read needs thousands of small values in log order. One read for each would cost more
+//! than all other processing.
 
 use std::io;
 
@@ -18,7 +18,7 @@ const WINDOW_BYTES: u64 = 64 * 1024;
 /// nothing.
 const NEAR_BYTES: u64 = 4 * 1024;
 
-/// See the module. It reads as [`Reader::read`] does, only ahead once it is used in order.
+/// A buffered WAL reader. It behaves like [`Reader::read`], but reads ahead once it is used sequentially.
 pub struct Cursor {
     reader: Reader,
     /// The segment read last, and where in it the next entry is expected, in bytes.

@@ -1,4 +1,4 @@
-//! What can go wrong in the log.
+//! Errors of the WAL.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,9 +26,9 @@ pub enum Error {
     /// The log was written by a later version.
     #[error("WAL segment {file} has format {found}, this version reads up to {known}", file = file.display())]
     Format {
-        /// The segment.
+        /// Path of the segment.
         file: PathBuf,
-        /// Its format.
+        /// The format version found.
         found: u64,
         /// The latest format known here.
         known: u64,
@@ -42,11 +42,11 @@ pub enum Error {
     /// An operation on the disk failed.
     #[error("cannot {step} {file}: {source}", file = file.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         step: &'static str,
         /// With which file or directory.
         file: PathBuf,
-        /// Why it failed.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// An earlier write or sync failed, so nothing more can be promised.
@@ -58,13 +58,13 @@ pub enum Error {
     /// A log is there already.
     #[error("WAL already exists in {dir}", dir = dir.display())]
     Exists {
-        /// The directory.
+        /// The WAL directory.
         dir: PathBuf,
     },
     /// No log is there: the directory holds no complete frame.
     #[error("no WAL in {dir}", dir = dir.display())]
     Empty {
-        /// The directory.
+        /// The WAL directory.
         dir: PathBuf,
     },
     /// A batch breaks the order of the log; nothing was written.

@@ -1,12 +1,12 @@
-//! One frame: what one append writes.
+//! WAL frame: the unit that one append writes.
 //!
 //! ```text
 //! 0          8        12
 //! | sequence | length | payload, `length` bytes | zeros up to the end of the last sector
 //! ```
 //!
-//! The bytes above are laid over the bodies of as many whole [sectors](super::sector) as they
-//! need. The sequence number goes up by one from frame to frame, through all segments.
+//! These bytes are spread over the bodies of as many whole [sectors](super::sector) as needed. The sequence number
+//! increases by one per frame, across all segments.
 
 use super::sector::{self, BODY, Kind};
 use crate::disk::{AlignedBuffer, SECTOR};

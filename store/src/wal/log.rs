@@ -1,4 +1,4 @@
-//! The log itself: create, open, append, cut.
+//! The WAL's write path: create, open, append and truncate.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

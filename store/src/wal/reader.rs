@@ -1,4 +1,4 @@
-//! Reads single entries back, checked.
+//! Random-access reads of single WAL entries, with checksum verification.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Records: what a frame's payload consists of.
+//! WAL records, which make up a frame's payload.
 //!
 //! Each record is a tag byte and its fields; numbers are LEB128 varints, bytes have their length
 //! in front.
@@ -11,10 +11,9 @@
 //! 5 hard state   term, vote, commit
 //! ```
 //!
-//! The first frame of a segment begins with head, metadata, and the hard state and snapshot mark
-//! as of the end of the segment before it (zeros if there is none), so that segments can be read
-//! without those before them. Then, as in every frame, come the records of the batch: snapshot,
-//! entries, hard state.
+//! The first frame of a segment begins with the head, the metadata, and the hard state and snapshot mark as of the end
+//! of the previous segment (zeros if there is none), so that a segment can be read without earlier ones. Then, as in
+//! every frame, come the records of the batch: snapshot, entries, hard state.
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{decode_varint, encode_varint, encoded_len_varint};

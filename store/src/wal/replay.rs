@@ -1,4 +1,4 @@
-//! Reads a whole log: checks what must hold between its frames, and hands out its entries.
+//! WAL replay: reads all segments, checks the invariants between frames, and yields the entries.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

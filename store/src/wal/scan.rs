@@ -1,14 +1,14 @@
-//! Walks the frames of one segment and says how they end.
+//! Scans the frames of one WAL segment, and distinguishes a torn write from corruption at its end.
 //!
-//! A frame is taken if each of its sectors is valid. Where one is not, everything from there to
-//! the end of the file is looked at, and only two findings are no damage:
+//! A frame is accepted if all its sectors are valid. At the first invalid sector the rest of the file is examined, and
+//! only two cases are not corruption:
 //!
-//! - nothing but blank sectors: the log ends here;
-//! - blank sectors, and valid sectors of *one* frame that lacks at least one: an append that a
-//!   crash interrupted before its sync returned. It was never acknowledged.
+//! - only blank sectors: the log ends here;
+//! - blank sectors, and valid sectors of *one* incomplete frame: an append that a crash interrupted before its fsync
+//!   returned. It was never acknowledged.
 //!
-//! A damaged sector, or a further frame behind the place, means that something acknowledged is
-//! lost. See `docs/adr/0002-log-format.md` for why this tells the cases apart.
+//! A damaged sector, or another frame after that point, means that acknowledged data is lost.
+//! `docs/adr/0002-log-format.md` explains why this separates the cases.
 
 use std::path::Path;
 

@@ -1,15 +1,14 @@
-//! One sector: the unit that is written whole or not at all, and that proves itself.
+//! WAL sector: the checksummed 512-byte unit that the disk writes atomically.
 //!
 //! ```text
 //! 0        4      5                                   512
 //! | crc32c | kind | body, 507 bytes                     |
 //! ```
 //!
-//! The checksum covers kind and body, and is seeded with the segment's number and the sector's
-//! number in the file: a sector that ends up in another place is not valid there. A kind has four
-//! bits set, so a written sector is never all zeros, whatever it carries, and no flip of one bit
-//! makes it so. That gives the three answers the log's recovery rests on: a sector is *blank*
-//! (never written, or its write was lost), *valid*, or *damaged*; nothing else.
+//! The checksum covers kind and body, and is seeded with the segment number and the sector's position in the file, so a
+//! misplaced sector is invalid. A kind has four bits set, so a written sector is never all zeros, even after a single
+//! bit flip. Recovery relies on the resulting three states: a sector is *blank* (never written, or its write was lost),
+//! *valid*, or *damaged*.
 
 use crate::disk::SECTOR;
 
@@ -24,7 +23,7 @@ const PREFIX: usize = 5;
 pub(super) enum Kind {
     /// The one with the frame's header.
     First = 0x96,
-    /// Any other.
+    /// Any later sector of a frame.
     Next = 0x69,
 }
 

@@ -1,4 +1,4 @@
-//! Segment files: their names, the ones in a directory, and how they are made and blanked.
+//! WAL segment files: naming, listing, preallocation and zeroing.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,14 +1,15 @@
-//! Which entries the log holds, and of which terms: the rules of its order.
+//! Tracks the WAL's index range and terms, and enforces the ordering rules for entries and snapshot marks.
 //!
-//! The same rules judge a batch before it is written and a log while it is read again:
+//! The same rules validate a batch before it is written and the log during replay:
+//!
 //! - an entry's index is at most one past the last one;
-//! - an entry at or below the last index replaces that entry and all behind it;
-//! - a snapshot mark at an entry the log holds, of the same term, is a checkpoint: the entries
-//!   stay. Any other mark is a snapshot that came from elsewhere: the whole log is replaced by it.
+//! - an entry at or below the last index replaces that entry and all later ones;
+//! - a snapshot mark at an entry that the log holds, with the same term, is a checkpoint, and the entries stay. Any
+//!   other mark is a received snapshot, which replaces the whole log.
 //!
-//! When the first segments were cut, reading begins somewhere in the middle: the span *floats*
-//! until a mark shows that everything before its first entry is behind a snapshot. A log that
-//! was read to its end without such a mark lacks its beginning.
+//! After the first segments have been removed, replay starts in the middle of the log: the span *floats* until a mark
+//! shows that a snapshot covers everything before its first entry. A log that ends without such a mark is missing its
+//! beginning.
 
 use super::SnapshotMark;
 
@@ -29,7 +30,7 @@ pub(super) struct Span {
 /// What an entry or a mark does to the entries before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// They all stay.
+    /// Existing entries are unaffected.
     Nothing,
     /// Those at and above this index are gone.
     Truncate(u64),

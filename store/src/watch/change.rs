@@ -1,4 +1,4 @@
-//! An event as all its watchers share it: each form of it is made once, by the first who wants it.
+//! A watch event shared by all its watchers. Each encoding of it is computed once, on first use.
 
 use std::sync::OnceLock;
 
@@ -11,7 +11,7 @@ use proto::mvccpb::{Event, KeyValue};
 use crate::apply::Shared;
 use crate::mvcc;
 
-/// See the module.
+/// A watch event with its cached encodings.
 #[derive(Debug)]
 pub(super) struct Change {
     /// It has the previous pair only where its transaction had to read that.

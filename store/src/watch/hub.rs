@@ -1,4 +1,4 @@
-//! Fan-out: which watchers an event concerns.
+//! Watch hub: registry of synced watchers, and fan-out of events to those that match.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ struct Inner {
     ranges: Ranges<Members>,
 }
 
-/// See the module.
+/// Delivers published events to synced watchers.
 pub struct Hub {
     state: Shared,
     inner: Mutex<Inner>,

@@ -1,4 +1,4 @@
-//! What waits for one stream to pick it up: a bounded queue.
+//! Bounded event queue of one watch stream.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -37,7 +37,7 @@ pub(super) enum Mail {
 }
 
 impl Mail {
-    /// Whose it is.
+    /// Returns the ID of the watch that this is for.
     pub(super) fn watch_id(&self) -> i64 {
         match self {
             Self::Delivery(delivery) => delivery.watch_id,
@@ -61,7 +61,7 @@ impl Queue {
     }
 }
 
-/// See the module.
+/// The bounded queue from the hub to one stream.
 #[derive(Default)]
 pub(super) struct Mailbox {
     queue: Mutex<Queue>,
@@ -112,7 +112,7 @@ impl Mailbox {
         queue.bytes = queue.deliveries.iter().map(|(size, _)| size).sum();
     }
 
-    /// Whether nothing waits.
+    /// Returns whether the mailbox is empty.
     pub(super) fn is_empty(&self) -> bool {
         self.queue.lock().is_empty()
     }

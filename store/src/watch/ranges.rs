@@ -1,8 +1,8 @@
-//! Ranges of keys that may overlap, and which of them a key lies in: an interval tree.
+//! Interval tree that finds the watched key ranges containing a key.
 //!
-//! It is a treap (Seidel and Aragon, 1996): in the order of the ranges from left to right, and of a drawn rank from top to
-//! bottom, which keeps it about 2 ln n deep whatever clients ask for. Each node knows the last end below it, so a search
-//! passes over all that ends before its key.
+//! It is a treap (Seidel and Aragon, 1996), ordered by range and heap-ordered by a random rank, which keeps its depth
+//! near 2 ln n for any input. Each node stores the greatest end in its subtree, so a search skips subtrees that end
+//! before its key.
 
 use std::cmp::Ordering;
 use std::hash::{BuildHasher, RandomState};

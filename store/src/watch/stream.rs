@@ -1,4 +1,4 @@
-//! A set of watches that share one mailbox: what a client's watch stream is made of.
+//! Watch stream: the watches of one client stream, which share a mailbox.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -49,16 +49,16 @@ pub enum CreateError {
 pub enum Update {
     /// Events of one or more whole revisions.
     Events {
-        /// Whose.
+        /// ID of the watch.
         watch_id: i64,
         /// The store's revision at that time, not below that of any event.
         revision: i64,
-        /// In order.
+        /// The events, in revision order.
         events: Vec<Event>,
     },
     /// The watch has ended: what it would have to tell next is compacted. It keeps its id.
     Compacted {
-        /// Whose.
+        /// ID of the watch.
         watch_id: i64,
         /// The first revision that could be watched from.
         compact_revision: i64,
@@ -79,7 +79,7 @@ struct Watch {
     phase: Phase,
 }
 
-/// See the module.
+/// The watches of one client stream.
 pub struct Stream {
     hub: Arc<Hub>,
     mailbox: Arc<Mailbox>,
@@ -168,7 +168,7 @@ impl Stream {
         self.progress_of(&ids)
     }
 
-    /// The same for some watches.
+    /// Returns the revision that the given watches have all reached.
     pub fn progress_of(&self, ids: &[i64]) -> Option<i64> {
         // Read before the mailbox is looked at: what is published later may be missing there.
         let published = self.hub.published();

@@ -1,4 +1,4 @@
-//! Which parts of a file are free. Pure.
+//! Free-space allocator for the extent file. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,7 +10,7 @@ pub(super) struct Space {
     end: u64,
     /// Where each gap begins and ends.
     gaps: BTreeMap<u64, u64>,
-    /// The same as length and beginning.
+    /// The free ranges as (length, start), for lookup by size.
     by_len: BTreeSet<(u64, u64)>,
 }
 

@@ -1,4 +1,4 @@
-//! `/v2/auth/…`: users and roles of API 2, and whether they count.
+//! Handlers of `/v2/auth/…`: v2 users and roles, and enabling or disabling v2 auth.
 
 mod access;
 mod roles;

@@ -1,4 +1,4 @@
-//! What a request says: the query and, of some methods, the body, as Go's `ParseForm` reads them.
+//! Parses the query string and form body of a v2 request, as Go's `ParseForm` does.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! JSON as Go's encoder writes it.
+//! JSON encoding of v2 API responses, matching Go's encoder.
 
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};

@@ -1,4 +1,4 @@
-//! `/v2/keys/…`: reads, writes, and the way to those who watch.
+//! Handler of `/v2/keys/…`: parses a request and dispatches it as a read, write or watch.
 
 use std::time::Duration;
 
@@ -18,16 +18,16 @@ use crate::v2::{self, Action, Code, Error, Event, KEYS, path};
 /// could take apart.
 const PARTS_MAX: usize = 512;
 
-/// What is asked of a key.
+/// The operation requested on a key.
 pub(super) enum Operation {
     Get { quorum: bool },
     Watch { since: u64, stream: bool },
     Write(v2::Request),
 }
 
-/// A request, read.
+/// A parsed `/v2/keys` request.
 pub(super) struct KeyRequest {
-    /// In the tree.
+    /// The key's internal path in the tree.
     pub(super) path: String,
     pub(super) recursive: bool,
     pub(super) operation: Operation,

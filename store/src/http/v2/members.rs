@@ -1,4 +1,4 @@
-//! `/v2/members`, `/v2/machines`: who belongs to the cluster.
+//! Handlers of `/v2/members` and `/v2/machines`: the v2 membership API.
 
 use axum::body::Body;
 use axum::extract::Request;

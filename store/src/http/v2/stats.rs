@@ -1,4 +1,4 @@
-//! `/v2/stats/…`: what was counted.
+//! Handlers of `/v2/stats/…`: member, leader and store statistics.
 
 use std::collections::BTreeMap;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! `/v2/keys/…?wait=true`: an answer that comes when something has happened.
+//! The v2 watch (`/v2/keys/…?wait=true`): a long-polling or streaming response of events.
 
 use std::convert::Infallible;
 

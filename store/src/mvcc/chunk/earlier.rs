@@ -1,6 +1,7 @@
-//! Values as checkpoints up to format 4 have them. They are converted when they are read, and go as their chunks die.
+//! Legacy encoding of chunk values, used by checkpoint formats up to 4. They are converted on read and disappear as
+//! their chunks are compacted away.
 //!
-//! Behind checksum, count and first revision, by the mark in the count:
+//! The layout after checksum, count and first revision depends on the flag bits in the count:
 //!
 //! ```text
 //! none:    | place * count | value * count |
@@ -19,7 +20,7 @@ const BLOCKS: u64 = 1 << 33;
 /// A block ended with the value that brought it to so many bytes.
 const BLOCK_BYTES: usize = 4 << 10;
 
-/// The same entry in the present format.
+/// Converts a legacy entry to the current format.
 pub(super) fn convert(entry: &[u8]) -> Result<Vec<u8>, Damage> {
     let (marked, first, body) = start(entry)?;
     let packer = repack(marked, first, body).ok_or("values are malformed")?;

@@ -1,4 +1,5 @@
-//! The values of a chunk, in blocks that are read, verified and unpacked each by itself. [The chunk](super) draws the bytes.
+//! Value blocks of a checkpoint chunk, each read, verified and decompressed independently. [The parent module](super)
+//! has the layout.
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
@@ -99,7 +100,7 @@ pub(in crate::mvcc) fn unpacked_len(entry: &[u8]) -> usize {
 #[derive(Debug, Clone)]
 struct Row {
     first: Revision,
-    /// Bytes when unpacked.
+    /// Uncompressed length in bytes.
     len: usize,
     /// Where it lies in the entry, with its checksum.
     stored: Range<usize>,
@@ -170,7 +171,7 @@ impl Head {
         Some(Self(Bytes::copy_from_slice(beginning.get(..len)?)))
     }
 
-    /// Bytes it holds.
+    /// Returns its size in bytes.
     pub(in crate::mvcc) fn len(&self) -> usize {
         self.0.len()
     }
@@ -298,7 +299,7 @@ impl Values {
     }
 }
 
-/// What is said of a value.
+/// The header that precedes a value in a block.
 pub(super) struct ValueHeader {
     pub(super) rev: Revision,
     pub(super) lease: i64,

@@ -1,10 +1,9 @@
-//! Which records a hash covers, gathered from the index in slices: it may be long, and others want
-//! the store meanwhile.
+//! Selects the records that HashKV covers. The index is scanned in batches, so that a long scan does not block other
+//! users of the store.
 //!
-//! Of the records at or below the compact revision only those count that are kept at the hashed
-//! revision (all of them count if nothing is kept there), and never a deletion exactly at the
-//! compact revision. Kept is what is visible; a compaction's own hash takes a deletion in the
-//! hashed revision for kept as well.
+//! A record at or below the compact revision counts only if it is kept at the hashed revision (all count if nothing is
+//! kept there), and a tombstone exactly at the compact revision never counts. Kept means visible; a compaction's own
+//! hash also treats a tombstone at the hashed revision as kept.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! The contents of a node: items in the order of their keys.
+//! Sorted key and item storage of one B+-tree node.
 //!
-//! The keys lie end to end in one buffer, and each has a mark of eight bytes. The marks ascend as the keys do, so a search
-//! reads marks, and of the keys those few that marks do not tell apart: in a large index every comparison of keys is a
-//! miss of the cache that waits for the one before it.
+//! Keys are concatenated in one buffer, and each has an eight-byte mark. Marks sort like their keys, so a search
+//! compares marks and reads only the few keys whose marks are equal: in a large index every key comparison is a cache
+//! miss that depends on the previous one.
 //!
 //! ```text
 //! mark:  | hint: the three bytes behind those that all keys of the row begin with | where the key ends, 40 bits |
@@ -18,7 +18,7 @@ const END: u64 = u64::MAX >> (8 * HINT_BYTES);
 /// So many marks fill a line of the cache.
 const LINE_MARKS: usize = 8;
 
-/// See the module.
+/// The keys and items of one node, in key order.
 #[derive(Debug)]
 pub(super) struct Row<T> {
     keys: Vec<u8>,

@@ -1,4 +1,4 @@
-//! Changes of the configuration: raft follows what the state machine decided.
+//! Applies configuration changes to raft-rs once the state machine has accepted or rejected them.
 
 use raft::StateRole;
 use raft::eraftpb::ConfChangeV2;

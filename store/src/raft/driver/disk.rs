@@ -1,11 +1,11 @@
-//! A leader judges its own disk: one that stands still for two election time-outs holds everybody
-//! up, although the others could go on without it. But where all disks are slow, leadership must not
-//! go round and round: a member gives it away for this reason only now and then.
+//! Stalled disk detection on the leader. A disk that stalls for two election timeouts blocks the cluster although the
+//! other members could continue, so the leader transfers leadership. A cooldown keeps leadership from circling when all
+//! disks are slow.
 
 /// Election time-outs for which leadership is not given away again.
 const TRANSFER_COOLDOWN_TIMEOUTS: usize = 60;
 
-/// See the module.
+/// Detects a stalled WAL disk on the leader.
 pub(super) struct Disk {
     patience_ticks: usize,
     rest_ticks: usize,

@@ -1,4 +1,4 @@
-//! What the driver is told, and what it answers.
+//! Inputs and outputs of the Raft driver: settings, events and actions.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub enum Event {
     Gathered,
     /// Stand for election now, without waiting for the time-out.
     Campaign,
-    /// Order this command.
+    /// Propose this command.
     Propose {
         /// The encoded command.
         data: Bytes,
@@ -63,9 +63,9 @@ pub enum Event {
     Vanished(u64),
     /// The transfer of a snapshot ended.
     SnapshotSent {
-        /// To whom.
+        /// ID of the receiving member.
         to: u64,
-        /// Whether it arrived.
+        /// Whether the transfer succeeded.
         ok: bool,
     },
     /// Let another member lead.
@@ -82,7 +82,7 @@ pub enum Event {
     /// The state machine carried out, or refused, the change of the configuration at `index`; told
     /// before [`Event::Applied`] of that index.
     Changed {
-        /// The entry.
+        /// Index of the entry.
         index: u64,
         /// The configuration from then on; `None` when the change was refused.
         conf: Option<Conf>,
@@ -102,7 +102,7 @@ pub struct Received {
     pub message: Bytes,
     /// The last entry that the received state contains.
     pub index: u64,
-    /// Its term.
+    /// Raft term of the snapshot.
     pub term: u64,
     /// The configuration at that entry.
     pub conf: Conf,
@@ -141,7 +141,7 @@ pub struct Committed {
     pub index: u64,
     /// The term it was proposed in.
     pub term: u64,
-    /// What it is.
+    /// The entry's type.
     pub kind: Kind,
     /// The encoded command; empty for the entry a new leader begins with.
     pub data: Bytes,
@@ -158,7 +158,7 @@ pub struct PersistJob {
     pub number: u64,
     /// A received snapshot replaces the log.
     pub snapshot: Option<SnapshotMark>,
-    /// Entries.
+    /// The entries to append.
     pub entries: Vec<wal::Entry>,
     /// Vote and term.
     pub hard_state: wal::HardState,
@@ -166,9 +166,9 @@ pub struct PersistJob {
 
 /// Reads that may be served once `index` is applied.
 pub struct ReadReady {
-    /// The index.
+    /// The confirmed read index.
     pub index: u64,
-    /// Who waits.
+    /// The reads that wait for it.
     pub waiters: Vec<read::Waiter>,
 }
 
@@ -189,7 +189,7 @@ pub struct Actions {
     pub refused: Vec<Received>,
     /// To be carried out.
     pub apply: Vec<Committed>,
-    /// To be answered.
+    /// Reads whose index has been confirmed.
     pub reads: Vec<ReadReady>,
     /// The followers do not know yet what is committed: if nothing follows within a moment they are
     /// to be told by [`Event::Quiet`]. Regular heartbeats tell them in any case.
@@ -205,13 +205,13 @@ pub struct Actions {
 /// A number of such messages in each direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Appends {
-    /// To others.
+    /// Appends sent to followers.
     pub sent: u64,
-    /// From the leader.
+    /// Appends received from the leader.
     pub received: u64,
 }
 
-/// Who leads, as this member sees it.
+/// The current leader and term as this member sees them (Raft's soft state).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderStatus {
     /// The current term.

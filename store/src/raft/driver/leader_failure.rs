@@ -1,11 +1,9 @@
-//! A leader whose process is gone, or is silent, need not be waited for.
+//! Fast failover: starts an election before the election timeout when the leader has crashed or gone silent.
 //!
-//! When a process dies, its system closes its connections and refuses new ones; the transport tells
-//! so. A follower then forgets the leader at once, and the followers stand for election one after
-//! another, in the order of their ids, so that they do not take each other's votes. They do the same
-//! when several heartbeats in a row have not come. The term's rules are the same as ever: if the
-//! leader lives after all, its next heartbeat makes it the leader again, and who lacks entries gets
-//! no votes.
+//! When a process dies, its OS closes its connections and refuses new ones, which the transport reports. Followers then
+//! forget the leader at once and campaign one after another in ID order, to avoid split votes. They do the same after
+//! several missed heartbeats in a row. Raft's rules are unchanged: if the leader is alive after all, its next heartbeat
+//! restores it, and a candidate that lacks entries gets no votes.
 
 /// Ticks between the attempts of two members.
 const STEP_TICKS: usize = 3;
@@ -13,7 +11,7 @@ const STEP_TICKS: usize = 3;
 /// Heartbeats that may fail to come in any case.
 const TIMEOUT_TICKS_MIN: usize = 4;
 
-/// See the module.
+/// Schedules this member's early campaign after a leader failure.
 pub(super) struct LeaderFailure {
     timeout_ticks: usize,
     /// Ticks until this member stands. It does so once: without pre-votes one that lacks entries

@@ -1,5 +1,5 @@
-//! What only a leader does beside raft itself: it tells followers what is committed, judges its own
-//! disk, and knows how far everybody is.
+//! Leader duties beyond raft-rs: broadcasting the commit index, checking for a stalled disk, and reporting follower
+//! progress.
 
 use std::collections::BTreeMap;
 

@@ -1,12 +1,11 @@
-//! Proposals on their way to the leader, and what is to be done about those that got lost.
+//! Forwards proposals to the leader and retries those that were lost.
 //!
-//! A proposal waits while there is no leader, as in etcd; who proposed it decides for how long.
-//! A follower passes it on to the leader and says in which term: only as leader of that very term
-//! may the other append it, once. So its fate is settled: terms never decrease along the log, and
-//! whoever hands out an entry of a later term knows that a proposal of an earlier one that has not
-//! come by will never come. It is then proposed again, and the death of a leader costs its
-//! followers' clients time, but no answer. What a received snapshot may contain is not proposed
-//! again: nobody here can tell.
+//! As in etcd, a proposal waits while there is no leader, until the proposer's timeout. A follower forwards it tagged
+//! with the current term, and only the leader of exactly that term may append it, once. That makes its outcome
+//! decidable: terms never decrease along the log, so once an entry of a later term is committed, an earlier term's
+//! proposal that has not appeared never will. It is then proposed again, so a leader failure delays the followers'
+//! clients but does not fail their requests. A proposal that a received snapshot may contain is not retried, because
+//! its outcome is unknown.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -21,7 +20,7 @@ const FORWARD_BYTES: usize = 512 * 1024;
 /// The term of a proposal that is never proposed again.
 const FINAL: u64 = u64::MAX;
 
-/// See the module.
+/// This member's pending and forwarded proposals.
 pub(super) struct Proposals {
     id: u64,
     nonce: u64,

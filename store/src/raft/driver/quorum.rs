@@ -1,9 +1,9 @@
-//! Whom a leader asks whether it still leads: as few as are enough, those who answered first the
-//! last time. If one of them does not answer, the next regular heartbeat asks everybody.
+//! Selects the voters that confirm a ReadIndex request: a minimal quorum of those that responded first last time. If
+//! one of them does not respond, the next regular heartbeat goes to all.
 
 use crate::cluster::Conf;
 
-/// See the module.
+/// The voters that responded first to the last ReadIndex round.
 #[derive(Default)]
 pub(super) struct Quorum {
     /// Members, the one that answered last first.

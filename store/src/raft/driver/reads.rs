@@ -1,13 +1,15 @@
-//! Linearizable reads (raft §6.4): one question to the quorum answers all reads that came before
-//! it was asked. Only one question is under way at a time, so under load many share one; and when
-//! many do, the next one waits a moment for more of them: questions cost more than reads.
+//! ReadIndex batching for linearizable reads (Raft §6.4): one quorum round confirms all reads that arrived before it
+//! started.
+//!
+//! Only one round is in flight at a time, so under load many reads share it. The next round then waits briefly for
+//! more, because a round costs more than a read.
 
 use crate::read::Waiter;
 
 /// From this many reads to a question on, the next one waits for more.
 const MANY: usize = 16;
 
-/// See the module.
+/// Reads that wait for a ReadIndex round, and the round in flight.
 pub(super) struct Reads {
     /// What no question of another member, or of this one before a restart, begins with.
     origin: [u8; 16],

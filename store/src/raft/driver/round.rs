@@ -1,4 +1,4 @@
-//! What a round asks of raft: the commands and reads that have come together.
+//! Submits one round's batched proposals and ReadIndex requests to raft-rs.
 
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::{RawNode, StateRole};

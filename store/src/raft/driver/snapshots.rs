@@ -1,5 +1,5 @@
-//! Snapshots: a received one takes the place of the log; whoever is sent one has to find the log
-//! behind it afterwards.
+//! Raft snapshot handling in the driver: a received snapshot replaces the log, and the entries after a sent one are
+//! retained for its receiver.
 
 use bytes::Bytes;
 use raft::{ProgressState, StateRole};

@@ -33,7 +33,7 @@ async fn who_writes_in_a_crowd_moves_with_the_socket() {
     // The last of them is answered before it has moved.
     for in_flight in [1, CROWDED - 1, CROWDED] {
         client.write_u8(in_flight).await.unwrap();
-        assert_eq!(client.read_u8().await.unwrap(), 0, "{under_way} under way");
+        assert_eq!(client.read_u8().await.unwrap(), 0, "{in_flight} under way");
     }
 
     // These threads, of which there is one, are blocked from here on: they can neither run the connection nor wake it.
@@ -46,7 +46,7 @@ async fn who_writes_in_a_crowd_moves_with_the_socket() {
         client.write_all(&[in_flight]).unwrap();
         let mut answer = [0];
         client.read_exact(&mut answer).unwrap();
-        assert_eq!(answer, [1], "{under_way} under way");
+        assert_eq!(answer, [1], "{in_flight} under way");
     }
     drop(client);
     served.await.unwrap();

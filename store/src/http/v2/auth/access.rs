@@ -1,4 +1,4 @@
-//! Whether a request may do what it asks for.
+//! Authorization of v2 API requests, by basic auth or client certificate.
 
 use axum::http::header::{AUTHORIZATION, HeaderMap};
 use axum::http::request::Parts;
@@ -21,7 +21,7 @@ pub(in crate::http::v2) enum Wanted<'a> {
     Key {
         /// What follows `/v2/keys` in the path.
         key: &'a str,
-        /// All below it.
+        /// Whether the request covers the whole subtree.
         recursive: bool,
     },
 }

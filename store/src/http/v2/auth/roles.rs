@@ -1,4 +1,4 @@
-//! `/v2/auth/roles…`.
+//! Handlers of `/v2/auth/roles`: list, get, create and update v2 roles.
 
 use axum::http::StatusCode;
 use axum::response::Response;

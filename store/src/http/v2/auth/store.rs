@@ -1,4 +1,4 @@
-//! Where users and roles are kept: as JSON, below `/2` in the key space itself.
+//! The v2 auth store: users and roles, kept as JSON under `/2` in the v2 keyspace.
 
 use axum::http::StatusCode;
 use serde::Serialize;

@@ -1,6 +1,6 @@
-//! Users and roles of API 2, as they are kept and told.
+//! User, role and permission types of the v2 API, as stored and as returned.
 //!
-//! A list that was never given is `null` in JSON and not the same as an empty one, as in etcd.
+//! A list that was never set is `null` in JSON and differs from an empty one, as in etcd.
 
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! `/v2/auth/users…`.
+//! Handlers of `/v2/auth/users`: list, get, create and update v2 users.
 
 use axum::http::StatusCode;
 use axum::response::Response;
