@@ -16,7 +16,7 @@ const BUFFER_BYTES: usize = 512;
 /// Bytes of messages put together before they are handed to the connection; tonic's figure.
 const YIELD_BYTES: usize = 32 * 1024;
 
-/// Gives each message the room that it needs, at once.
+/// Encoder that reserves each message's exact size up front.
 #[derive(Clone, Debug)]
 pub struct FittingEncoder<T>(PhantomData<T>);
 

@@ -13,7 +13,7 @@
 pub mod codec;
 pub mod encoded;
 
-/// All of this as a `FileDescriptorSet`, for those who read messages by the names of their fields.
+/// All definitions as a `FileDescriptorSet`, for reflection by field name.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
 /// KV, Watch, Lease, Cluster, Maintenance and Auth.

@@ -27,7 +27,7 @@ const FREE_PART: u64 = 10;
 /// How often a raised alarm is looked at.
 const INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// The space of a member. Asked on the way of every write, so it takes no lock.
+/// A member's quota accounting. Every write checks it, so it takes no lock.
 pub struct Space {
     /// `u64::MAX` when it is switched off.
     quota: u64,
@@ -62,13 +62,13 @@ impl Space {
         }
     }
 
-    /// Tells how many bytes the data has now; before anybody is told what came of a command.
+    /// Sets the current data size. Called before any command's result is delivered.
     pub fn set_live(&self, bytes: u64) {
         self.live.store(bytes, Ordering::Release);
     }
 
-    /// Lets `bytes` in, if they fit beside the data and all that is under way. Only a store that
-    /// is full raises the alarm: a single oversized request fails alone.
+    /// Reserves `bytes` if they fit beside the data and all writes in flight. Only a full store raises the alarm: a
+    /// single oversized request fails alone.
     ///
     /// # Errors
     /// They do not fit.

@@ -39,7 +39,7 @@ use crate::{mvcc, v2};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_apply::*;
 
-/// What a command answers; the header holds at most the revision.
+/// The response to a command; its header holds at most the revision.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reply {
     /// Response to a Put.
@@ -58,15 +58,15 @@ pub enum Reply {
     Alarm(pb::AlarmResponse),
     /// To a change of the membership: the members after it.
     Members(Vec<pb::Member>),
-    /// To a change of who may do what: the store's revision.
+    /// Response to an auth change: the store's revision.
     Auth(i64),
-    /// To a user who has shown its password: the store's revision, and a token.
+    /// Response to a successful authentication: the store's revision, and a token.
     Token(i64, String),
-    /// To a write of API 2: what happened.
+    /// Response to a v2 write: the resulting event.
     V2(Box<v2::Event>),
-    /// To commands whose only answer is that they are done.
+    /// Response to a command that returns no data.
     Done,
-    /// To the word of a leader that was replaced before it was carried out: nothing was done.
+    /// The command came from a leader that was replaced before it was applied, and had no effect.
     Fenced,
 }
 
@@ -82,10 +82,10 @@ pub enum Error {
     /// A membership change was rejected.
     #[error(transparent)]
     Cluster(#[from] crate::cluster::Error),
-    /// About who may do what.
+    /// An authentication or authorization error.
     #[error(transparent)]
     Auth(#[from] crate::auth::Error),
-    /// About the key space of API 2.
+    /// An error of the v2 store.
     #[error(transparent)]
     V2(#[from] v2::Error),
     /// `ignore_value` or `ignore_lease` on a key that does not exist.
@@ -105,7 +105,7 @@ pub type Outcome = Result<Reply, Error>;
 /// What else has to happen after a command, in order.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
-    /// Watchers are told: all events of one revision.
+    /// Publish all events of one revision to watchers.
     Events(i64, Vec<mvccpb::Event>),
     /// A lease begins with so many seconds.
     LeaseGranted(crate::lease::Which, i64),
@@ -118,8 +118,8 @@ pub enum Effect {
         /// The new compact revision.
         revision: i64,
     },
-    /// The membership changed. raft is told these changes at once; there are none when only URLs
-    /// changed. Who connects the members looks them up in the state.
+    /// The membership changed. These changes are passed to Raft at once; the list is empty when only URLs changed. The
+    /// peer transport reads the members from the state.
     Membership(Vec<crate::raft::Change>),
     /// Tokens begin or end.
     Auth(crate::auth::Notice),
@@ -143,7 +143,7 @@ pub struct EntryContext<'a> {
     pub caller: &'a Caller,
 }
 
-/// Carries out one command.
+/// Applies one command.
 pub fn apply(
     state: &mut State,
     place: EntryContext<'_>,

@@ -40,7 +40,7 @@ pub enum Error {
         /// The engine's own reason.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// The disk has too little room; nothing was written.
+    /// Not enough disk space; nothing was written.
     #[error("not enough disk space for the checkpoint in {path}: {free} bytes free, {needed} needed", path = path.display())]
     Full {
         /// The engine's directory.

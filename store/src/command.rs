@@ -33,7 +33,7 @@ pub const HEADER_LEN: usize = 10;
 /// The bit of the kind that tells that a caller is named.
 const CALLER: u8 = 0x80;
 
-/// A state change, as agreed on by raft and carried out by [`crate::apply`].
+/// A state change, ordered by Raft and applied by [`crate::apply`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
     /// KV.Put.
@@ -46,7 +46,7 @@ pub enum Command {
     Compact(pb::CompactionRequest),
     /// Lease.LeaseGrant; the id has been chosen by the proposer.
     LeaseGrant(pb::LeaseGrantRequest),
-    /// Lease.LeaseRevoke asked for by a client.
+    /// Lease.LeaseRevoke requested by a client.
     LeaseRevoke(pb::LeaseRevokeRequest),
     /// The leader found that leases ran out.
     LeaseExpire(LeaseExpire),
@@ -54,14 +54,14 @@ pub enum Command {
     LeaseCheckpoint(LeaseCheckpoint),
     /// Maintenance.Alarm with an action other than GET.
     Alarm(Alarm),
-    /// A member tells its name and client URLs.
+    /// A member publishes its name and client URLs.
     Publish(pb::Member),
     /// Cluster.MemberAdd, MemberRemove, MemberUpdate, MemberPromote, or several of them at once.
     /// Unless only URLs change, raft carries it as a change of its configuration.
     Membership(Membership),
-    /// A change of who may do what.
+    /// An auth change.
     Auth(Auth),
-    /// A write to the key space of API 2.
+    /// A write to the v2 keyspace.
     V2(v2::Request),
     /// A change of the version of the cluster.
     Version(VersionChange),
@@ -215,7 +215,7 @@ impl Command {
         }
     }
 
-    /// The bytes that go into the log, of a command by nobody in particular.
+    /// Encodes the command for the log, without a caller.
     pub fn encode(&self, id: u64) -> Bytes {
         self.encode_by(&Caller::default(), id)
     }
@@ -248,7 +248,7 @@ impl Command {
         Ok((id, command))
     }
 
-    /// The request id, who asks, and the command.
+    /// Decodes the request ID, the caller and the command.
     ///
     /// # Errors
     /// The bytes are of another release, or damaged.

@@ -12,9 +12,9 @@ use crate::mvcc::HashKv;
 /// What another member said.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// Its revision when it answered.
+    /// The peer's revision when it responded.
     pub revision: i64,
-    /// Its hash of the revision it was asked about.
+    /// The peer's hash at the requested revision.
     pub hash: u32,
     /// The compact revision that the hash was computed with.
     pub compact_revision: i64,
@@ -55,8 +55,8 @@ pub enum Fault {
     Differs,
 }
 
-/// The leader's view: its hash of the newest revision before it asked, the answers, and its hash
-/// after it has waited until all that others may have known is carried out here too.
+/// The leader's periodic check. Takes its own hash of the newest revision from before it queried the peers, their
+/// responses, and its hash after it has applied everything that they may have seen.
 pub fn periodic(own: u64, before: &HashKv, after: &HashKv, peers: &[Peer]) -> Vec<(u64, Fault)> {
     let mut found = Vec::new();
     let is_same_data = after.hash_revision == before.hash_revision
@@ -129,7 +129,7 @@ pub fn compaction(own: u64, hash: &HashKv, peers: &[Peer]) -> Verdict {
     Verdict::Corrupt { members, hashes }
 }
 
-/// A member's answer, if it is about the same data.
+/// Returns a peer's response if it covers the same data.
 pub fn comparable(hash: &HashKv, peer: &Peer) -> Option<Answer> {
     peer.answer
         .filter(|answer| answer.compact_revision == hash.compact_revision)

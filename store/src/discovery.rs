@@ -29,8 +29,8 @@ pub enum Error {
     Own(#[from] InitialError),
 }
 
-/// Finds the members, if the flags ask for it, and puts them into the configuration. Waits until all
-/// have come.
+/// Runs discovery if the flags configure it, and writes the members into the configuration. Waits until all have
+/// registered.
 ///
 /// # Errors
 /// See [`Error`].

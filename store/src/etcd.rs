@@ -50,7 +50,7 @@ pub struct Start {
     pub bound_peers: Vec<Bound>,
     /// Turns true when the member shall stop.
     pub stop: watch::Receiver<bool>,
-    /// To be told once clients are served.
+    /// To be notified once clients are served.
     pub ready: Ready,
     /// Gets the member's services once clients are served, for those who use it from within the process.
     pub routes: Option<oneshot::Sender<tonic::service::Routes>>,

@@ -42,8 +42,7 @@ struct Shared {
     metrics: Arc<Metrics>,
 }
 
-/// The paths of the client port, with those of the JSON gateway and of API 2 if they are on, and the checks of who may
-/// call.
+/// Builds the client port's router, with the gRPC gateway and v2 API if they are enabled, and the host and CORS checks.
 pub fn client_router(
     probe: Arc<dyn Probe>,
     metrics: Arc<Metrics>,

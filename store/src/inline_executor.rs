@@ -59,7 +59,7 @@ impl Default for InlineExecutor {
 }
 
 impl InlineExecutor {
-    /// An executor without futures. `is_busy` tells whether much is under way.
+    /// Creates an empty executor. `is_busy` reports whether many requests are in flight.
     pub fn new(is_busy: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         Self(Arc::new(Shared {
             state: Mutex::default(),

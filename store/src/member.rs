@@ -59,7 +59,7 @@ pub enum Error {
     /// The log cannot be used, or could not be written any more.
     #[error(transparent)]
     Wal(#[from] crate::wal::Error),
-    /// The log's head does not say who this member is.
+    /// The WAL's metadata does not hold a valid member identity.
     #[error("WAL in {path} has no valid member identity", path = path.display())]
     Identity {
         /// The WAL directory.

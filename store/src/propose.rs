@@ -75,8 +75,8 @@ impl Proposer {
         self.propose_by(&Caller::default(), command).await
     }
 
-    /// Orders a command that somebody asks for, and waits until it is applied. One that is handed over is not kept
-    /// meanwhile: its bytes would be there twice.
+    /// Proposes a command on behalf of a caller and waits until it is applied. An owned command is dropped once it is
+    /// encoded, so that its bytes are not held twice.
     ///
     /// # Errors
     /// As [`Proposer::propose`].
@@ -91,8 +91,8 @@ impl Proposer {
         .await
     }
 
-    /// Orders a command of the membership together with what raft is told of it. An empty list
-    /// would leave a joint configuration: a change that raft has no part in is an ordinary command.
+    /// Proposes a membership command together with its Raft configuration changes. An empty list would mean leaving a
+    /// joint configuration, so a change that does not concern Raft is proposed as an ordinary command.
     ///
     /// # Errors
     /// As [`Proposer::propose`].

@@ -10,7 +10,7 @@ use crate::raft::{Handle, ReadError};
 /// one oneshot channel.
 pub const READS_MAX: usize = 1_000_000;
 
-/// Told when the state is fresh enough.
+/// Notified when the state is up to date for a linearizable read.
 pub type Waiter = oneshot::Sender<Result<(), ReadError>>;
 
 /// Waits until whatever was acknowledged before the call can be read from the applied state

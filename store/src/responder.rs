@@ -14,10 +14,10 @@ use crate::{propose, read};
 /// Batches that may wait; with more, whoever brings one delivers it.
 const BATCHES_MAX: usize = 1024;
 
-/// So few are answered on the spot: handing them over would take longer.
+/// Batches up to this size are delivered inline, because handing them over would take longer.
 const INLINE_BATCH_MAX: usize = 4;
 
-/// Where answers go; cheap to clone.
+/// Delivers results to waiting requests. Cheap to clone.
 #[derive(Clone)]
 pub struct Responder {
     batches: Sender<Batch>,
@@ -30,14 +30,14 @@ enum Batch {
 }
 
 impl Responder {
-    /// Starts the task; it ends once nobody can give it answers any more.
+    /// Starts the delivery task, which ends when the last clone is dropped.
     pub fn start(runtime: &Handle, writers: Threads) -> Self {
         let (batches, inbox) = channel(BATCHES_MAX);
         runtime.spawn(deliver(inbox));
         Self { batches, writers }
     }
 
-    /// Tells proposers what became of their commands.
+    /// Delivers the results of commands to their proposers.
     pub fn outcomes(&self, outcomes: Vec<(propose::Waiter, Outcome)>) {
         match self.writers.started() {
             // A crowd that writes is woken on its own threads.
@@ -48,7 +48,7 @@ impl Responder {
         }
     }
 
-    /// Tells readers that the state is fresh enough.
+    /// Notifies waiting reads that the state is up to date.
     pub fn reads(&self, waiters: Vec<read::Waiter>) {
         self.give(waiters.len(), Batch::Reads(waiters));
     }

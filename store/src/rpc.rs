@@ -69,11 +69,11 @@ pub struct Limits {
     pub request_bytes_max: usize,
     /// `--max-txn-ops`.
     pub txn_ops_max: usize,
-    /// How long a request may take inside the server: 5 s and two election time-outs.
+    /// Server-side request timeout: 5 s plus two election timeouts.
     pub request_timeout: Duration,
     /// `--watch-progress-notify-interval`.
     pub progress_interval: Duration,
-    /// Seconds a lease lives at least: one and a half election time-outs, rounded up.
+    /// Minimum lease TTL in seconds: one and a half election timeouts, rounded up.
     pub lease_ttl_min: i64,
     /// `--quota-backend-bytes`, with 0 replaced; `None` when switched off.
     pub quota_bytes: Option<u64>,
@@ -93,9 +93,9 @@ pub struct Member {
     pub limits: Limits,
     /// The replicated state.
     pub state: Shared,
-    /// The store's revision, as it was when the last commands were carried out.
+    /// The store's revision after the last applied batch.
     pub revision: Arc<AtomicI64>,
-    /// Who belongs to the cluster, without waiting for whoever changes the state.
+    /// The cluster's members, readable without the state lock.
     pub members: tokio::sync::watch::Receiver<Members>,
     /// The way to raft.
     pub raft: raft::Handle,
@@ -109,13 +109,13 @@ pub struct Member {
     pub hub: Arc<Hub>,
     /// The lessor, which tracks lease deadlines.
     pub leases: Arc<Lessor>,
-    /// How it finds out who a request comes from.
+    /// Resolves auth tokens to users.
     pub tokens: Arc<Tokens>,
     /// How it checks passwords.
     pub passwords: Arc<Passwords>,
     /// How many passwords may be checked at once.
     pub hashing: Arc<Semaphore>,
-    /// Room for long answers.
+    /// Memory budget for large Range responses.
     pub room: MemoryBudget,
     /// What the quota leaves.
     pub space: Arc<Space>,

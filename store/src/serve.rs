@@ -75,9 +75,9 @@ pub struct Options {
     pub max_concurrent_streams: u32,
     /// Pings to find dead clients; nothing if none are sent.
     pub keepalive_interval: Option<Duration>,
-    /// How long a client may take to answer a ping.
+    /// Timeout for a client's reply to a keepalive ping.
     pub keepalive_timeout: Duration,
-    /// How long open streams may go on after a stop was asked for.
+    /// Grace period for open streams after shutdown is requested.
     pub stop_within: Duration,
     /// What the other end may send before it was read: on one stream, on all of a connection.
     windows: (u32, u32),
@@ -146,7 +146,7 @@ impl Options {
     }
 }
 
-/// What answers the requests.
+/// The services that handle requests.
 #[derive(Clone)]
 pub struct Services {
     /// The gRPC services.
@@ -157,16 +157,16 @@ pub struct Services {
     pub metrics_http: axum::Router,
     /// Counts calls and bytes.
     pub metrics: Arc<Metrics>,
-    /// Tells a collector of calls, if it is to be told.
+    /// Exports spans, if tracing is enabled.
     pub spans: Option<Arc<Spans>>,
-    /// Where connections move to: a crowd that writes, or another member's log entries.
+    /// The dedicated runtime that connections move to: for writers under load, or for a peer's log entries.
     pub apart: Threads,
 }
 
 /// Serves all listeners until `stop` turns true, then ends streams and connections.
 ///
-/// Every connection is told to send no new requests; after [`Options::stop_within`] what is
-/// still open is cut off.
+/// On shutdown every connection is asked to send no new requests; those still open after [`Options::stop_within`] are
+/// closed.
 pub async fn run(
     bound: Vec<Bound>,
     services: Services,

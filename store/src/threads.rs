@@ -28,11 +28,11 @@ impl Drop for Started {
 }
 
 impl Threads {
-    /// For a crowd that writes (docs/adr/0017).
+    /// Creates the runtime for write-heavy connections (docs/adr/0017).
     ///
-    /// The commands of a thousand writers become durable together, so all their connections have something to do at once.
-    /// Whoever reads a key, renews a lease or watches would have to wait until each of them has had its turn. On other
-    /// threads the system gives both kinds their share of the processors.
+    /// The commands of a thousand writers become durable together, so all their connections become runnable at once. A
+    /// read, lease renewal or watch on the same runtime would wait for all of them. On separate threads the OS shares
+    /// the CPUs between both kinds.
     #[must_use]
     pub fn for_writers() -> Self {
         Self::new("writers", None)

@@ -28,7 +28,7 @@ pub fn major_minor(version: &str) -> &str {
     version.rsplit_once('.').map_or(version, |(front, _)| front)
 }
 
-/// The processor, named the way Go names it.
+/// Returns the CPU architecture under its Go name.
 #[must_use]
 pub fn arch() -> &'static str {
     match std::env::consts::ARCH {

@@ -84,7 +84,7 @@ impl EntryRef<'_> {
 pub struct HardState {
     /// The latest term seen.
     pub term: u64,
-    /// Whom this member voted for in that term; 0 for nobody.
+    /// The member voted for in that term; 0 for none.
     pub vote: u64,
     /// The last index known to be committed. Never past the last entry of the log.
     pub commit: u64,
@@ -92,9 +92,9 @@ pub struct HardState {
 
 /// Says that the state up to an entry is durable outside the log.
 ///
-/// A mark at an entry of the log (same index and term) is a checkpoint and lets [`Wal::cut`]
-/// remove what lies before it. Any other mark stands for a snapshot received from another member:
-/// it replaces the whole log, which goes on at `index + 1`.
+/// A mark at an entry of the log (same index and term) is a checkpoint and lets [`Wal::cut`] remove earlier entries.
+/// Any other mark stands for a snapshot received from another member: it replaces the whole log, which continues at
+/// `index + 1`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SnapshotMark {
     /// The last entry the state contains.

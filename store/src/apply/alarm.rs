@@ -50,7 +50,7 @@ impl Alarms {
             .insert((alarm.alarm, alarm.member_id), automatic);
     }
 
-    /// Answers a request that changes nothing.
+    /// Serves a read-only alarm request.
     pub fn get(&self, request: &AlarmRequest) -> AlarmResponse {
         AlarmResponse {
             header: None,

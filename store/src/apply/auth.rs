@@ -4,8 +4,7 @@ use super::{Effect, Effects, EntryContext, Error, Reply, State};
 use crate::auth::{self, Notice, Tables};
 use crate::command::{Assign, Auth, AuthChange};
 
-/// Carries out a change. Whoever asks for one has to be in charge, but for a token, which is asked
-/// for with a password.
+/// Applies an auth change. The caller must be an administrator, except when requesting a token with a password.
 pub(super) fn change(
     state: &mut State,
     place: EntryContext<'_>,

@@ -14,7 +14,7 @@ use crate::{mvcc, v2};
 /// The key in the backend under which a checkpoint keeps [`Meta`].
 pub const META_KEY: &[u8] = b"meta/state";
 
-/// Who this member is: the first thing in its log.
+/// The member's identity, stored as the WAL's metadata.
 #[derive(Clone, PartialEq, Message)]
 pub struct Identity {
     /// The cluster's id.
@@ -67,7 +67,7 @@ pub struct Meta {
     /// Users and roles; nothing where there never were any.
     #[prost(message, optional, tag = "12")]
     pub auth: Option<AuthMeta>,
-    /// The key space of API 2; nothing where it was never written.
+    /// The v2 keyspace; `None` if it was never written.
     #[prost(message, optional, tag = "13")]
     pub v2: Option<v2::Kept>,
     /// The version of the cluster, if it is not this release's.
@@ -106,7 +106,7 @@ impl VersionsMeta {
 /// Users and roles in a checkpoint.
 #[derive(Clone, PartialEq, Message)]
 pub struct AuthMeta {
-    /// Whether requests must say who they come from.
+    /// Whether authentication is enabled.
     #[prost(bool, tag = "1")]
     pub is_enabled: bool,
     /// Grows with every change.

@@ -50,8 +50,7 @@ pub(super) fn compact(
     })
 }
 
-/// Whether a put can be carried out: its lease exists, and so does the key it wants to keep the
-/// value or the lease of.
+/// Checks that a put can be applied: its lease exists, and so does the key if its value or lease is to be kept.
 pub(super) fn check_put(state: &State, request: &pb::PutRequest) -> Result<(), Error> {
     if request.lease != 0 && state.leases.get(request.lease).is_none() {
         return Err(lease::Error::NotFound.into());
@@ -96,8 +95,8 @@ pub(super) fn delete_in(
     })
 }
 
-/// Ends a transaction: its keys are hung on their leases, its events go to who watches. Returns
-/// the revision at which it left the store.
+/// Commits a transaction: attaches its keys to their leases and emits its watch events. Returns the store's new
+/// revision.
 pub(super) fn finish(txn: WriteTxn<'_>, leases: &mut Table, effects: &mut Effects) -> i64 {
     let committed = txn.commit();
     for event in &committed.events {

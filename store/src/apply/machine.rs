@@ -67,7 +67,7 @@ pub struct Applied {
     pub effects: Effects,
     /// Decisions on changes of the configuration, for raft, before it learns of `last`.
     pub changed: Vec<(u64, Option<Conf>)>,
-    /// Who has to be told what, after the effects.
+    /// Results to deliver to waiting proposers, after the effects.
     pub answers: Vec<(propose::Waiter, Outcome)>,
     /// Bytes of the data now.
     pub live_bytes: u64,
@@ -91,8 +91,8 @@ pub enum Compaction {
 }
 
 impl Machine {
-    /// A machine at `state`. The log holds entries up to `replay_end`, which are carried out again;
-    /// `checkpoint_entries` is `--snapshot-count`, if it was set.
+    /// Creates a machine at `state`. Log entries up to `replay_end` are replayed; `checkpoint_entries` is
+    /// `--snapshot-count`, if it was set.
     pub fn new(state: Shared, replay_end: u64, checkpoint_entries: Option<u64>) -> Self {
         Self {
             state,
@@ -112,7 +112,7 @@ impl Machine {
         }
     }
 
-    /// Carries out entries, which must follow the applied one, under one hold of the state's lock.
+    /// Applies entries, which must follow the applied index, under one hold of the state lock.
     pub fn apply(&mut self, batch: Vec<Committed>) -> Applied {
         let mut effects = Effects::new();
         let mut changed = Vec::new();
@@ -168,12 +168,12 @@ impl Machine {
         self.is_compacting = true;
     }
 
-    /// Lets somebody wait until `index` is carried out; see [`Machine::readable`].
+    /// Registers reads that wait until `index` is applied; see [`Machine::readable`].
     pub fn read(&mut self, index: u64, waiters: Vec<read::Waiter>) {
         self.waiting_reads.entry(index).or_default().extend(waiters);
     }
 
-    /// Those who need not wait any more.
+    /// Removes and returns the reads whose index has been applied.
     pub fn readable(&mut self, applied: u64) -> Vec<read::Waiter> {
         if self.waiting_reads.is_empty() {
             return Vec::new();
@@ -193,9 +193,9 @@ impl Machine {
         self.is_hash_waiting
     }
 
-    /// Removes one slice of compacted history. The hash of what is removed has to be begun before:
-    /// see [`Machine::begin_hash`]. The last slice waits until it is known, since whoever waits for
-    /// the end of a compaction may ask for its hash next.
+    /// Removes one batch of compacted history. The compaction hash must have been started first: see
+    /// [`Machine::begin_hash`]. The last batch waits for that hash, since a client that waits for the compaction may
+    /// request it next.
     pub fn compact(&mut self) -> Compaction {
         if !self.is_compacting || !self.hashes_wanted.is_empty() {
             return Compaction::Idle;
@@ -313,7 +313,7 @@ impl Machine {
         }
     }
 
-    /// The checkpoint that was begun cannot be carried out.
+    /// Abandons the checkpoint that was begun, because it cannot be run.
     pub fn give_up_checkpoint(&mut self) {
         self.is_checkpointing = false;
         self.has_failed = true;
@@ -345,7 +345,7 @@ impl Machine {
     }
 }
 
-/// Carries out one entry; `None` for the empty one that a new leader begins with.
+/// Applies one entry; returns `None` for the empty entry that a new leader appends.
 ///
 /// # Panics
 /// When a committed command cannot be read, or what it needs cannot be read from the disk: going on

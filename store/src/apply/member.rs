@@ -6,8 +6,8 @@ use super::{Effect, Effects, Error, State};
 use crate::cluster::{self, ConfError};
 use crate::command::Membership;
 
-/// Carries out changes, all or none, and answers with the members. raft, and whoever connects the
-/// members, learn of it by the effect; of what is refused they learn nothing.
+/// Applies membership changes atomically and returns the members. Raft and the peer transport are notified through the
+/// effect, and only of accepted changes.
 pub(super) fn change(
     state: &mut State,
     command: &Membership,
@@ -25,7 +25,7 @@ pub(super) fn change(
     Ok(state.members.iter().map(pb::Member::from).collect())
 }
 
-/// Leaves a joint configuration; the leader asks for it by an entry without a command.
+/// Leaves a joint configuration, which the leader proposes with an entry that has no command.
 ///
 /// # Errors
 /// The configuration is not joint.

@@ -7,7 +7,7 @@ use super::State;
 use crate::auth::{Caller, Error};
 use crate::command::Command;
 
-/// Whether the tables let the command through. What members tell each other asks nobody.
+/// Checks that the caller may run the command. Internal commands between members are not checked.
 pub(super) fn check(state: &State, caller: &Caller, command: &Command) -> Result<(), Error> {
     if !state.auth.is_enabled() {
         return Ok(());

@@ -18,7 +18,7 @@ pub struct State {
     pub leases: Table,
     /// The cluster's members.
     pub members: Members,
-    /// Who of them votes.
+    /// The Raft configuration: voters and learners.
     pub conf: Conf,
     /// The active alarms.
     pub alarms: Alarms,
@@ -26,9 +26,9 @@ pub struct State {
     pub auth: Tables,
     /// The version of the cluster.
     pub versions: Versions,
-    /// The key space of API 2.
+    /// The v2 keyspace.
     pub v2: v2::Store,
-    /// Index and term of the last command carried out.
+    /// Index and term of the last applied entry.
     pub applied: (u64, u64),
 }
 

@@ -6,7 +6,7 @@ use proto::etcdserverpb::response_op::Response;
 use super::{Effect, Outcome, Reply};
 use crate::command::Command;
 
-/// Commands of one kind, and whether they were carried out.
+/// A command's type name, and whether it succeeded.
 pub type Kind = (&'static str, bool);
 
 /// Operation counts of an applied batch. As in etcd, a range or put inside a transaction counts too.

@@ -33,7 +33,7 @@ fn all_ops(txn: &pb::TxnRequest, test: impl Fn(&pb::RequestOp) -> bool) -> bool 
     txn.success.iter().chain(&txn.failure).all(test)
 }
 
-/// Carries out a transaction that writes.
+/// Applies a transaction that writes.
 pub(super) fn apply(
     state: &mut State,
     place: EntryContext<'_>,
@@ -48,7 +48,7 @@ pub(super) fn apply(
     Ok(response)
 }
 
-/// Carries out a transaction of ranges only, without a place in the log.
+/// Executes a read-only transaction without going through the log.
 ///
 /// # Errors
 /// A revision that is gone or not there yet.

@@ -3,7 +3,7 @@
 use crate::cluster::Versions;
 use crate::command::{VersionChange, VersionStep};
 
-/// Carries out a change. Whether it made sense was asked before it was proposed; two at once do no harm.
+/// Applies a version change. It was validated before it was proposed; two concurrent ones are harmless.
 pub(super) fn change(versions: &mut Versions, change: &VersionChange) {
     match change.step() {
         Ok(VersionStep::Cluster(version)) => versions.cluster = version,

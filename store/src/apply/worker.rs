@@ -39,7 +39,7 @@ const COMMANDS_PER_HOLD_MAX: usize = 128;
 pub enum Task {
     /// Apply these committed entries.
     Apply(Vec<Committed>),
-    /// Tell them once this index has been carried out.
+    /// Complete these reads once the index has been applied.
     Read {
         /// The read index that must be applied first.
         index: u64,
@@ -85,27 +85,27 @@ pub trait Snapshots: Send {
 
 /// The apply loop's dependencies; [`Worker::start`] runs it.
 pub struct Worker {
-    /// The state machine; nobody else runs it.
+    /// The state machine, owned by this worker.
     pub machine: Machine,
     /// Receiving end of the apply queue.
     pub tasks: Inbox<Task>,
     /// Where it is left.
     pub desk: Arc<CombiningQueue<Task>>,
-    /// To tell raft how far this got.
+    /// Receives the applied index.
     pub raft: Handle,
     /// Delivers results to waiting requests.
     pub answers: Responder,
-    /// Who is told of changes.
+    /// Receives watch events.
     pub hub: Arc<watch::Hub>,
     /// Where leases get their deadlines.
     pub leases: Arc<lease::Lessor>,
-    /// Who is told how many bytes the data has.
+    /// Receives the data size, for the quota.
     pub space: Arc<Space>,
-    /// The store's revision, for whoever need not see the state.
+    /// The store's revision, readable without the state lock.
     pub revision: Arc<AtomicI64>,
-    /// Who is told of tokens.
+    /// Receives auth token updates.
     pub tokens: Arc<auth::Tokens>,
-    /// Who is told of the members.
+    /// Publishes membership changes.
     pub members: tokio::sync::watch::Sender<Members>,
     /// Whether history is being removed.
     pub compacting: tokio::sync::watch::Sender<bool>,

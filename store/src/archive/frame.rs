@@ -13,7 +13,7 @@ const PREFIX_BYTES: usize = 8;
 /// The longest payload: no command comes near it.
 const PAYLOAD_BYTES_MAX: usize = 1 << 30;
 
-/// Who wrote a file.
+/// File header: the format, and the member that wrote the file.
 #[derive(Clone, PartialEq, Message)]
 pub struct Head {
     /// Version of the archive format.
@@ -24,7 +24,7 @@ pub struct Head {
     pub identity: Option<Identity>,
 }
 
-/// A command that was carried out.
+/// An applied command.
 #[derive(Clone, PartialEq, Message)]
 pub struct Entry {
     /// Its place in the log of the cluster.
@@ -33,7 +33,7 @@ pub struct Entry {
     /// The term it was proposed in.
     #[prost(uint64, tag = "2")]
     pub term: u64,
-    /// When it was carried out by whoever archived it, in milliseconds of Unix time.
+    /// When the archiving member applied it, in milliseconds of Unix time.
     #[prost(int64, tag = "3")]
     pub time: i64,
     /// 0 for a command, 1 for one that changes the configuration, 2 for the end of such a change.

@@ -51,7 +51,7 @@ impl Reader {
         })
     }
 
-    /// Who the cluster began with.
+    /// Returns the identity in the archive's header, with the initial members.
     #[must_use]
     pub fn identity(&self) -> &Identity {
         &self.identity

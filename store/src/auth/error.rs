@@ -51,7 +51,7 @@ pub enum Error {
     /// The token is not one that counts.
     #[error("invalid auth token")]
     InvalidToken,
-    /// It would leave nobody in charge; or a range that is none.
+    /// The change would leave no administrator, or has an invalid key range.
     #[error("invalid auth management")]
     InvalidManagement,
     /// The tables have changed since the caller was found out.

@@ -73,7 +73,7 @@ impl Jwt {
         })
     }
 
-    /// A token for a user who has shown its password at this revision of the tables.
+    /// Signs a token for a user who authenticated at this auth revision.
     ///
     /// # Errors
     /// The private key is elsewhere.
@@ -91,7 +91,7 @@ impl Jwt {
         })
     }
 
-    /// Who shows the token.
+    /// Verifies a token and returns its caller.
     ///
     /// # Errors
     /// It is not signed by the key, or too old, or does not say who it is for.

@@ -31,7 +31,7 @@ impl Tables {
         Ok(())
     }
 
-    /// A role goes, and whoever has it loses it.
+    /// Deletes a role and revokes it from all users.
     ///
     /// # Errors
     /// There is none, or nobody would be in charge.
@@ -105,7 +105,7 @@ impl Tables {
         Ok(self.roles.keys().cloned().collect())
     }
 
-    /// What a role permits. Whoever has it may know.
+    /// Returns a role's permissions. Users who have the role may read them.
     ///
     /// # Errors
     /// There is no such role, or the caller may not know.

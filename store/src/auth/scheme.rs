@@ -10,7 +10,7 @@ pub(super) const INVALID: &str = "auth: invalid auth options";
 pub enum Scheme {
     /// Random tokens that members keep in memory, each for as long as it is used.
     Simple,
-    /// Tokens that tell all by themselves.
+    /// Self-contained JWT tokens.
     Jwt(Box<Jwt>),
     /// None at all: only certificates name users.
     None,

@@ -55,7 +55,7 @@ impl Tables {
         tables
     }
 
-    /// Whether requests must say who they come from.
+    /// Returns whether authentication is enabled.
     pub fn is_enabled(&self) -> bool {
         self.is_enabled
     }
@@ -75,7 +75,7 @@ impl Tables {
         self.roles.values()
     }
 
-    /// From now on requests must say who they come from. Nothing happens if they must already.
+    /// Enables authentication. Idempotent.
     ///
     /// # Errors
     /// Nobody would be in charge.
@@ -91,7 +91,7 @@ impl Tables {
         Ok(())
     }
 
-    /// Everybody may do everything again; whether that is news.
+    /// Disables authentication; returns whether it was enabled.
     pub fn disable(&mut self) -> bool {
         if !std::mem::take(&mut self.is_enabled) {
             return false;
@@ -166,7 +166,7 @@ impl Tables {
             .ok_or(Error::PermissionDenied)
     }
 
-    /// Whether somebody asks who is known.
+    /// Checks that the caller is authenticated.
     ///
     /// # Errors
     /// Nobody knows who asks.

@@ -19,7 +19,7 @@ const SWEEP_AT: usize = 1_000;
 /// What a command did that concerns tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// Requests must say who they come from, or must not any more, from now on.
+    /// Authentication was enabled or disabled.
     Enabled(bool),
     /// A user has shown its password.
     Assigned {
@@ -68,7 +68,7 @@ impl Tokens {
         }
     }
 
-    /// Whether requests must say who they come from.
+    /// Returns whether authentication is enabled.
     pub fn is_enabled(&self) -> bool {
         self.is_enabled.load(Ordering::Acquire)
     }
@@ -101,7 +101,7 @@ impl Tokens {
         }
     }
 
-    /// Who shows this token, at this revision of the tables. A simple one lives on by that.
+    /// Resolves a token to its caller at this auth revision. Extends a simple token's lifetime.
     ///
     /// # Errors
     /// The token does not count, or not any more.
@@ -124,8 +124,7 @@ impl Tokens {
     }
 }
 
-/// The index of the command that assigned a simple token, which stands in it: before that has been
-/// carried out the token is not known.
+/// Returns the Raft index embedded in a simple token. The token is unknown until that entry has been applied.
 pub(crate) fn assigned_at(token: &str) -> Option<u64> {
     let (_, index) = token.split_once('.')?;
     index.parse().ok()

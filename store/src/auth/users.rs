@@ -112,7 +112,7 @@ impl Tables {
         Ok(self.users.keys().cloned().collect())
     }
 
-    /// The roles of a user. Everybody may know their own.
+    /// Returns a user's roles. Users may always read their own.
     ///
     /// # Errors
     /// There is no such user, or the caller may not know.
@@ -126,7 +126,7 @@ impl Tables {
         Ok(user.roles.clone())
     }
 
-    /// The hashed password of a user who authenticates, and the revision at which it holds.
+    /// Returns a user's password hash and the auth revision at which it is valid.
     ///
     /// # Errors
     /// Nobody authenticates, there is no such user, or it has no password.
@@ -141,7 +141,7 @@ impl Tables {
         }
     }
 
-    /// Whether a user who has shown its password may have a token.
+    /// Checks that a user whose password was verified may be issued a token.
     ///
     /// # Errors
     /// As [`Tables::password_of`], though a user without a password is no other failure here.

@@ -97,7 +97,7 @@ impl MemoryBackend {
         images.live = images.durable.clone();
     }
 
-    /// After so many more changes and flushes all further ones fail, until told otherwise.
+    /// Makes all changes and flushes fail after this many more; `None` clears the fault.
     pub fn fail_after(&self, changes: Option<usize>) {
         self.images.lock().budget = changes;
     }

@@ -263,8 +263,7 @@ fn slot_of(key: &[u8]) -> Option<u32> {
     (filler.len() == 1).then(|| u32::from_be_bytes(*slot))
 }
 
-/// Waits until nobody has the database in `path` open: threads of the engine let go of it a little
-/// after it was dropped.
+/// Waits until the database in `path` is closed: sled's threads release it shortly after it is dropped.
 ///
 /// # Errors
 /// Somebody still has it open after so long, or the file cannot be looked at.

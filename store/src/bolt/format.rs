@@ -75,7 +75,7 @@ impl Header {
     }
 }
 
-/// The block in pages 0 and 1 that tells where everything else is.
+/// The meta block in pages 0 and 1, which locates the root bucket and the free list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Meta {
     pub(super) page_size: u32,

@@ -26,7 +26,7 @@ pub enum MemberChange {
 }
 
 impl MemberChange {
-    /// What raft is told of it; it does not care where members are reached.
+    /// Returns the Raft configuration change, or `None` for a URL update, which does not concern Raft.
     pub fn for_raft(&self) -> Option<Change> {
         match self {
             Self::Add(member) if member.is_learner => Some(Change::AddLearner(member.id)),
@@ -45,12 +45,11 @@ pub struct Changed {
     pub members: Members,
     /// The Raft configuration after the change.
     pub conf: Conf,
-    /// What raft is told; nothing when only URLs changed.
+    /// The changes to pass to Raft; empty when only URLs changed.
     pub raft: Vec<Change>,
 }
 
-/// Carries out `changes`, one after the other and all or none. `learners_max` is `--max-learners`
-/// of whoever asked for them.
+/// Applies `changes` in order and atomically. `learners_max` is the proposer's `--max-learners`.
 ///
 /// # Errors
 /// The first change that is refused, and why.

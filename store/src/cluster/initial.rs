@@ -20,7 +20,7 @@ use crate::config::{ClusterState, Config, Url, quote};
 pub struct Initial {
     /// The cluster's id.
     pub cluster_id: u64,
-    /// The id of the member that was asked for by name.
+    /// ID of the member selected by name.
     pub member_id: u64,
     /// All members by id, without the client URLs: those come when a member starts.
     pub members: Vec<Member>,
@@ -32,8 +32,7 @@ pub struct Initial {
 pub struct InitialError(String);
 
 impl Initial {
-    /// The cluster that a configuration describes, be it new or one to join. Only a member without
-    /// data is to look at this.
+    /// Returns the cluster that a configuration describes, new or existing. Only meaningful for a member without data.
     ///
     /// # Errors
     /// See [`Initial::new`] and [`Initial::joining`].
@@ -105,7 +104,7 @@ impl Initial {
         }
     }
 
-    /// Where all members but this one are reached, in order: whom to ask about the cluster.
+    /// Returns the peer URLs of all other members, in order, from which to fetch the cluster's state.
     pub fn others(&self) -> Vec<String> {
         let others = self.members.iter().filter(|m| m.id != self.member_id);
         let mut urls: Vec<String> = others.flat_map(|m| m.peer_urls.clone()).collect();
@@ -196,7 +195,7 @@ fn pairs_of<'a>(name: &'a str, urls: &'a [Url]) -> impl Iterator<Item = String> 
     urls.iter().map(move |url| format!("{name}={url}"))
 }
 
-/// What tells two sorted lists of URLs apart, even when host names are replaced by addresses.
+/// Describes how two sorted URL lists differ, even after host names are resolved.
 pub(super) fn difference(a: &[Url], b: &[Url]) -> Option<String> {
     if a.len() != b.len() {
         let quoted = |urls: &[Url]| {

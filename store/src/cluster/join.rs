@@ -24,7 +24,7 @@ pub struct Remote {
     pub founders: Vec<Member>,
 }
 
-/// Who a new member of a running cluster is.
+/// Identity of a member that joins an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joined {
     /// The cluster's id.

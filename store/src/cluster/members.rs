@@ -75,7 +75,7 @@ impl Members {
         }
     }
 
-    /// A member tells what it is called and where clients reach it. Unknown ids are passed over.
+    /// Records a member's name and client URLs. Unknown IDs are ignored.
     pub fn publish(&mut self, id: u64, name: String, client_urls: Vec<String>) {
         if let Some(member) = self.members.get_mut(&id) {
             member.name = name;

@@ -22,13 +22,13 @@ pub enum ConfError {
     /// Only a joint configuration can be left.
     #[error("the configuration is not joint")]
     NotJoint,
-    /// Nobody would be left to vote.
+    /// No voter would be left.
     #[error("no voter would be left")]
     NoVoters,
 }
 
 impl Conf {
-    /// The configuration of a cluster in which nothing is under way.
+    /// Returns the configuration of these members, with no change in progress.
     pub fn of(members: &Members) -> Self {
         let ids = |is_learner| {
             let chosen = members.iter().filter(move |m| m.is_learner == is_learner);
@@ -41,7 +41,7 @@ impl Conf {
         }
     }
 
-    /// Carries out changes: one at once, several by a joint configuration that the leader leaves.
+    /// Applies changes: a single one directly, several through a joint configuration that the leader later leaves.
     ///
     /// # Errors
     /// The configuration is joint, or nobody would be left to vote.

@@ -11,7 +11,7 @@ use super::{Error, Members};
 /// A member counts as connected when it has been for longer than this (etcd's HealthInterval).
 const CONNECTED_MIN: Duration = Duration::from_secs(5);
 
-/// The cluster as the member that is asked sees it.
+/// The cluster as seen by the member that received the request.
 pub struct View<'a> {
     /// ID of the local member.
     pub own: u64,
@@ -41,8 +41,8 @@ impl View<'_> {
         Ok(())
     }
 
-    /// Whether a member may go. Learners may, and so may who is not connected, if the others
-    /// have started.
+    /// Checks that a member may be removed. A learner always may, and so may a disconnected member if the others have
+    /// started.
     ///
     /// # Errors
     /// Too few of the remaining members have started, or are connected.

@@ -13,11 +13,11 @@ pub struct Auth {
     pub change: Option<AuthChange>,
 }
 
-/// The requests of clients, as they came over the wire; but passwords have been hashed, and who
-/// authenticates has shown its own before.
+/// Client auth requests as received, except that passwords have been hashed, and verified in the case of
+/// authentication.
 #[derive(Clone, PartialEq, Oneof)]
 pub enum AuthChange {
-    /// Requests must say who they come from.
+    /// Enables authentication.
     #[prost(message, tag = "1")]
     Enable(pb::AuthEnableRequest),
     /// They need not any more.

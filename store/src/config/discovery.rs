@@ -19,7 +19,7 @@ pub enum Discovery {
     },
 }
 
-/// The cluster whose keys say who the members are.
+/// Connection settings of the etcd cluster that acts as discovery service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
     /// `--discovery-token`: which cluster is meant.
@@ -30,7 +30,7 @@ pub struct Service {
     pub dial_timeout: Duration,
     /// How long a request may take.
     pub request_timeout: Duration,
-    /// After how much silence it is asked whether it is there.
+    /// Idle time before a keepalive ping.
     pub keepalive_time: Duration,
     /// How long it may take to say so.
     pub keepalive_timeout: Duration,
@@ -38,7 +38,7 @@ pub struct Service {
     pub tls: Option<tls::Settings>,
     /// Whether its certificate goes unchecked.
     pub skips_verification: bool,
-    /// Who asks: name and password.
+    /// User name and password.
     pub login: Option<(String, String)>,
 }
 

@@ -6,7 +6,7 @@
 /// How ready a feature is, in Kubernetes' words.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    /// Off unless asked for.
+    /// Disabled by default.
     Alpha,
     /// Enabled by default.
     Beta,
@@ -38,7 +38,7 @@ pub const KNOWN: [(&str, Stage, bool); 11] = [
     ("TxnModeWriteWithSharedBuffer", Stage::Beta, true),
 ];
 
-/// What the user asked of each gate; unset ones have their default.
+/// The feature gates that the user set; the others have their default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Gates {
     set: [Option<bool>; KNOWN.len()],

@@ -15,7 +15,7 @@ pub struct Rotation {
     /// How many files are kept; 0 for all.
     #[serde(rename = "maxbackups")]
     pub backups: usize,
-    /// Whether their names tell the time of the place instead of UTC.
+    /// Whether rotated file names use local time instead of UTC.
     #[serde(rename = "localtime")]
     pub local_time: bool,
     /// Whether they are packed.

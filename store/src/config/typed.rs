@@ -130,7 +130,7 @@ pub struct Keepalive {
     pub min_time: Duration,
     /// The server pings this often; nothing if it never does.
     pub interval: Option<Duration>,
-    /// A client that does not answer in this time loses its connection.
+    /// Time after which a client that has not replied to a ping is disconnected.
     pub timeout: Duration,
 }
 
@@ -145,7 +145,7 @@ pub struct Config {
     pub snapshot_count: u64,
     /// Entries kept in the log behind a checkpoint.
     pub snapshot_catchup_entries: u64,
-    /// `--bootstrap-defrag-threshold-megabytes`; zero if nobody asked.
+    /// `--bootstrap-defrag-threshold-megabytes`; zero if unset.
     pub bootstrap_defrag_threshold_megabytes: u64,
     /// The time of one raft tick.
     pub heartbeat_interval: Duration,
@@ -169,9 +169,9 @@ pub struct Config {
     pub listen_client_http_urls: Vec<Url>,
     /// Where metrics and health are served too.
     pub listen_metrics_urls: Vec<Url>,
-    /// What members are told.
+    /// `--initial-advertise-peer-urls`.
     pub initial_advertise_peer_urls: Vec<Url>,
-    /// What clients are told.
+    /// `--advertise-client-urls`.
     pub advertise_client_urls: Vec<Url>,
     /// `--initial-cluster` as written.
     pub initial_cluster: String,
@@ -389,7 +389,7 @@ impl Config {
         })
     }
 
-    /// The largest gRPC message a client may send: room for the largest request and its frame.
+    /// Returns the largest gRPC message that a client may send: the largest request plus framing overhead.
     #[must_use]
     pub fn max_receive_bytes(&self) -> usize {
         usize::try_from(self.max_request_bytes)

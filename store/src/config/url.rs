@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-/// Who speaks at the other end of a URL.
+/// The scheme of a URL, which selects the transport.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scheme {
     /// Plain TCP.
@@ -109,7 +109,7 @@ impl Url {
         matches!(self.scheme, Scheme::Unix | Scheme::Unixs)
     }
 
-    /// Whether this asks for TLS.
+    /// Returns whether the scheme uses TLS.
     #[must_use]
     pub fn is_tls(&self) -> bool {
         matches!(self.scheme, Scheme::Https | Scheme::Unixs)

@@ -24,7 +24,7 @@ const BACKOFF_DOUBLINGS_MAX: u32 = 8;
 /// What the service says that cannot be helped by asking again.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
-    /// Nobody has said how many members there are to be.
+    /// The expected cluster size is not set.
     #[error("discovery: size key not found")]
     NoSize,
     /// That is no number.

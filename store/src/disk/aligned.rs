@@ -5,8 +5,8 @@ const ALIGNMENT: usize = 4096;
 
 /// A growable buffer of bytes that starts at a multiple of 4096 in memory.
 ///
-/// The standard allocator gives no alignment for bytes, so the vector is larger than asked for
-/// and the aligned part of it is used; no `unsafe` is needed.
+/// A byte buffer for direct I/O. The standard allocator does not align bytes, so the vector is over-allocated and its
+/// aligned part is used, which needs no `unsafe`.
 #[derive(Debug, Default)]
 pub struct AlignedBuffer {
     bytes: Vec<u8>,

@@ -19,7 +19,7 @@ impl Ready {
         }
     }
 
-    /// To be called once there is a leader, the log is replayed and requests are answered.
+    /// Announces readiness. Call it once there is a leader, the log is replayed and requests are served.
     pub fn notify(self) {
         for (traffic, address, (is_plain, is_secure)) in self.listeners {
             if traffic == "metrics" {

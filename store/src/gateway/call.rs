@@ -23,7 +23,7 @@ const HEAD_BYTES: usize = 5;
 /// Headers that are metadata of the call.
 const METADATA: &str = "grpc-metadata-";
 
-/// Carries out a call.
+/// Executes a call.
 ///
 /// # Errors
 /// The call failed before anything was answered.

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value};
 use tonic::{Code, Status};
 
-/// The answer to a call that failed.
+/// Builds the HTTP response for a failed call.
 pub(super) fn answer(status: &Status) -> Response {
     let headers = [(CONTENT_TYPE, "application/json")];
     let code = http_code(status.code());

@@ -16,7 +16,7 @@ pub(super) struct Requests {
     bytes_max: usize,
 }
 
-/// How far what is held has been looked at: each byte once, in however many pieces it comes.
+/// Scanner state over the buffered bytes, so that each is examined once however the body is split.
 #[derive(Default)]
 struct Scan {
     at: usize,

@@ -45,7 +45,7 @@ impl Handover {
     }
 }
 
-/// Whether a request asks for a WebSocket.
+/// Returns whether a request is a WebSocket upgrade.
 pub(crate) fn is_upgrade(headers: &HeaderMap) -> bool {
     has_token(headers, UPGRADE, "websocket") && has_token(headers, CONNECTION, "upgrade")
 }

@@ -12,7 +12,7 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use std::sync::Arc;
 
-/// The lists of who may call; an empty one, or one with `*`, lets in all.
+/// Allowed hosts and origins; a list that is empty or contains `*` allows all.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
     /// Host headers, without port.

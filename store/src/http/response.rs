@@ -34,7 +34,7 @@ pub(super) fn plain(code: StatusCode, text: &str) -> Response {
     sure_text(code, format!("{text}\n"))
 }
 
-/// A path nobody knows.
+/// Builds the 404 response for an unknown path.
 pub(super) fn page_not_found() -> Response {
     plain(StatusCode::NOT_FOUND, "404 page not found")
 }

@@ -114,7 +114,7 @@ impl Deadlines {
         self.set(lease, ttl, left, is_checkpointed, now);
     }
 
-    /// All leases of the table go on with what it says they have left.
+    /// Restarts all deadlines from the remaining TTLs in the table.
     pub fn take_over(&mut self, table: &Table, now: u64) {
         for (id, lease) in table.iter() {
             let which = Which {

@@ -17,8 +17,8 @@ use crate::raft::{Link, ProposeError};
 
 /// How often deadlines are looked at; etcd's interval.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Leases that end in one look at most, so that many at once do not crowd out everything else
-/// (etcd ends at most 1,000 a second).
+/// Maximum number of leases expired per tick, so that a burst does not starve other work (etcd revokes at most 1,000 a
+/// second).
 const DUE_MAX: usize = 500;
 /// Proposals of ends under way at once.
 const PARALLEL: usize = 16;
@@ -26,7 +26,7 @@ const PARALLEL: usize = 16;
 /// Why a lease was not renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RenewError {
-    /// It does not exist, or ended while it was asked for.
+    /// The lease does not exist, or expired during the request.
     #[error("requested lease not found")]
     NotFound,
     /// Another member began to lead before its checkpoint was taken back.
@@ -49,7 +49,7 @@ pub struct Lessor {
 }
 
 impl Lessor {
-    /// A keeper that knows no lease yet.
+    /// Creates a lessor without leases.
     pub fn new(metrics: Arc<Metrics>) -> Self {
         Self {
             begin: Instant::now(),

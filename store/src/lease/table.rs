@@ -10,8 +10,8 @@ pub const TTL_MAX: i64 = 9_000_000_000;
 /// A granted lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lease {
-    /// Index of the log entry that granted it; 0 for one that came with a backup. Ids are used
-    /// again, this never: it tells a lease from another that had its id.
+    /// Index of the log entry that granted it; 0 if it was restored from a backup. IDs are reused but this is not, so
+    /// it distinguishes leases with the same ID.
     pub granted: u64,
     /// Granted TTL in seconds.
     pub ttl: i64,

@@ -25,11 +25,11 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The request id of what nobody waits for.
 const NOBODY: u64 = 0;
 
-/// Asks all that are reached at these URLs about their cluster, and waits so long for their answers;
-/// each is handed on as it comes, until one is enough. May block.
+/// Queries the peers at these URLs for their cluster, with a timeout. Each response is passed to the callback as it
+/// arrives, until one is accepted. May block.
 pub type Ask<'a> = &'a dyn Fn(&[String], Duration, &mut dyn FnMut(Remote) -> ControlFlow<()>);
 
-/// Who a member without data is.
+/// Determines the identity of a member without data.
 ///
 /// # Errors
 /// The flags do not fit together, or not to what others say.
@@ -69,7 +69,7 @@ pub(super) fn identity(config: &Config, ask: Ask<'_>) -> Result<Identity, Error>
     }
 }
 
-/// [`Ask`] over the transport between members. Must not be called on a thread of the runtime.
+/// Implements [`Ask`] over the peer transport. Must not be called on a runtime thread.
 pub(super) fn ask(
     runtime: &Handle,
     dialer: &peer::Dialer,
@@ -109,15 +109,13 @@ pub(super) struct Forced {
     pub(super) hard_state: wal::HardState,
 }
 
-/// Lets a member go on alone, with the same cluster id and its data. As in etcd the other members
-/// are removed by entries of the log like any others, so that a member that joins later comes by
-/// the same way to the same state.
+/// Implements `--force-new-cluster`: the member continues alone with its cluster ID and data. As in etcd, the other
+/// members are removed by ordinary log entries, so a member that joins later reaches the same state by replaying them.
 ///
-/// Unlike etcd, which drops what is not known to be committed, the whole log is kept: a follower
-/// learns of a commit after it, and notes it in its log only with the next entry, so that the end of
-/// the log may well have been acknowledged. What was not is in doubt for whoever asked for it, and
-/// may take effect. Only a removal of this very member that is not known to be committed is dropped,
-/// with all behind it.
+/// etcd drops entries that are not known to be committed; here the whole log is kept. A follower learns of a commit
+/// late and records it only with the next entry, so the log's tail may have been acknowledged. An unacknowledged entry
+/// has an unknown outcome for its client and may take effect. Only a removal of this member that is not known to be
+/// committed is dropped, with all later entries.
 ///
 /// `meta` is what the checkpoint says; `tail` are the log's entries behind it.
 ///

@@ -23,7 +23,7 @@ const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long it waits before it asks again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Compares this member, which has caught up, with all others that answer.
+/// Runs the initial corruption check: compares this member, once it has caught up, with all peers that respond.
 ///
 /// # Errors
 /// The data differs from that of another member, or cannot be read.
@@ -93,7 +93,7 @@ fn warn_of(local: &str, hash: &HashKv, id: u64, answer: &Answer, message: &str) 
     );
 }
 
-/// Starts the comparisons that the flags ask for.
+/// Starts the periodic corruption checks that the flags enable.
 pub(super) fn watch(member: &Arc<Member>, config: &Config, tasks: &mut JoinSet<()>) {
     let (checker, interval) = (member.clone(), config.corrupt_check_time);
     if interval > Duration::ZERO {

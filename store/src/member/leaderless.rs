@@ -9,7 +9,7 @@ use crate::raft::Handle;
 /// Looks, one election time-out apart, that find no leader before it counts; etcd's number.
 const LEADERLESS_CHECKS: u32 = 3;
 
-/// Looks for as long as somebody wants to know.
+/// Monitors the leader for as long as there are receivers.
 pub(super) async fn run(raft: Handle, election_timeout: Duration, told: watch::Sender<bool>) {
     let mut without = 0;
     loop {

@@ -20,11 +20,11 @@ use crate::wal::{self, Wal};
 
 /// What a data directory holds.
 pub struct Opened {
-    /// Who the member is.
+    /// The member's identity.
     pub identity: Identity,
     /// The state as of the checkpoint.
     pub state: State,
-    /// Where raft goes on from.
+    /// Raft's initial state.
     pub boot: Boot,
     /// The log, ready to be written.
     pub wal: Wal,
@@ -34,8 +34,7 @@ pub struct Opened {
     pub checkpoints: Checkpoints,
 }
 
-/// Opens the member in `config.data_dir`, or makes it if there is none: then others are asked about
-/// the cluster.
+/// Opens the member in `config.data_dir`, or bootstraps it if there is none, querying its peers for the cluster.
 ///
 /// # Errors
 /// The directory cannot be used, or what it holds is damaged or not this member's; or the cluster

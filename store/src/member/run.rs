@@ -59,14 +59,14 @@ pub struct Running {
     worker: JoinHandle<()>,
     /// Fires when the log cannot be written any more.
     pub failed: tokio::sync::oneshot::Receiver<()>,
-    /// Who belongs to the cluster, as far as this member knows.
+    /// The cluster's members, as far as this member has applied.
     pub members: watch::Receiver<Members>,
-    /// The threads of a crowd that writes.
+    /// The dedicated runtime for write-heavy connections.
     pub writers: Threads,
     background: JoinSet<()>,
 }
 
-/// Starts everything. The member serves nobody before it has [joined](Running::join).
+/// Starts all threads and tasks. The member serves no clients before it has [joined](Running::join).
 ///
 /// # Errors
 /// A thread cannot be started.
@@ -205,7 +205,7 @@ pub fn start(
 }
 
 impl Running {
-    /// Waits until the member is led, then tells the others its name and where clients reach it.
+    /// Waits for a leader, then publishes this member's name and client URLs.
     ///
     /// # Errors
     /// The only voter does not come to lead, or the member is stopping.
@@ -274,8 +274,8 @@ impl Running {
         Ok(())
     }
 
-    /// Lets another member lead, if this one does and another can. Waits until it does so, for one
-    /// election time-out at most.
+    /// Transfers leadership, if this member is the leader and another can take over. Waits at most one election
+    /// timeout.
     pub async fn hand_over(&self, election_timeout: Duration) {
         let link = self.raft.link();
         if !link.is_leader() || link.is_sole_voter() {

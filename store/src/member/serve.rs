@@ -38,7 +38,7 @@ const REMOVED_LINGERS: Duration = Duration::from_secs(1);
 /// Why a member ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// It was told to.
+    /// A shutdown was requested.
     Asked,
     /// Its log cannot be written any more.
     LogBroken,
@@ -46,8 +46,7 @@ enum End {
     Removed,
 }
 
-/// Serves until told to stop, until the log cannot be written any more, or until the member has
-/// been removed from its cluster.
+/// Serves until shutdown is requested, the WAL becomes unwritable, or the member is removed from its cluster.
 ///
 /// # Errors
 /// The member cannot be opened or started, or its log failed.

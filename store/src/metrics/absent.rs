@@ -4,7 +4,7 @@ use super::Error;
 use super::register::Register;
 use prometheus::{HistogramOpts, HistogramVec, Opts};
 
-/// Gauges of API 2 and of Go's runtime.
+/// Gauges of the v2 API and of Go's runtime.
 const GAUGES: &[&str] = &[
     "etcd_debugging_store_watchers",
     "go_gc_gogc_percent",

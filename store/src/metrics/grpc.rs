@@ -202,7 +202,7 @@ impl Grpc {
         Ok(Self { by_path })
     }
 
-    /// Counts a call that begins; nothing for a method nobody offers.
+    /// Counts a started call; returns `None` for an unknown method.
     #[must_use]
     pub fn start(&self, path: &str) -> Option<Call> {
         let method = Arc::clone(self.by_path.get(path)?);
@@ -227,14 +227,14 @@ fn seconds(r: &mut Register, labels: &[&str]) -> Result<HistogramVec, Error> {
     r.add(HistogramVec::new(options, labels))
 }
 
-/// One call that is being answered.
+/// Metrics of one call in flight.
 pub struct Call {
     method: Arc<Method>,
     since: Option<Instant>,
 }
 
 impl Call {
-    /// Whether it is one message, answered by one.
+    /// Returns whether the call is unary.
     #[must_use]
     pub fn is_unary(&self) -> bool {
         self.method.is_unary

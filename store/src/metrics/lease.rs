@@ -12,7 +12,7 @@ pub struct Lease {
     pub revoked: IntCounter,
     /// Leases kept alive, as seen by the leader.
     pub renewed: IntCounter,
-    /// The times to live asked for, in seconds.
+    /// TTLs of granted leases, in seconds.
     pub ttl: Histogram,
 }
 

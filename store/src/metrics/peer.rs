@@ -41,7 +41,7 @@ pub struct PeerMetrics {
     pub sent_bytes: IntCounter,
     /// Messages to it that were dropped.
     pub sent_failures: IntCounter,
-    /// The time until it answers.
+    /// Round-trip time to the peer.
     pub round_trip: Histogram,
     /// Round-trip statistics for the v2 API.
     pub latency: Arc<Mutex<Latency>>,
@@ -147,7 +147,7 @@ impl Peer {
         })
     }
 
-    /// The figures of another member, `remote`, as seen by this one.
+    /// Returns the metrics of the peer `remote`, as seen by member `local`.
     pub fn for_peer(&self, local: u64, remote: u64) -> PeerMetrics {
         let (local, remote) = (format!("{local:x}"), format!("{remote:x}"));
         let pair = [local.as_str(), remote.as_str()];

@@ -6,9 +6,9 @@ use prometheus::{IntCounter, IntGauge};
 
 /// Cache and watch coalescing metrics of the gRPC proxy.
 pub struct Proxy {
-    /// Answers that are kept.
+    /// Number of cached responses.
     pub cache_keys: IntGauge,
-    /// Reads that were answered by them.
+    /// Reads served from the cache.
     pub cache_hits: IntGauge,
     /// Reads that could have been, and were not.
     pub cache_misses: IntGauge,

@@ -69,12 +69,12 @@ impl Requests {
         })
     }
 
-    /// How many requests have been answered.
+    /// Returns the number of completed requests.
     pub fn answered(&self) -> u64 {
         self.answered.load(Ordering::Relaxed)
     }
 
-    /// A request of this kind has been answered, which began then.
+    /// Records a completed request of this type, given its start time.
     pub fn observe(&self, name: &str, success: bool, began: Instant) {
         self.answered.fetch_add(1, Ordering::Relaxed);
         let seconds = began.elapsed().as_secs_f64();

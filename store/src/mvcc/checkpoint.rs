@@ -31,7 +31,7 @@ use crate::backend::{Backend, Batch};
 /// Bytes of old chunks that one checkpoint writes again at most.
 const REWRITE_BYTES_MAX: usize = 32 << 20;
 
-/// A checkpoint to carry out with [`CheckpointJob::run`], on any thread.
+/// A checkpoint to run with [`CheckpointJob::run`], on any thread.
 pub struct CheckpointJob {
     backend: Arc<dyn Backend>,
     values: Option<Arc<dyn ValueSource>>,
@@ -69,7 +69,7 @@ enum Step {
     Rewrite(Vec<Chunk>),
 }
 
-/// What the store notes of the job under way.
+/// The store's record of the checkpoint in progress.
 #[derive(Debug, Default)]
 pub(super) struct PendingCheckpoint {
     /// Empty on both sides before the first job, and after a finished one.
@@ -96,9 +96,9 @@ impl PendingCheckpoint {
 }
 
 impl Store {
-    /// Starts a checkpoint of everything written so far. `extra` are entries of the caller
-    /// (`None` removes) that become durable in the same instant; their keys must begin with
-    /// `meta/`. Panics if another checkpoint is under way, or an export is.
+    /// Starts a checkpoint of everything written so far. `extra` are the caller's entries (`None` deletes), which
+    /// become durable atomically with it; their keys must begin with `meta/`. Panics if another checkpoint or an export
+    /// is in progress.
     pub fn begin_checkpoint(&mut self, extra: Vec<(Bytes, Option<Bytes>)>) -> CheckpointJob {
         assert!(
             !self.underway.is_running(),

@@ -204,7 +204,7 @@ fn seal(count: u64, first: Revision, parts: &[&[u8]]) -> Vec<u8> {
     out
 }
 
-/// The checksum that an entry begins with; it tells entries apart.
+/// Returns the checksum at the start of an entry, which also identifies the entry.
 pub(super) fn checksum(entry: &[u8]) -> u32 {
     let crc = entry.first_chunk::<CRC_BYTES>();
     crc.map_or(0, |crc| u32::from_le_bytes(*crc))

@@ -11,7 +11,7 @@ use super::revision::Revision;
 use super::state::Store;
 use super::tree::Skip;
 
-/// Where a compaction goes on.
+/// The position at which a compaction resumes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Progress {
     next: Box<[u8]>,

@@ -2,7 +2,7 @@
 
 use crate::backend;
 
-/// Why a read or write was refused, or could not be carried out.
+/// Why a read or write failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The revision lies below the last compaction.

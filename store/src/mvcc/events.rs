@@ -21,11 +21,11 @@ const SCAN_RECORDS_MAX: usize = 50_000;
 pub struct History {
     /// In revision order; whole revisions only.
     pub events: Vec<Event>,
-    /// The revision to go on from: above the end asked for when all was read.
+    /// The revision to resume from; above the requested end when everything was read.
     pub next_revision: i64,
 }
 
-/// What is asked for, and what has been found so far.
+/// A history query and the events collected so far.
 struct Collector<'a> {
     from: i64,
     to: i64,
@@ -78,11 +78,10 @@ impl Collector<'_> {
 }
 
 impl Store {
-    /// Events of keys in `[key, range_end)` (as in a range query) with main revisions `from` to
-    /// `to`, both included. Stops between revisions once `max_bytes` of keys and values are
-    /// reached or many records were looked at, but makes progress always; so `events` may be empty
-    /// although `next_revision` is not above `to`. Fails with [`Error::Compacted`] if `from` lies
-    /// below the last compaction. `prev_kv` is never set: see [`Store::previous`].
+    /// Returns the events of keys in `[key, range_end)` (as in a range query) with main revisions `from` to `to`,
+    /// inclusive. Stops between revisions after `max_bytes` of keys and values or many scanned records, but always
+    /// makes progress; so `events` may be empty although `next_revision` is not above `to`. Fails with
+    /// [`Error::Compacted`] if `from` is below the compact revision. `prev_kv` is never set: see [`Store::previous`].
     pub fn events_since(
         &self,
         from: i64,

@@ -149,7 +149,7 @@ pub enum Planned {
     New(HashPlan),
 }
 
-/// A hash under way; see [`HashPlan::begin`].
+/// A hash computation in progress; see [`HashPlan::begin`].
 pub struct HashJob {
     view: ExportJob,
     /// What counts, in no order.

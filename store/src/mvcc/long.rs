@@ -36,7 +36,7 @@ const LOAD_RECORDS: usize = 1_000;
 /// Bytes of values read in one step, unless a single one is larger.
 const LOAD_BYTES: usize = 1024 * 1024;
 
-/// A read under way.
+/// An incremental range read in progress.
 pub struct LongRange {
     query: RangeQuery,
     /// The revision read at.
@@ -61,7 +61,7 @@ pub struct LongRange {
 }
 
 impl Store {
-    /// Whether a read may look at so many keys that it should be done in steps. Cheap.
+    /// Returns whether a read may scan enough keys that it should run in steps. Cheap.
     pub fn is_long(&self, query: &RangeQuery) -> bool {
         let Some((from, end)) = bounds(&query.key, &query.range_end) else {
             return false;
@@ -151,7 +151,7 @@ impl LongRange {
         Ok(is_done)
     }
 
-    /// Brings what was selected into the order of the answer. Needs no lock.
+    /// Sorts the selected keys into response order. Needs no lock.
     pub fn arrange(&mut self) {
         let Self {
             query, kvs, wanted, ..
@@ -182,7 +182,7 @@ impl LongRange {
         wanted.sort_unstable_by_key(|(version, _)| version.rev());
     }
 
-    /// Bytes of keys and values in the answer, once it is arranged.
+    /// Returns the bytes of keys and values in the result, once it is arranged.
     pub fn size(&self) -> usize {
         let keys: usize = self.kvs.iter().map(|kv| kv.key.len()).sum();
         let values = self.wanted.iter().map(|(version, _)| version.value_len());
@@ -236,7 +236,7 @@ impl LongRange {
         self.read_log()
     }
 
-    /// The answer, and the store's revision when the read began.
+    /// Returns the result, and the store's revision when the read began.
     pub fn finish(mut self) -> (RangeResult, i64) {
         let query = &self.query;
         if query.sort_target == SortTarget::Value && !query.count_only {

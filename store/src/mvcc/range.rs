@@ -28,7 +28,7 @@ use super::values::Unread;
 /// So many keys are few.
 const SHORT_KEYS: usize = 100;
 
-/// Every field of a range request that the store looks at.
+/// The fields of a range request that the store uses.
 #[derive(Debug, Clone, Default)]
 pub struct RangeQuery {
     /// First key.
@@ -101,7 +101,7 @@ impl RangeQuery {
     }
 }
 
-/// Answer to a range read.
+/// Result of a range read.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct RangeResult {
     /// The matching key-value pairs.
@@ -117,7 +117,7 @@ pub struct RangeResult {
 pub struct Slice {
     /// The key-value pairs of this slice.
     pub kvs: Vec<KeyValue>,
-    /// The key to go on from; `None` at the end of the range.
+    /// The key to resume from; `None` at the end of the range.
     pub next: Option<Bytes>,
 }
 
@@ -166,7 +166,7 @@ impl Store {
         Ok(main)
     }
 
-    /// Carries out a range read.
+    /// Executes a range read.
     pub fn range(&self, query: &RangeQuery) -> Result<RangeResult, Error> {
         let (mut result, unread) = self.range_most(query)?;
         unread.read_into(&mut result.kvs)?;
@@ -217,10 +217,9 @@ impl Store {
         Ok(self.count_at(key, range_end, main))
     }
 
-    /// Up to `max_keys` pairs of `[query.key, query.range_end)` in key order, ending early once
-    /// `max_bytes` of keys and values are reached (but with at least one pair). Limit, sorting and
-    /// filters of the query are not looked at; pass `next` as the following `key`, and name a
-    /// revision to read one state through several calls.
+    /// Returns up to `max_keys` pairs of `[query.key, query.range_end)` in key order, stopping early after `max_bytes`
+    /// of keys and values (but with at least one pair). The query's limit, sorting and filters are ignored. Pass `next`
+    /// as the following `key`, and set a revision to read one state across several calls.
     pub fn range_slice(
         &self,
         query: &RangeQuery,

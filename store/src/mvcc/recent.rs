@@ -61,7 +61,7 @@ pub trait ValueCursor: Send {
 /// Where the value of a record is.
 #[derive(Debug, Clone)]
 pub(super) enum Value {
-    /// In memory; the reference tells where it also lies in the log.
+    /// In memory, with its position in the WAL if that is known.
     Inline(Bytes, Option<LogRef>),
     /// Only in the log.
     Log(LogRef),
@@ -187,7 +187,7 @@ impl<'a> Iterator for Iter<'a> {
     }
 }
 
-/// A block, and what a search asks each of many for.
+/// A block, with the fields that a search compares.
 #[derive(Debug)]
 struct Slot {
     first: Revision,
@@ -211,7 +211,7 @@ pub(super) struct Recents {
     written: Arc<AtomicU64>,
 }
 
-/// Looks up records. Keys that follow one another were often written so: it goes on where it has unpacked the last one.
+/// Looks up records. Adjacent keys were often written in order, so it resumes where it unpacked the last record.
 pub(super) struct Finder<'a> {
     recents: &'a Recents,
     last: Option<packed::Iter<'a>>,

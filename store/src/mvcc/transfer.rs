@@ -53,7 +53,7 @@ pub struct ExportJob {
 }
 
 impl Store {
-    /// Takes a view of all records; nothing while a checkpoint is under way.
+    /// Takes a consistent view of all records; returns `None` while a checkpoint is in progress.
     pub fn begin_export(&mut self) -> Option<ExportJob> {
         if self.underway.is_running() {
             return None;
@@ -75,7 +75,7 @@ impl Store {
         })
     }
 
-    /// Whether an export is under way: then no checkpoint may begin.
+    /// Returns whether an export is in progress, during which no checkpoint may begin.
     pub fn is_exporting(&self) -> bool {
         Weak::strong_count(&self.exporting) > 0
     }

@@ -12,7 +12,7 @@ use super::revision::{Revision, Version};
 use super::state::Store;
 use super::tree::Skip;
 
-/// What a put takes from the key's previous state, and what it tells of it.
+/// What a put keeps from the key's previous version, and whether it returns that version.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PutOptions {
     /// Return the previous pair.
@@ -30,7 +30,7 @@ pub struct PutOptions {
 pub struct Deleted {
     /// Number of keys deleted.
     pub count: i64,
-    /// Their last pairs, in key order, if they were asked for.
+    /// The deleted pairs in key order, if they were requested.
     pub previous: Vec<KeyValue>,
 }
 

@@ -49,8 +49,8 @@ impl<'a> ValueReader<'a> {
     }
 }
 
-/// Values that a read of the store has left out, since only the log has them: nobody who holds the store's lock should
-/// wait for a disk.
+/// Values that a read left out because they are only in the WAL: the store's lock must not be held while waiting for
+/// the disk.
 #[derive(Default)]
 pub struct Unread {
     source: Option<Arc<dyn ValueSource>>,

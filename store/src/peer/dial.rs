@@ -50,7 +50,7 @@ pub enum DialError {
     /// TLS cannot be set up.
     #[error("{0}")]
     Setup(String),
-    /// Who answers there is not who should, or does not take this member for who it is.
+    /// The TLS handshake failed: one side did not accept the other's certificate.
     #[error("{address}: {source}")]
     Tls {
         /// The peer's address.
@@ -68,7 +68,7 @@ pub enum DialError {
         /// The underlying I/O error.
         source: io::Error,
     },
-    /// Something answers there, but not in HTTP/2.
+    /// The HTTP/2 handshake failed.
     #[error("{address}: {source}")]
     Http {
         /// The peer's address.

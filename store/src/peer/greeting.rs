@@ -36,7 +36,7 @@ pub enum Refusal {
     /// The caller is of another cluster.
     #[error("cluster ID mismatch")]
     ClusterIdMismatch,
-    /// The call is for somebody else: addresses are mixed up.
+    /// The call is addressed to another member ID, so peer URLs are misconfigured.
     #[error("to field mismatch")]
     ToMismatch,
     /// The two do not get along with each other's version.

@@ -9,7 +9,7 @@
 pub(super) enum Kind {
     /// Everything else: small, and must never wait behind large ones.
     Control,
-    /// Log entries, in order, and the answers to them.
+    /// Log entries, in order, and their responses.
     Append,
 }
 

@@ -18,7 +18,7 @@ pub struct Frames {
 
 /// The member, as the transport sees it. A [`Status`] is what the caller's client gets.
 ///
-/// What a member does not offer it answers with [`tonic::Code::Unimplemented`].
+/// The local member, as the transport calls it. Unsupported calls return [`tonic::Code::Unimplemented`].
 pub trait Local: Send + Sync + 'static {
     /// Hands on raft's messages from a member, in order. Never blocks.
     fn step(&self, from: u64, messages: Vec<Bytes>);

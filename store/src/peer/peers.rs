@@ -28,7 +28,7 @@ use crate::threads::Threads;
 /// first. More than a few mean that somebody plays.
 const REMOTES_MAX: usize = 16;
 
-/// Who this member is, and how patient.
+/// The local member's identity and the transport's timeouts.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The cluster ID.
@@ -41,7 +41,7 @@ pub struct Settings {
     pub read_timeout: Duration,
     /// How long it may take no messages while some wait (`--raft-write-timeout`).
     pub write_timeout: Duration,
-    /// TLS to those whose URLs ask for it.
+    /// Dials peers, with TLS if their URLs require it.
     pub dialer: Dialer,
 }
 
@@ -191,8 +191,7 @@ impl Peers {
         }
     }
 
-    /// How soon a member answers, and how many messages to it were dropped; nothing of one that is not
-    /// known.
+    /// Returns a peer's latency and the number of messages to it that were dropped; `None` for an unknown peer.
     pub fn exchanged(&self, id: u64) -> Option<(Latency, u64)> {
         let link = self.links.read().get(&id).map(|entry| entry.link.clone())?;
         let latency = *link.peer_metrics.latency.lock();
@@ -209,8 +208,8 @@ impl Peers {
         self.links.read().get(&id)?.link.client()
     }
 
-    /// Has the leader renew a lease: its time to live, 0 if it is not there. Renewals that come while
-    /// others are under way go together. Must run inside the runtime.
+    /// Forwards a lease renewal to the leader and returns the TTL, or 0 if the lease does not exist. Renewals that
+    /// arrive while others are in flight are batched. Must run inside the runtime.
     ///
     /// # Errors
     /// The leader is not reached, or is none any more; [`Status`] as it came from there.

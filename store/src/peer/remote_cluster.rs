@@ -9,22 +9,21 @@ use super::dial::{DialError, Dialer, Timeouts};
 use crate::config::Url;
 use crate::inline_executor::InlineExecutor;
 
-/// Why a question was not answered.
+/// Why a request to a remote cluster failed.
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
     /// The peer could not be reached.
     #[error(transparent)]
     Dial(#[from] DialError),
-    /// The answer is an error.
+    /// The peer returned an error.
     #[error("{}", .0.message())]
     Status(Status),
-    /// No answer in time.
+    /// The request timed out.
     #[error("no response within {0:?}")]
     Timeout(Duration),
 }
 
-/// Asks the member at `url` who the members of its cluster are, as one that joins has to know.
-/// Must run inside the runtime.
+/// Fetches the member list from the peer at `url`, for joining its cluster. Must run inside the runtime.
 ///
 /// # Errors
 /// There is no answer.

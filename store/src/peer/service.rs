@@ -245,7 +245,7 @@ impl peer_server::Peer for Service {
     }
 }
 
-/// A stream of another member, read as its receipts are asked for: no task of its own.
+/// An inbound peer stream, read when its receipts are polled, so that it needs no task of its own.
 pub(super) struct Inbound {
     from: u64,
     local: Arc<dyn Local>,

@@ -46,7 +46,7 @@ enum SendError {
     Remote(String),
 }
 
-/// Counts a transfer as under way for as long as it lives.
+/// Guard that counts a transfer as in flight.
 struct Inflight(IntGauge);
 
 impl Inflight {
@@ -62,7 +62,7 @@ impl Drop for Inflight {
     }
 }
 
-/// Sends this member's state, and tells raft how that went.
+/// Sends this member's snapshot and reports the result to Raft.
 pub(super) async fn send(
     shared: Arc<Shared>,
     link: Arc<Link>,

@@ -9,10 +9,10 @@ use prometheus::IntGauge;
 
 use crate::command::Command;
 
-/// Proposals under way at once at most. To refuse a small put costs most of what it costs to carry it out, and its client comes
-/// back: with a quarter of this, 100,000 clients got less than half as much done.
+/// Maximum number of proposals in flight. Rejecting a small put costs almost as much as applying it, and its client
+/// retries: with a quarter of this limit, 100,000 clients got less than half the throughput.
 pub const PROPOSALS_MAX: usize = 65_536;
-/// Bytes of proposals under way at once at most.
+/// Maximum total bytes of proposals in flight.
 pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Writes of keys leave one part in so many of both to all other commands: however many clients put, leases are granted and
 /// end, and history is compacted.

@@ -162,8 +162,8 @@ impl Driver {
         })
     }
 
-    /// From now on takes the place of the election time-outs that raft draws at random, in ticks.
-    /// What a simulation calls before each round, since all chance is to be its own.
+    /// Overrides Raft's randomized election timeout, in ticks. The simulation calls this before each round, to control
+    /// all randomness.
     pub fn set_election_timeout(&mut self, ticks: usize) {
         self.election_timeout = Some(ticks);
     }

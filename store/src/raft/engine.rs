@@ -32,8 +32,7 @@ use crate::responder::Responder;
 /// Events taken into one round at most: bounds what one append can hold.
 const EVENTS_PER_ROUND_MAX: usize = 4_096;
 
-/// How long followers may wait for entries that tell them what is committed, before they are told
-/// so by themselves.
+/// How long the leader waits for further entries to carry the commit index before it broadcasts the index alone.
 pub const QUIET: Duration = Duration::from_millis(1);
 
 /// For how long reads gather under load.

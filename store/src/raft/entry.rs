@@ -24,7 +24,7 @@ pub fn read_entry(entry: &wal::Entry) -> (Kind, Bytes) {
 }
 
 impl Committed {
-    /// An entry that a log holds, for who carries it out without raft.
+    /// Decodes a WAL entry, for applying it without Raft.
     ///
     /// # Panics
     /// As [`read_entry`].

@@ -6,19 +6,19 @@ pub enum ProposeError {
     /// There is no leader to take it; nothing was ordered.
     #[error("no leader")]
     NoLeader,
-    /// Too much is under way already; nothing was ordered.
+    /// Too many proposals are in flight; nothing was proposed.
     #[error("too many requests")]
     TooManyRequests,
     /// The encoded command is over the limit; nothing was ordered.
     #[error("request is too large")]
     TooLarge,
-    /// No answer in time; it may still take effect.
+    /// The proposal timed out; it may still take effect.
     #[error("request timed out")]
     Timeout,
     /// The member is stopping; it may still take effect.
     #[error("server stopped")]
     Stopped,
-    /// The disk has no room for the log; nothing was ordered.
+    /// No disk space for the WAL; nothing was proposed.
     #[error("no disk space for the WAL")]
     NoSpace,
 }
@@ -26,10 +26,10 @@ pub enum ProposeError {
 /// Why a linearizable read could not be confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// No answer in time.
+    /// The read timed out.
     #[error("request timed out")]
     Timeout,
-    /// The leader changed while it was asked.
+    /// The leader changed during the request.
     #[error("leader changed")]
     LeaderChanged,
     /// The member is stopping.

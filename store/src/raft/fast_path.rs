@@ -15,7 +15,8 @@ use crate::metrics::Metrics;
 
 /// A write is calm if not more entries than these were written, and not more requests answered since the one before.
 const CALM_BATCH_MAX: u64 = 4;
-/// After so many calm writes in a row a client is alone. Between the large writes of a crowd there are small ones, too.
+/// Number of consecutive calm writes after which a client counts as alone. Under load, too, small batches occur between
+/// large ones.
 const CALM_STREAK_MIN: u32 = 16;
 /// An append that takes longer is left to the thread.
 const INLINE_LATENCY_MAX: Duration = Duration::from_millis(1);

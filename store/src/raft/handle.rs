@@ -33,7 +33,7 @@ impl Handle {
         self.engine.push_and_run(Event::Propose { data, waiter });
     }
 
-    /// Asks to be told when everything committed by now is applied.
+    /// Requests a notification when everything committed by now is applied.
     pub fn read(&self, waiter: read::Waiter) {
         self.engine.push_and_run(Event::Read(waiter));
     }
@@ -56,8 +56,7 @@ impl Handle {
         self.engine.push_and_wake(Event::Checkpointed(mark));
     }
 
-    /// Hands over a change of the configuration to be ordered; `data` is the command that tells
-    /// the state machine of it.
+    /// Proposes a configuration change; `data` is the corresponding command for the state machine.
     pub fn change(&self, changes: Vec<Change>, data: Bytes, waiter: propose::Waiter) {
         self.engine.push_and_wake(Event::Change {
             changes,
@@ -77,7 +76,7 @@ impl Handle {
             .push_and_run_blocking(messages.into_iter().map(Event::Message));
     }
 
-    /// Whether many requests of this member are under way.
+    /// Returns whether this member has many requests in flight.
     pub fn is_busy(&self) -> bool {
         self.engine.is_busy()
     }
@@ -102,7 +101,7 @@ impl Handle {
         self.engine.push_and_wake(Event::Install(received));
     }
 
-    /// Asks that another member lead; [`Link`] shows whether it does.
+    /// Requests a leadership transfer; [`Link`] shows whether it happened.
     pub fn transfer_leader(&self, to: u64) {
         self.engine.push_and_wake(Event::Transfer(to));
     }

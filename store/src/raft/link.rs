@@ -81,20 +81,19 @@ impl Link {
         self.applied_index.load(Ordering::Acquire)
     }
 
-    /// Whether the disk has no room for more log.
+    /// Returns whether the disk has no space for more WAL.
     pub fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Whether this member leads, and has carried out all that was acknowledged before its term: an
-    /// entry of its own term, hence all before it.
+    /// Returns whether this member is the leader and has applied an entry of its own term, and so everything
+    /// acknowledged in earlier terms.
     pub fn leads_with_all(&self) -> bool {
         self.is_leader() && self.applied_term.load(Ordering::Acquire) == self.term()
     }
 
-    /// Whether what has been applied here is all that was ever acknowledged, so that a read needs
-    /// to ask nobody: the only voter leads, and has applied an entry of its own term, hence all
-    /// before it. Every write acknowledged since was applied first.
+    /// Returns whether local reads are linearizable without ReadIndex: this member is the sole voter, leads, and has
+    /// applied an entry of its own term, hence all before it. Every write acknowledged since was applied first.
     pub fn reads_are_linearizable(&self) -> bool {
         self.is_sole_voter() && self.leads_with_all()
     }

@@ -52,7 +52,7 @@ impl EntrySource for wal::Reader {
 pub struct Boot {
     /// The newest term known.
     pub term: u64,
-    /// For whom this member voted in that term; 0 for nobody.
+    /// The member voted for in that term; 0 for none.
     pub vote: u64,
     /// The last index known to be committed.
     pub commit: u64,

@@ -14,7 +14,7 @@ pub trait Outbox: Send + Sync {
     fn send_snapshot(&self, to: u64, message: Bytes);
 }
 
-/// The way of a cluster of one: there is nobody to write to.
+/// The outbox of a single-member cluster, which has no peers to send to.
 #[derive(Debug)]
 pub struct Nowhere;
 

@@ -29,7 +29,7 @@ pub(super) struct InlineStream<T> {
     place: Arc<Mutex<Slot<T>>>,
 }
 
-/// Where a session puts its answers.
+/// The handle through which a session sends its responses.
 pub(super) struct Outbox<T>(Arc<Mutex<Slot<T>>>);
 
 impl<T: Send + 'static> InlineStream<T> {

@@ -29,7 +29,7 @@ use tower::Service;
 /// About so many bytes are encoded at once.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// The answer to a range, in an extension of the response.
+/// A large Range response, attached as an extension of the HTTP response.
 #[derive(Clone, Debug)]
 pub(super) struct Long {
     answer: RangeResponse,
@@ -91,7 +91,7 @@ impl Long {
     }
 }
 
-/// A service of tonic whose answers may be [`Long`].
+/// Wraps a tonic service whose responses may be [`Long`].
 #[derive(Clone, Debug)]
 pub(super) struct LongResponses<S>(pub(super) S);
 

@@ -101,7 +101,7 @@ impl Member {
         }
     }
 
-    /// A learner gets a vote, if this member leads: other members ask for it by this.
+    /// Promotes a learner, if this member is the leader. Followers forward promotions here.
     ///
     /// # Errors
     /// This member does not lead, or etcd would refuse it too.

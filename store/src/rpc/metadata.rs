@@ -8,7 +8,7 @@ use tonic::{Request, Status};
 
 use super::{Member, leaderless, status};
 
-/// What a service does for who asks a learner.
+/// How a service treats calls made to a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Learners {
     /// Learners reject every call of the service.
@@ -17,7 +17,7 @@ pub(super) enum Learners {
     Asked,
 }
 
-/// Looks at each call's metadata before the call itself.
+/// Interceptor that checks each call's metadata.
 #[derive(Clone)]
 pub(super) struct Check {
     member: Arc<Member>,

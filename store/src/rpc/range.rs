@@ -20,8 +20,8 @@ pub(super) struct Answer {
     pub(super) held: Option<MemoryPermit>,
 }
 
-/// Reads a range. Between the steps of a long one the lock is free, and the thread serves others; a compaction that goes
-/// beyond the revision meanwhile ends it as one that came too late, and so does a change of who may do what.
+/// Reads a range. Between the steps of a long read the lock is released and the thread serves other tasks. The read
+/// fails if meanwhile a compaction passes its revision or the auth revision changes.
 pub(super) async fn read(
     state: &Shared,
     caller: &Caller,

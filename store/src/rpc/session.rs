@@ -42,8 +42,8 @@ pub(super) fn key(prefix: &[u8], lease: i64) -> Bytes {
     [prefix, digits.as_bytes()].concat().into()
 }
 
-/// Takes back the key of a caller who goes away while waiting, or whose wait fails: it must not
-/// come to hold what it no longer asks for.
+/// Guard that deletes a waiter's key if the caller disconnects or the wait fails, so that it cannot acquire what it no
+/// longer wants.
 pub(super) struct Waiting {
     given_up: Option<(Arc<Member>, Credentials, pb::TxnRequest)>,
 }
@@ -113,7 +113,7 @@ pub(super) fn op(request: Request) -> pb::RequestOp {
     }
 }
 
-/// The pair in a transaction's n-th answer, if that is a range that found one.
+/// Returns the pair in a transaction's n-th response, if that is a range that found one.
 pub(super) fn found(response: &pb::TxnResponse, n: usize) -> Option<&KeyValue> {
     match response.responses.get(n)?.response.as_ref()? {
         pb::response_op::Response::ResponseRange(range) => range.kvs.first(),

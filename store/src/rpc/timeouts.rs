@@ -19,7 +19,7 @@ pub(super) enum Cause {
     Unknown,
 }
 
-/// The view of who wrote.
+/// The proposer's view of the leader and its connections.
 pub(super) struct View<'a> {
     pub(super) own: u64,
     pub(super) leader: u64,

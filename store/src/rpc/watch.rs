@@ -56,7 +56,7 @@ impl encoded::watch_server::Watch for Service {
     }
 }
 
-/// How a watch wants to be told.
+/// A watch's delivery options.
 #[derive(Clone, Copy)]
 struct Manner {
     fragment: bool,

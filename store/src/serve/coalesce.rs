@@ -50,11 +50,11 @@ pub(super) struct Coalesce<S> {
 /// What became of the flush of what is held.
 #[derive(Debug)]
 enum Flush {
-    /// None was asked for.
+    /// No flush is pending.
     None,
-    /// Others go first. If something is written before the flush goes on, that gathered it.
+    /// The flush has yielded to other tasks. Anything written before it resumes was coalesced.
     Yielded,
-    /// It goes on until everything is written.
+    /// The flush continues until everything is written.
     Begun,
 }
 

@@ -8,13 +8,13 @@ use std::io::Write as _;
 
 use http::{Request, Version};
 
-/// Whether that is asked for.
+/// Returns whether `GODEBUG` enables HTTP/2 debugging.
 pub(super) fn is_asked_for() -> bool {
     let asked = std::env::var("GODEBUG").unwrap_or_default();
     asked.split(',').any(|setting| setting == "http2debug=2")
 }
 
-/// Tells the header of a request.
+/// Prints a request's header fields.
 pub(super) fn log_headers<B>(request: &Request<B>) {
     if request.version() != Version::HTTP_2 {
         return;

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 
 use crate::threads::Threads;
 
-/// With more requests under way than these, there is a crowd.
+/// With more requests in flight than this, writing connections move to the writers' runtime.
 const BUSY_IN_FLIGHT: usize = 64;
 
 /// What becomes durable together for all who ask for it.

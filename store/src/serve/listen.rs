@@ -315,8 +315,7 @@ fn open_all(
     Ok(bound)
 }
 
-/// Opens a listener for clients at `host:port`, for whoever has no member's configuration: the proxy.
-/// Must run inside the runtime.
+/// Opens a client listener at `host:port` without a member's configuration, for the proxy. Must run inside the runtime.
 ///
 /// # Errors
 /// If the address is in use or not this machine's.

@@ -94,7 +94,7 @@ impl Drop for Meter {
     }
 }
 
-/// The body of any answer; only those of known gRPC methods are measured.
+/// A response body; only those of known gRPC methods are measured.
 pub(super) struct Measured {
     body: AxumBody,
     meter: Option<Meter>,

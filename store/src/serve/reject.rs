@@ -26,7 +26,7 @@ pub(super) fn looks_like_grpc<B>(request: &Request<B>) -> bool {
     request.version() == Version::HTTP_2 && service.is_some_and(Grpc::is_service)
 }
 
-/// The answer to something else than a call where only calls are served.
+/// Builds the response to a non-gRPC request on a gRPC-only listener.
 pub(super) fn no_grpc(headers: &HeaderMap) -> Response<Body> {
     let kind = kind(headers).unwrap_or_default();
     let text = format!("invalid gRPC request content-type {kind:?}");
@@ -37,7 +37,7 @@ pub(super) fn no_grpc(headers: &HeaderMap) -> Response<Body> {
     )
 }
 
-/// The answer to a call that cannot be carried out, if its headers show that already.
+/// Returns the error response for a call whose headers are invalid.
 pub(super) fn refused<B>(request: &Request<B>) -> Option<Response<Body>> {
     let timeout = request.headers().get(GRPC_TIMEOUT);
     let timeout = timeout.map(|value| duration(&String::from_utf8_lossy(value.as_bytes())));
@@ -62,7 +62,7 @@ pub(super) fn refused<B>(request: &Request<B>) -> Option<Response<Body>> {
     })
 }
 
-/// The content type of the answer, if it is not the plain one: a subtype comes back.
+/// Returns the response's content type if the request had a subtype, which is echoed.
 pub(super) fn echoed(headers: &HeaderMap) -> Option<HeaderValue> {
     let subtype = subtype(kind(headers)?)?;
     if subtype.is_empty() {

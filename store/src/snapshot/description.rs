@@ -20,29 +20,29 @@ pub struct Description {
     pub configuration: Option<ConfState>,
     /// The version of the storage schema, e.g. "3.7.0"; etcd has one since 3.6.
     pub storage_version: Option<String>,
-    /// The main revision that compaction was last asked for.
+    /// The main revision of the last requested compaction.
     pub scheduled_compaction: Option<i64>,
     /// The main revision that compaction last reached.
     pub finished_compaction: Option<i64>,
     /// The version all members agreed on, e.g. "3.7.0".
     pub cluster_version: Option<String>,
-    /// The downgrade under way or last cancelled.
+    /// The downgrade that is in progress or was last cancelled.
     pub downgrade: Option<Downgrade>,
     /// The members.
     pub members: Vec<Member>,
     /// The ids of members that were removed and may not return.
     pub removed_members: Vec<u64>,
-    /// The leases; which keys hang on them is told by the keys.
+    /// The leases; attachments are recorded in the keys.
     pub leases: Vec<Lease>,
     /// The alarms that are raised.
     pub alarms: Vec<AlarmMember>,
     /// Users, roles, and whether they count.
     pub auth: Auth,
-    /// The keys of API 2, if there ever were any.
+    /// The v2 keyspace, if it was ever written.
     pub v2: Option<Kept>,
 }
 
-/// Who takes part in raft. Its JSON is what etcd keeps under `confState`.
+/// The Raft configuration. Its JSON is what etcd stores under `confState`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ConfState {
@@ -68,7 +68,7 @@ pub struct Downgrade {
     /// The version to go down to, e.g. "3.6.0".
     #[serde(rename = "target-version")]
     pub target_version: String,
-    /// Whether it is under way.
+    /// Whether the downgrade is in progress.
     pub enabled: bool,
 }
 

@@ -18,12 +18,12 @@ pub const DIGEST_BYTES: usize = 32;
 const SECTOR_BYTES: u64 = 512;
 const READ_BYTES: usize = 256 << 10;
 
-/// Whether the checksum of a backup is asked for.
+/// Whether a backup's checksum is required.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Digest {
     /// It must be there and be right.
     Required,
-    /// It is not looked at, as for a file copied from a data directory.
+    /// It is not checked, as for a file copied from a data directory.
     Ignored,
 }
 

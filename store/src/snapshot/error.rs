@@ -34,7 +34,7 @@ pub enum Error {
         /// What is wrong with the key or its value.
         what: String,
     },
-    /// The file has no checksum though one was asked for.
+    /// The file has no checksum, but one is required.
     #[error("snapshot missing hash but --skip-hash-check=false")]
     NoDigest,
     /// The file does not have the checksum it claims.

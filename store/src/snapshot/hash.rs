@@ -5,8 +5,8 @@ use std::path::Path;
 use super::{Digest, Error, Import, load};
 use crate::mvcc::HashKv;
 
-/// The hash that a server restored from the backup would tell for `revision`; 0 for its last one. The
-/// file is only read, all of it into memory.
+/// Computes the hash that a server restored from the backup would return for `revision` (0 for the latest). The file is
+/// only read, entirely into memory.
 ///
 /// # Errors
 /// The file is damaged, or the revision is compacted or yet to come.

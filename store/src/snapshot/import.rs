@@ -19,8 +19,8 @@ pub struct Import {
 }
 
 impl Import {
-    /// Opens and checks the file: its checksum as `digest` asks, the structure of the database,
-    /// and everything but the records. The file is only read.
+    /// Opens and validates the file: its checksum according to `digest`, the database structure, and everything but the
+    /// records. The file is only read.
     ///
     /// A database of etcd 3.0 or later will do; what it lacks is left out of the description, and
     /// buckets and keys that etcd 3.7 does not know are passed over.

@@ -56,7 +56,7 @@ fn checked(file: &Path, record: &Record, last: Revision) -> Result<Option<KeyVal
     Ok(Some(pair))
 }
 
-/// The last compaction that a backup tells of.
+/// Returns the backup's compact revision.
 pub(super) fn compacted(description: &Description) -> Option<i64> {
     let compactions = [
         description.finished_compaction,
@@ -83,7 +83,7 @@ pub(super) fn store(import: &Import, file: &Path) -> Result<Store, Error> {
     Ok(Store::open(backend, options)?)
 }
 
-/// What a backup tells of leases, alarms, users and roles, and of API 2.
+/// Converts the backup's leases, alarms, users, roles and v2 keys to checkpoint metadata.
 pub(super) fn meta(description: &Description) -> Meta {
     // One that stands twice is one.
     let leases: BTreeMap<i64, _> = description.leases.iter().map(|l| (l.id, l)).collect();

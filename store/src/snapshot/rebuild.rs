@@ -42,7 +42,7 @@ pub enum Moment {
 pub struct Rebuilt {
     /// The revision of the store.
     pub revision: i64,
-    /// The last command that was carried out.
+    /// Index of the last replayed command.
     pub index: u64,
 }
 

@@ -62,7 +62,7 @@ pub struct Restored {
 }
 
 impl Restore<'_> {
-    /// Checks that the target is free; etcdutl does so before it looks at the backup.
+    /// Checks that the target is free, which etcdutl does before it reads the backup.
     pub fn check_target(&self) -> Result<(), Error> {
         Target::check(self.data_dir)
     }

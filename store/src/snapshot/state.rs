@@ -16,8 +16,8 @@ const WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// Writes a backup of the member's state as it is now into `directory`, to be sent from there.
 ///
-/// The state's lock is held for a moment only. While the backup is written no checkpoint can begin;
-/// one that is under way is waited for, so call this where blocking is fine.
+/// The state lock is held only briefly. No checkpoint can begin while the backup is written, and one in progress is
+/// waited for, so call this where blocking is allowed.
 pub fn take(state: &Shared, directory: &Path) -> Result<Spool, Error> {
     let (description, job) = begin(state)?;
     Spool::fill(directory, &description, |records| {

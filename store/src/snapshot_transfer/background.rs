@@ -10,8 +10,8 @@ use super::Error;
 /// How nice it is; processes of users go from 0 to 19.
 const NICENESS: i32 = 10;
 
-/// Runs `work` on a thread of its own, which ends when nobody waits for the outcome any more. There
-/// the work may block for as long as one step of it takes.
+/// Runs `work` on its own thread, which ends when the result is no longer awaited. The work may block there for the
+/// length of one step.
 pub(super) async fn run<T, F>(
     name: &str,
     work: impl FnOnce() -> F + Send + 'static,

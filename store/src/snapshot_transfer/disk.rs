@@ -104,9 +104,9 @@ fn candidates(member: &Path, mark: u64) -> Result<Vec<PathBuf>, Error> {
     Ok(found.into_iter().rev().map(|(_, path)| path).collect())
 }
 
-/// Where the checkpoint of a member lies whose log names `mark` as the last entry of a durable
-/// state (0 for none); it may not exist yet. `applied` reads the last entry of a checkpoint, if it
-/// can be read at all; it is asked only where there is a choice.
+/// Returns the path of the current checkpoint, given the WAL's snapshot mark `mark` (0 for none); it may not exist yet.
+/// `applied` reads a checkpoint's applied index, if it is readable, and is called only when there are several
+/// candidates.
 ///
 /// # Errors
 /// The directory cannot be read.
@@ -131,8 +131,8 @@ pub fn current(
     Ok(chosen.unwrap_or_else(|| member.join(FIRST)))
 }
 
-/// Removes everything in a member's directory that is, or was to become, another checkpoint than
-/// `current`. Nobody may be receiving one.
+/// Removes every complete or partial checkpoint other than `current` from a member's directory. No transfer may be in
+/// progress.
 ///
 /// # Errors
 /// Something cannot be removed.

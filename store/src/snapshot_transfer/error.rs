@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::{backend, mvcc};
 
-/// What can go wrong; after most of it another transfer goes on where this one stopped.
+/// Why a transfer failed. After most errors the next transfer resumes where this one stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The other end is gone.
@@ -23,7 +23,7 @@ pub enum Error {
         /// Description of the problem.
         what: String,
     },
-    /// The other end says why it does not go on.
+    /// The receiver rejected the transfer, with this reason.
     #[error("receiver rejected the snapshot: {0}")]
     Refused(String),
     /// The sender is of another cluster.

@@ -15,7 +15,7 @@ pub struct Inbox {
 }
 
 impl Inbox {
-    /// An empty one, for the member of this cluster whose site it is.
+    /// Creates an empty inbox for a member of this cluster, which stages snapshots in `site`.
     pub fn new(cluster_id: u64, site: Arc<dyn Staging>) -> Self {
         Self {
             incoming: Arc::new(Mutex::new(Incoming::new(cluster_id, site))),
@@ -23,8 +23,8 @@ impl Inbox {
         }
     }
 
-    /// Throws away what an interrupted transfer left, because the member has caught up without it.
-    /// One that is under way is not disturbed.
+    /// Discards the data of an interrupted transfer, because the member has caught up without it. A transfer in
+    /// progress is not affected.
     pub fn abandon(&self) {
         if let Ok(mut incoming) = self.incoming.try_lock() {
             incoming.abandon();

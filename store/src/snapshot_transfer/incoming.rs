@@ -35,7 +35,7 @@ pub enum Heard {
     Nothing,
     /// Send this frame in reply.
     Reply(Bytes),
-    /// All has been received; the sender is to be told so.
+    /// The transfer is complete; send this frame to confirm it.
     Received(Box<Received>, Bytes),
 }
 
@@ -120,7 +120,7 @@ impl Incoming {
         heard
     }
 
-    /// What to tell the sender after an error.
+    /// Returns the frame that reports an error to the sender.
     pub fn refusal(&mut self, error: &Error) -> Bytes {
         let error = error.to_string();
         self.frame(Frame::Verdict(Verdict { error }))

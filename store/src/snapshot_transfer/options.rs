@@ -17,10 +17,9 @@ pub struct Options {
     /// Bytes that may be written while a view keeps the state from being saved. As many again may
     /// have been written before; so the log grows to about twice what it is otherwise.
     pub view_bytes_max: u64,
-    /// How often a view is asked for in vain, because a checkpoint is due, before one is taken all
-    /// the same.
+    /// How many times a view is deferred for a due checkpoint before one is taken anyway.
     pub patience: u32,
-    /// How long to wait before a view is asked for again.
+    /// Delay before retrying to get a view.
     pub retry: Duration,
     /// Entries that the sender's log may be ahead of what was sent.
     pub lag_entries_max: u64,

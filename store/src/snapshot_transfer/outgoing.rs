@@ -41,7 +41,7 @@ pub enum Turn {
     Frame(Bytes),
     /// Nothing before the receiver has said something.
     Listen,
-    /// Nothing for now: there is no view to be had. Ask again a little later.
+    /// No view is available now; retry shortly.
     Busy,
     /// The transfer has arrived.
     Done(Sent),
@@ -57,7 +57,7 @@ struct Sending {
 enum Stage {
     Hello,
     Position,
-    /// A view is needed; asked for in vain so often.
+    /// A view is needed; holds the number of failed attempts.
     View(u32),
     Roll(Box<Sending>),
     Pieces(Box<Sending>),

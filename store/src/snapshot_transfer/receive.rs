@@ -14,8 +14,8 @@ const HAND_OVER: Duration = Duration::from_secs(30);
 /// How long nothing may come. A sender may wait for a checkpoint of its own.
 const STALL: Duration = Duration::from_secs(120);
 
-/// Receives a state into the inbox, and goes on where the last transfer stopped. Returns when all
-/// is durable; then raft has to be told, and to decide.
+/// Receives a snapshot into the inbox, resuming where the last transfer stopped. Returns when it is durable; the caller
+/// then offers it to Raft.
 ///
 /// # Errors
 /// The transfer has failed, or a newer one began.

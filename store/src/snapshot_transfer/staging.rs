@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Error;
 use crate::backend::Backend;
 
-/// A place for received state, of which one at a time may be under way.
+/// Storage for received snapshots, of which one at a time may be in progress.
 ///
 /// What was published lasts, but counts only once the log names its index: until then the old
 /// checkpoint is the one to start from.

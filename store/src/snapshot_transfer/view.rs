@@ -20,8 +20,8 @@ pub struct View {
 }
 
 impl View {
-    /// The state as it is now; nothing while a checkpoint is under way. To be called with the lock
-    /// of the state held, which it needs for a moment only.
+    /// Takes a view of the current state; returns `None` while a checkpoint is in progress. Call it with the state lock
+    /// held, which it needs only briefly.
     pub fn of(state: &mut State) -> Option<Self> {
         let records = state.store.begin_export()?;
         let (index, term) = state.applied;
@@ -34,7 +34,7 @@ impl View {
     }
 }
 
-/// Who has a state that changes.
+/// Provides views of a changing state.
 pub trait ViewSource: Send + Sync {
     /// A view of the state as it is now. Nothing while a checkpoint is under way, nor, unless
     /// `is_urgent`, when so much has been written since the last one began that the next is due.

@@ -37,7 +37,7 @@ pub enum Code {
     RefreshTtlRequired,
     /// The cluster did not carry it out.
     RaftInternal,
-    /// What is asked for happened too long ago.
+    /// The requested index is no longer in the event history.
     EventIndexCleared,
 }
 
@@ -69,7 +69,7 @@ impl Code {
         }
     }
 
-    /// The HTTP status of an answer with this code.
+    /// Returns the HTTP status for this code.
     #[must_use]
     pub const fn status(self) -> u16 {
         self.told().2
@@ -84,7 +84,7 @@ pub struct Error {
     pub code: Code,
     /// With what: a path, or what was compared.
     pub cause: String,
-    /// The store's index then; 0 where it was not asked.
+    /// The store's index at the time; 0 if the request did not reach the store.
     pub index: u64,
 }
 

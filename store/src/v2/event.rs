@@ -47,7 +47,7 @@ pub struct Shown {
     /// Its path in the tree.
     #[prost(string, tag = "1")]
     pub key: String,
-    /// The value of a file, where it is told.
+    /// The value of a file, if it is included.
     #[prost(string, optional, tag = "2")]
     pub value: Option<String>,
     /// It is a directory.
@@ -82,10 +82,10 @@ pub struct Event {
     /// As it was before.
     #[prost(message, optional, tag = "3")]
     pub previous: Option<Shown>,
-    /// The store's index when it was told.
+    /// The store's index when the event was returned.
     #[prost(uint64, tag = "4")]
     pub at: u64,
-    /// Only its time was set anew, of which no watcher is told.
+    /// Only the TTL was refreshed, which does not notify watchers.
     #[prost(bool, tag = "5")]
     pub is_refresh: bool,
 }

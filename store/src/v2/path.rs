@@ -45,8 +45,8 @@ pub(super) fn is_hidden(path: &str) -> bool {
     split(path).1.starts_with('_')
 }
 
-/// Whether somebody who watches `watched` is not to see a change of `changed` below it: a part on the
-/// way is hidden.
+/// Returns whether a watcher of `watched` must not see a change of `changed` below it, because a segment in between is
+/// hidden.
 pub(super) fn is_hidden_from(watched: &str, changed: &str) -> bool {
     // A directory that goes is told to those who watch what was in it.
     let Some(rest) = changed.get(watched.len()..) else {

@@ -107,7 +107,7 @@ impl Store {
         Ok(Watching::of_future(&self.watchers, spec, self.index))
     }
 
-    /// Carries out a request of the log. Only what runs out has no event of its own to answer with.
+    /// Applies a request from the log. Only expiry returns no event.
     ///
     /// # Errors
     /// It cannot be done; nothing was changed.

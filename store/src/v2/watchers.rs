@@ -56,12 +56,12 @@ pub(super) struct Watchers {
     ids: u64,
 }
 
-/// One who watches; it is forgotten when this is dropped.
+/// A registered watch, which is cancelled on drop.
 pub struct Watching {
     events: mpsc::Receiver<Arc<Event>>,
     /// The store's index when it began.
     pub began: u64,
-    /// Whether it is told again and again.
+    /// Whether the watch continues after its first event.
     pub is_stream: bool,
     seat: Seat,
 }

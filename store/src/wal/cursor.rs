@@ -92,8 +92,8 @@ impl Cursor {
         self.reader.read(position)
     }
 
-    /// The data of the entry at `position` if the page cache has it. Otherwise nothing, and the disk is asked for it.
-    /// The same call of the system brings all up to the entry at `last`, in the same segment.
+    /// Returns the data of the entry at `position` if it is in the page cache; otherwise returns `None` and starts a
+    /// prefetch. The same system call reads up to the entry at `last`, in the same segment.
     ///
     /// # Errors
     /// As those of [`Reader::read`].

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why the log could not do what it was asked.
+/// Why a WAL operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// What is on disk is not what was written. The member must not start: it may have promised

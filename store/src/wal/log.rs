@@ -122,8 +122,8 @@ impl Wal {
 
     /// Opens the log in `dir`, and shows each entry to `visit` without keeping it.
     ///
-    /// Entries come in the order they were written; when some are replaced, `visit` is told to
-    /// drop them first. What an error leaves half visited is to be thrown away.
+    /// Entries are visited in write order; before replacements, `visit` is instructed to drop the old ones. After an
+    /// error, discard what was visited.
     pub fn open_with(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -190,9 +190,8 @@ impl Wal {
 
     /// Makes `batch` durable and returns where the data of its entries lies.
     ///
-    /// After [`Error::NoSpace`] and [`Error::Order`] the log is as before and can be used on;
-    /// after any other error it is stopped, and every further append fails with
-    /// [`Error::Stopped`]: once a sync failed, nobody knows what the disk holds.
+    /// After [`Error::NoSpace`] and [`Error::Order`] the log is unchanged and usable. Any other error stops it, and
+    /// every further append fails with [`Error::Stopped`]: after a failed fsync the disk's contents are unknown.
     pub fn append(&mut self, batch: &Batch) -> Result<Vec<Position>, Error> {
         if let Some(cause) = &self.stopped {
             return Err(Error::Stopped {
@@ -256,14 +255,13 @@ impl Wal {
         }
     }
 
-    /// Whether the disk had no room to reserve the next segment. Appends still succeed while the
-    /// current one has room; each of them tries again once space is free.
+    /// Returns whether preallocating the next segment failed for lack of space. Appends still succeed while the current
+    /// segment has space, and each retries the preallocation once space is free.
     pub fn space_is_low(&self) -> bool {
         self.spare.is_none()
     }
 
-    /// Tries again to reserve the next segment, if there is none; for when nothing is appended
-    /// because there was no room.
+    /// Retries preallocating the next segment, for when appends have stopped for lack of space.
     pub fn look_for_space(&mut self) {
         if self.stopped.is_none() {
             self.reserve_spare();

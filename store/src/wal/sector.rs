@@ -42,7 +42,7 @@ pub(super) fn seal(sector: &mut [u8], kind: Kind, segment: u64, number: u64) {
     sector[..4].copy_from_slice(&crc.to_le_bytes());
 }
 
-/// Tells what the sector at this place is.
+/// Classifies the sector at this position as blank, valid or damaged.
 pub(super) fn inspect(sector: &[u8], segment: u64, number: u64) -> Sector<'_> {
     let kind = match sector[4] {
         kind if kind == Kind::First as u8 => Kind::First,

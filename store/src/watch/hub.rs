@@ -95,8 +95,8 @@ impl Hub {
         }
     }
 
-    /// The state leapt ahead without telling its events one by one, since it was replaced by a
-    /// received snapshot: all watchers have to read in the history what they missed.
+    /// Notes that a received snapshot replaced the state without publishing its events, so all watchers must catch up
+    /// from history.
     pub fn jumped(&self) {
         let revision = self.state.read().store.revision();
         let mut inner = self.inner.lock();

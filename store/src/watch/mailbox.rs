@@ -15,7 +15,7 @@ pub(super) const DELIVERIES_MAX: usize = 1_024;
 /// Bytes of events that wait for a stream at most, unless a single delivery is larger.
 pub(super) const BYTES_MAX: usize = 1024 * 1024;
 
-/// Events in their order; those who get the same ones share the list, too.
+/// Events in order. Watchers that get the same events share the list.
 pub(super) type Changes = Arc<[Arc<Change>]>;
 
 /// All events of one revision for one watch.

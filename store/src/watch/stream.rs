@@ -16,7 +16,7 @@ const HISTORY_BYTES: usize = 512 * 1024;
 /// Bytes up to which deliveries to the same watch are put together.
 const JOINED_BYTES: usize = 256 * 1024;
 
-/// What a watch asks for.
+/// The parameters of a watch.
 #[derive(Clone, Debug, Default)]
 pub struct Spec {
     /// First key.
@@ -44,7 +44,7 @@ pub enum CreateError {
     EmptyRange,
 }
 
-/// Something to tell the client.
+/// An update to send to the client.
 #[derive(Debug)]
 pub enum Update {
     /// Events of one or more whole revisions.
@@ -56,7 +56,7 @@ pub enum Update {
         /// The events, in revision order.
         events: Vec<Event>,
     },
-    /// The watch has ended: what it would have to tell next is compacted. It keeps its id.
+    /// The watch has ended because its next events are compacted. It keeps its ID.
     Compacted {
         /// ID of the watch.
         watch_id: i64,
@@ -93,7 +93,7 @@ pub struct Stream {
 
 enum Step {
     Update(Update),
-    /// Something was done, but there is nothing to tell yet.
+    /// Progress was made, but there is no update yet.
     Again,
     Idle,
 }
@@ -157,9 +157,8 @@ impl Stream {
         true
     }
 
-    /// The revision up to which every watch of the stream has been told everything, if they all
-    /// have reached one they have in common and where they were to begin. A stream without
-    /// watches has nothing to report.
+    /// Returns the revision up to which all watches of the stream have received every event, if they have all reached a
+    /// common one and their start revisions. Returns `None` for a stream without watches.
     pub fn progress(&self) -> Option<i64> {
         if self.watches.is_empty() {
             return None;
@@ -186,7 +185,7 @@ impl Stream {
             .then_some(published)
     }
 
-    /// The next thing to tell. Dropping the future loses nothing.
+    /// Waits for the next update. Cancel safe.
     ///
     /// # Errors
     /// History could not be read.
@@ -201,7 +200,7 @@ impl Stream {
         }
     }
 
-    /// The next thing to tell, if there is one now.
+    /// Returns the next update if one is ready.
     ///
     /// # Errors
     /// History could not be read.

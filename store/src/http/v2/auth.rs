@@ -29,7 +29,7 @@ struct AuthRequest<'a> {
     body: Vec<u8>,
 }
 
-/// Answers what is asked of a path below `/v2/auth/`.
+/// Handles a request under `/v2/auth/`.
 pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Response {
     let subpath = path::clean(rest);
     let mut pieces = subpath.split('/').skip(1);

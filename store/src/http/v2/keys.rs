@@ -39,7 +39,7 @@ pub(super) fn outside(path: &str) -> &str {
     path.strip_prefix(KEYS).unwrap_or(path)
 }
 
-/// Answers a request for a key, which is what follows `/v2/keys` in the path.
+/// Handles a request for a key, which is the path after `/v2/keys`.
 pub(super) async fn answer(api: &V2Api, key: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "HEAD,GET,PUT,POST,DELETE") {
         return *response;
@@ -119,7 +119,7 @@ fn refused(failure: Failure) -> Response {
     response
 }
 
-/// Reads what is asked for.
+/// Parses the request's parameters.
 pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest, Error> {
     let path = path::clean(&format!("{KEYS}{key}"));
     if path.matches('/').count() > PARTS_MAX {

@@ -14,7 +14,7 @@ use crate::cluster::Member;
 use crate::config::Url;
 use crate::http::response::plain;
 
-/// A member as this API tells of it.
+/// A member in the v2 API's JSON format.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct MemberJson {
@@ -65,7 +65,7 @@ pub(super) fn machines(api: &V2Api, request: &Request) -> Response {
     super::typed(StatusCode::OK, "text/plain; charset=utf-8", text)
 }
 
-/// Answers about all members, or about the one that the rest of the path names.
+/// Handles a request for all members, or for the one that the rest of the path names.
 pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "GET,POST,DELETE,PUT") {
         return *response;

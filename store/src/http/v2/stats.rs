@@ -94,7 +94,7 @@ struct Counts {
     success: u64,
 }
 
-/// How the members answer this one, if it leads.
+/// Serves `/v2/stats/leader`: follower latencies, if this member is the leader.
 pub(super) fn of_leader(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;

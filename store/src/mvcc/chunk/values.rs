@@ -15,7 +15,7 @@ use crate::mvcc::varint::{Cursor, put, put_signed};
 
 /// Marks the count of an entry that has a table of its blocks.
 const TABLE: u64 = 1 << 34;
-/// The bits of a count that tell the format.
+/// The bits of the count that select the format.
 pub(super) const MARKS: u64 = 7 << 32;
 /// A block that is half full takes no record that would bring it beyond so many bytes, or records.
 const BLOCK_BYTES: usize = if cfg!(test) { 200 } else { 2 << 10 };
@@ -145,8 +145,8 @@ fn read_table(beginning: &[u8], mut visit: impl FnMut(Row)) -> Option<()> {
     Some(())
 }
 
-/// The beginning of an entry: its table at least, and its dictionary where blocks need it. Who keeps it finds any value
-/// with one read.
+/// The start of a values entry: its block table, and the dictionary if blocks need it. With it cached, any value takes
+/// one read.
 #[derive(Debug, Clone)]
 pub(in crate::mvcc) struct Head(Bytes);
 

@@ -37,7 +37,7 @@ pub(super) struct Rule {
     pub(super) deletions: Deletions,
 }
 
-/// What counts, as far as the index was looked at.
+/// The records selected by the index scan so far.
 pub(super) struct Counted<T> {
     chosen: Vec<T>,
     /// What counts only if nothing is kept.
@@ -106,7 +106,7 @@ pub struct HashPlan {
 pub enum Begun {
     /// The hash is to be computed by this.
     Job(HashJob),
-    /// A checkpoint is under way; to be tried again.
+    /// A checkpoint is in progress; retry later.
     Busy(HashPlan),
     /// The store has let go of versions since the plan was made: another one is needed.
     Stale,
@@ -123,7 +123,7 @@ impl HashPlan {
         }
     }
 
-    /// Looks at some keys more. True when none is left.
+    /// Scans the next batch of keys. Returns true when none is left.
     pub fn step(&mut self, store: &Store) -> bool {
         let Some(from) = self.next.take() else {
             return true;
@@ -141,7 +141,7 @@ impl HashPlan {
         self.next.is_none()
     }
 
-    /// Turns a plan into a job once [`HashPlan::step`] has nothing left to look at.
+    /// Turns the plan into a job once [`HashPlan::step`] has finished.
     ///
     /// # Panics
     /// When something is left.

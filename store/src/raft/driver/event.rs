@@ -17,9 +17,9 @@ pub struct Settings {
     pub id: u64,
     /// Ticks without a leader after which a follower stands for election.
     pub election_ticks: usize,
-    /// Whether a candidate first asks if it could win.
+    /// Whether Raft's pre-vote phase is enabled.
     pub pre_vote: bool,
-    /// Ticks after which a read that got no answer is asked for again.
+    /// Ticks after which an unconfirmed ReadIndex request is retried.
     pub read_retry_ticks: usize,
     /// Entries kept behind the applied ones for members that lag (`--snapshot-catchup-entries`).
     pub catchup_entries: usize,
@@ -27,15 +27,15 @@ pub struct Settings {
     pub nonce: u64,
 }
 
-/// What the driver is told.
+/// An input to the driver.
 pub enum Event {
     /// One tick of the clock passed (`--heartbeat-interval`).
     Tick,
-    /// Nothing has happened for a moment, after [`Actions::is_commit_untold`] asked for this.
+    /// The idle delay requested by [`Actions::is_commit_untold`] has passed.
     Quiet,
-    /// Enough reads have gathered, after [`Actions::is_gathering_reads`] asked for a moment.
+    /// The batching delay requested by [`Actions::is_gathering_reads`] is over.
     Gathered,
-    /// Stand for election now, without waiting for the time-out.
+    /// Start an election now, without waiting for the timeout.
     Campaign,
     /// Propose this command.
     Propose {
@@ -53,7 +53,7 @@ pub enum Event {
         /// Who waits for the outcome.
         waiter: propose::Waiter,
     },
-    /// Tell when everything committed by now is applied.
+    /// Notify the waiter when everything committed by now is applied.
     Read(read::Waiter),
     /// Another member's message.
     Message(Bytes),
@@ -79,8 +79,8 @@ pub enum Event {
         /// Where it keeps the entries.
         positions: Vec<(u64, Position)>,
     },
-    /// The state machine carried out, or refused, the change of the configuration at `index`; told
-    /// before [`Event::Applied`] of that index.
+    /// The state machine applied or rejected the configuration change at `index`. Sent before the [`Event::Applied`] of
+    /// that index.
     Changed {
         /// Index of the entry.
         index: u64,
@@ -91,7 +91,7 @@ pub enum Event {
     Applied(u64),
     /// A checkpoint is durable: what lies before it is not needed any more.
     Checkpointed(SnapshotMark),
-    /// Tell how far the members are.
+    /// Report the members' replication progress.
     Progress(oneshot::Sender<BTreeMap<u64, Progress>>),
 }
 
@@ -119,7 +119,7 @@ pub struct Progress {
     pub next: u64,
     /// It has no vote.
     pub is_learner: bool,
-    /// It was heard of during the last election time-out.
+    /// Whether the member responded within the last election timeout.
     pub is_active: bool,
 }
 
@@ -128,10 +128,9 @@ pub struct Progress {
 pub enum Kind {
     /// An encoded command, or nothing: a new leader begins with an empty entry.
     Command,
-    /// An encoded command that changes the configuration; its outcome is told by
-    /// [`Event::Changed`].
+    /// An encoded command that changes the configuration; its result is reported with [`Event::Changed`].
     Change,
-    /// The joint configuration is left; to be told by [`Event::Changed`] as well.
+    /// Leaves the joint configuration; also reported with [`Event::Changed`].
     Leave,
 }
 
@@ -147,7 +146,7 @@ pub struct Committed {
     pub data: Bytes,
     /// Where the WAL keeps it, where known.
     pub position: Option<Position>,
-    /// Who proposed it here and waits.
+    /// The local proposer that waits for the result, if any.
     pub waiter: Option<propose::Waiter>,
 }
 
@@ -187,14 +186,14 @@ pub struct Actions {
     pub install: Option<Received>,
     /// Received states that came too late.
     pub refused: Vec<Received>,
-    /// To be carried out.
+    /// Committed entries to apply.
     pub apply: Vec<Committed>,
     /// Reads whose index has been confirmed.
     pub reads: Vec<ReadReady>,
-    /// The followers do not know yet what is committed: if nothing follows within a moment they are
-    /// to be told by [`Event::Quiet`]. Regular heartbeats tell them in any case.
+    /// The followers do not know the commit index yet. If no entries follow shortly, [`Event::Quiet`] must trigger a
+    /// broadcast. Regular heartbeats carry it in any case.
     pub is_commit_untold: bool,
-    /// Reads wait for more of them, to be asked for together by [`Event::Gathered`] after a moment.
+    /// Reads are being batched; [`Event::Gathered`] must follow after a short delay.
     pub is_gathering_reads: bool,
     /// Set when this member's view of the leader changed.
     pub standing: Option<LeaderStatus>,

@@ -10,12 +10,12 @@ use super::store::Store;
 use super::tables::{GUEST, ROOT, User};
 use crate::rpc::CommonName;
 
-/// What is asked for.
+/// The access that a request needs.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::http::v2) enum Wanted<'a> {
     /// What only root may do.
     Root,
-    /// What anybody may read, and only root change.
+    /// Readable by all, writable only by root.
     RootToWrite,
     /// A key, or all below it.
     Key {

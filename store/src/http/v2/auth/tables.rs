@@ -10,7 +10,7 @@ use super::refused;
 
 /// The role that may do everything, and the user that always has it.
 pub(super) const ROOT: &str = "root";
-/// The role of who does not say who it is.
+/// The role of unauthenticated requests.
 pub(super) const GUEST: &str = "guest";
 
 /// A user, or what is to become of one.
