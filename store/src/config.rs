@@ -82,16 +82,16 @@ impl Error {
 /// How loud a [`Notice`] is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loudness {
-    /// Worth knowing.
+    /// Log at info level.
     Info,
-    /// Worth a look.
+    /// Log at warning level.
     Warn,
 }
 
 /// Something to log once the log exists.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
-    /// How loud.
+    /// The log level.
     pub loudness: Loudness,
     /// The message.
     pub message: String,

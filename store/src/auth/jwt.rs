@@ -25,7 +25,7 @@ use crate::clock;
 /// How long a token lives where that is not said.
 const TTL_DEFAULT: Duration = Duration::from_secs(300);
 
-/// See the module.
+/// Signs and verifies JWT auth tokens.
 pub struct Jwt {
     algorithm: Algorithm,
     /// Nothing where tokens are signed elsewhere.

@@ -1,4 +1,4 @@
-//! raft's own types, and ours.
+//! Conversions between raft-rs types and the store's own: entries, configurations and messages.
 
 #[cfg(test)]
 mod tests;
