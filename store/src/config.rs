@@ -60,10 +60,10 @@ pub enum Error {
     #[error("{0}")]
     Start(String),
     /// `--help`: exit code 0.
-    #[error("help was asked for")]
+    #[error("help requested")]
     Help,
     /// `--version`: exit code 0.
-    #[error("the version was asked for")]
+    #[error("version requested")]
     Version,
 }
 

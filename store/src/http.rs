@@ -8,6 +8,7 @@
 //! | `/metrics` | Prometheus' text |
 //! | `/debug/vars` | a little about the process as JSON |
 //! | `/v3/…` | see [`crate::gateway`] |
+//! | `/v2/…` | see [`v2`] |
 //!
 //! Every other path returns `404 page not found`. Bodies, status codes and headers are those of etcd 3.7. The version
 //! and health handlers access the member only through [`Probe`].

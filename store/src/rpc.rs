@@ -150,8 +150,8 @@ impl Member {
             }};
         }
         // A learner answers little; these two services look at each call themselves.
-        let (refused, asked) = (Learners::Refused, Learners::Asked);
-        add!(pb::kv_server::KvServer, kv::Service(self.clone()), asked);
+        let (refused, per_call) = (Learners::Refused, Learners::PerCall);
+        add!(pb::kv_server::KvServer, kv::Service(self.clone()), per_call);
         add!(
             proto::encoded::watch_server::WatchServer,
             watch::Service(self.clone()),
@@ -170,7 +170,7 @@ impl Member {
         add!(
             pb::maintenance_server::MaintenanceServer,
             maintenance::Service(self.clone()),
-            asked
+            per_call
         );
         add!(
             pb::auth_server::AuthServer,

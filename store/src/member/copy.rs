@@ -37,7 +37,7 @@ pub struct Copy<'a> {
     pub backup_dir: &'a Path,
     /// Where the log of the copy is to lie, if apart.
     pub backup_wal_dir: Option<&'a Path>,
-    /// Whether the keys, leases and users of API 3 are copied, too.
+    /// Whether the keys, leases and users of the v3 API are copied, too.
     pub with_v3: bool,
 }
 

@@ -39,7 +39,7 @@ const REMOVED_LINGERS: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
     /// A shutdown was requested.
-    Asked,
+    Requested,
     /// Its log cannot be written any more.
     LogBroken,
     /// It belongs to the cluster no more.
@@ -140,7 +140,7 @@ pub async fn serve(given: Start) -> Result<(), Failure> {
     stopped?;
     match end {
         End::LogBroken => Err("WAL is no longer writable".into()),
-        End::Asked | End::Removed => Ok(()),
+        End::Requested | End::Removed => Ok(()),
     }
 }
 
@@ -264,7 +264,7 @@ async fn serve_clients(
     let end = async {
         let reason = end.await;
         // While clients are still served: they need not notice that another member leads.
-        if reason == End::Asked {
+        if reason == End::Requested {
             running.hand_over(config.election_timeout).await;
         }
         reason
@@ -302,7 +302,7 @@ async fn end(
     };
     tokio::select! {
         // Who could ask for it being gone is a stop too.
-        _ = stop.wait_for(|stop| *stop) => End::Asked,
+        _ = stop.wait_for(|stop| *stop) => End::Requested,
         Ok(()) = failed => End::LogBroken,
         () = is_removed => {
             tracing::warn!(

@@ -1,4 +1,4 @@
-//! The process itself: memory, processor time, open files. Read from `/proc` when asked for.
+//! Process metrics (`process_*`): memory, CPU time and file descriptors, read from `/proc` at each scrape.
 
 use super::Error;
 use super::register::Register;
@@ -24,7 +24,7 @@ impl Process {
         let start = "process_start_time_seconds";
         let start = r.add(Gauge::new(
             start,
-            "The Unix time at which the process started.",
+            "Start time of the process, in seconds since the Unix epoch.",
         ))?;
         start.set(process::start_time().unwrap_or_default().as_secs_f64());
         let max = "process_virtual_memory_max_bytes";
@@ -33,18 +33,24 @@ impl Process {
         Ok(Self {
             cpu_seconds: r.add(Counter::new(
                 "process_cpu_seconds_total",
-                "Processor time used.",
+                "User and system CPU time used, in seconds.",
             ))?,
-            resident_bytes: r.gauge("process_resident_memory_bytes", "Memory in RAM.")?,
-            virtual_bytes: r.gauge("process_virtual_memory_bytes", "Memory mapped.")?,
-            virtual_bytes_max: r.add(Gauge::new(max, "Memory that may be mapped."))?,
-            open_files: r.gauge("process_open_fds", "Open files.")?,
-            files_max: r.gauge("process_max_fds", "Files that may be open.")?,
-            fd_used: r.gauge("os_fd_used", "Open files.")?,
-            fd_limit: r.gauge("os_fd_limit", "Files that may be open.")?,
+            resident_bytes: r.gauge(
+                "process_resident_memory_bytes",
+                "Resident memory, in bytes.",
+            )?,
+            virtual_bytes: r.gauge("process_virtual_memory_bytes", "Virtual memory, in bytes.")?,
+            virtual_bytes_max: r.add(Gauge::new(max, "Limit on virtual memory, in bytes."))?,
+            open_files: r.gauge("process_open_fds", "Open file descriptors.")?,
+            files_max: r.gauge("process_max_fds", "Limit on open file descriptors.")?,
+            fd_used: r.gauge("os_fd_used", "Open file descriptors.")?,
+            fd_limit: r.gauge("os_fd_limit", "Limit on open file descriptors.")?,
             threads: r.gauge("go_threads", "Threads of the process.")?,
-            network_received: r.add(Counter::new(received, "Bytes received by the machine."))?,
-            network_sent: r.add(Counter::new(sent, "Bytes sent by the machine."))?,
+            network_received: r.add(Counter::new(
+                received,
+                "Network bytes received by the host.",
+            ))?,
+            network_sent: r.add(Counter::new(sent, "Network bytes sent by the host."))?,
         })
     }
 

@@ -13,8 +13,8 @@ use super::{Member, leaderless, status};
 pub(super) enum Learners {
     /// Learners reject every call of the service.
     Refused,
-    /// It depends on the call, which looks itself.
-    Asked,
+    /// Each handler decides for itself.
+    PerCall,
 }
 
 /// Interceptor that checks each call's metadata.

@@ -146,7 +146,7 @@ fn done() -> Response {
     response
 }
 
-/// What a call of API 3 says, in the words of this one.
+/// What a call of the v3 API says, in the words of this one.
 fn refused(status: &Status, id: &str) -> Refusal {
     match status.code() {
         Code::NotFound => Refusal::new(StatusCode::NOT_FOUND, format!("No such member: {id}")),

@@ -1,4 +1,4 @@
-//! What the leader does for leases: the same as `store::lease::Keeper`, on the run's clock.
+//! What the leader does for leases: the same as `store::lease::Lessor`, on the run's clock.
 
 use std::collections::BTreeMap;
 
