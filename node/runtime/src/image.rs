@@ -131,7 +131,7 @@ impl Images {
             inner: Arc::new(Inner {
                 store,
                 settings,
-                machine: Platform::here(),
+                machine: manifest::host_platform(),
                 arriving: Mutex::default(),
             }),
         })

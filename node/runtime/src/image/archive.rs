@@ -7,6 +7,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use oci_spec::image::ANNOTATION_REF_NAME;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -27,8 +28,6 @@ const WHOLE: &str = "";
 const DOCUMENT: u64 = 8 << 20;
 /// Complete names stand here, where builders write them.
 const IMAGE_NAME: &str = "io.containerd.image.name";
-/// A complete name, or a tag alone.
-const REFERENCE_NAME: &str = "org.opencontainers.image.ref.name";
 /// Docker writes a duplicate layer as a link, and a link to a link is none.
 const LINKS: usize = 8;
 
@@ -160,8 +159,8 @@ impl Archive {
         let failed = |error: io::Error| self.wrong(error.to_string());
         let (digest, size, _) = Hashing::new(self.read(WHOLE)?).finish().map_err(failed)?;
         let config = json!({
-            "architecture": machine.architecture,
-            "os": machine.os,
+            "architecture": machine.architecture(),
+            "os": machine.os(),
             "config": {},
             "rootfs": {"type": "layers", "diff_ids": [digest]},
         });
@@ -355,7 +354,7 @@ fn name(entry: &Descriptor) -> Option<Reference> {
     let annotations = entry.annotations.as_ref()?;
     let name = annotations.get(IMAGE_NAME).or_else(|| {
         annotations
-            .get(REFERENCE_NAME)
+            .get(ANNOTATION_REF_NAME)
             .filter(|name| name.contains([':', '/']))
     })?;
     Reference::parse(name).ok()

@@ -1,4 +1,7 @@
-//! Image references, parsed and normalized as by containerd and Docker: `busybox` is `docker.io/library/busybox:latest`.
+//! Image references, normalized as containerd and Docker do: `busybox` is `docker.io/library/busybox:latest`.
+//!
+//! `oci_spec::distribution::Reference` is not used: it rejects IPv6 registries (`[::1]:5000/a`), reads `Registry/a` as a
+//! Docker Hub repository, and does not have containerd's error messages, which appear in pod events.
 
 #[cfg(test)]
 mod tests;

@@ -4,11 +4,8 @@ use super::{Described, ImageConfig, Platform, suitable};
 use crate::image::digest::Digest;
 
 fn platform(architecture: &str, variant: &str) -> Platform {
-    Platform {
-        architecture: architecture.to_owned(),
-        os: "linux".to_owned(),
-        variant: variant.to_owned(),
-    }
+    serde_json::from_value(json!({"os": "linux", "architecture": architecture, "variant": variant}))
+        .unwrap()
 }
 
 /// The variants of the manifests that are chosen, best first.
@@ -30,7 +27,7 @@ fn chosen(offered: &[(&str, &str)], machine: &Platform) -> Vec<String> {
         .into_iter()
         .map(|manifest| {
             let platform = manifest.platform.clone().unwrap();
-            platform.architecture + &platform.variant
+            platform.architecture().to_string() + platform.variant().as_deref().unwrap()
         })
         .collect()
 }
@@ -73,4 +70,63 @@ fn what_is_left_out_or_null_is_empty() {
 fn old_manifests_are_told_apart() {
     let error = Described::parse(br#"{"schemaVersion": 1, "fsLayers": []}"#).unwrap_err();
     assert!(error.to_string().contains("no longer supported"), "{error}");
+}
+
+#[test]
+fn a_config_may_break_the_specification_where_it_is_not_used() {
+    let layer = Digest::of(b"layer");
+    let config = json!({
+        "created": 0,
+        "history": [null],
+        "config": {"Cmd": ["sh"], "ExposedPorts": [], "Volumes": {"/c": null, "/a": {}, "/b": true}, "Labels": {"k": "v"}},
+        "rootfs": {"diff_ids": [layer]},
+    });
+    let config = ImageConfig::parse(config.to_string().as_bytes()).unwrap();
+    assert_eq!(config.layers(1).unwrap(), [layer]);
+    let config = config.into_config();
+    assert_eq!(config.cmd, ["sh"]);
+    assert_eq!(config.volumes, ["/a", "/b", "/c"]);
+    assert_eq!(config.labels["k"], "v");
+}
+
+#[test]
+fn docker_manifests_are_read() {
+    let manifest = json!({
+        "mediaType": "application/vnd.docker.distribution.manifest.v2+json",
+        "config": {"mediaType": "application/vnd.docker.container.image.v1+json", "digest": Digest::of(b"config"), "size": 6},
+        "layers": [{"digest": Digest::of(b"layer"), "urls": null}],
+    });
+    let Described::Manifest(manifest) = Described::parse(manifest.to_string().as_bytes()).unwrap()
+    else {
+        panic!("expected a manifest");
+    };
+    assert_eq!((manifest.config.size, manifest.layers[0].size), (6, 0));
+    assert_eq!(manifest.layers[0].digest, Digest::of(b"layer"));
+}
+
+#[test]
+fn malformed_documents_are_rejected() {
+    for manifest in [
+        json!([]),
+        json!({"manifests": 1}),
+        json!({"manifests": [1]}),
+        json!({"manifests": [{}]}),
+        json!({"config": "x"}),
+        json!({"config": {"digest": "md5:00"}}),
+    ] {
+        assert!(
+            Described::parse(manifest.to_string().as_bytes()).is_err(),
+            "{manifest}"
+        );
+    }
+    for config in [
+        json!(1),
+        json!({"config": 1}),
+        json!({"rootfs": {"diff_ids": ["../a"]}}),
+    ] {
+        assert!(
+            ImageConfig::parse(config.to_string().as_bytes()).is_err(),
+            "{config}"
+        );
+    }
 }

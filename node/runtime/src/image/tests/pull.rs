@@ -156,7 +156,9 @@ async fn the_platform_of_the_machine_is_chosen() {
     let ours = Built::new("ours", &[(layer(&[("a", "ours")]), Pack::Gzip)]);
     let theirs = Built::new("theirs", &[(layer(&[("a", "theirs")]), Pack::Gzip)]);
     registry.push("ours", &ours);
-    let here = crate::image::manifest::Platform::here().architecture;
+    let here = crate::image::manifest::host_platform()
+        .architecture()
+        .to_string();
     let index = |entries: &[(&Built, &str)]| {
         let manifests: Vec<_> = entries
             .iter()
