@@ -1,11 +1,12 @@
 //! OpenAPI string formats in CRD schemas (`format: uuid`, `date-time` and others), accepting what Kubernetes accepts.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
+use gocompat::net::{parse_cidr_sloppy, parse_ip_sloppy};
 use regex::Regex;
 
 /// Go's standard encoding is forgiving about the bits that no byte takes.
@@ -81,7 +82,7 @@ pub(super) fn holds(format: &str, value: &str) -> bool {
         "ipv4" => {
             // One that is written within an IPv6 address is one, too.
             let within = value.contains('.') && value.parse::<Ipv6Addr>().is_ok();
-            within || ipv4(value).is_some()
+            within || parse_ip_sloppy(value).is_some_and(|ip| ip.is_ipv4())
         }
         "ipv6" => value.parse::<Ipv6Addr>().is_ok(),
         "isbn" => isbn10(value) || isbn13(value),
@@ -113,32 +114,8 @@ fn hex(value: &str, lengths: &[usize]) -> bool {
     lengths.contains(&value.len()) && value.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Leading zeros are allowed, and decimal.
-fn ipv4(value: &str) -> Option<Ipv4Addr> {
-    let mut bytes = [0; 4];
-    let mut parts = value.split('.');
-    for byte in &mut bytes {
-        let part = parts.next()?;
-        if part.is_empty() || !part.bytes().all(|it| it.is_ascii_digit()) {
-            return None;
-        }
-        *byte = part.parse().ok()?;
-    }
-    parts.next().is_none().then(|| bytes.into())
-}
-
 fn cidr(value: &str) -> bool {
-    let Some((address, bits)) = value.split_once('/') else {
-        return false;
-    };
-    let most = if ipv4(address).is_some() {
-        32
-    } else if address.parse::<Ipv6Addr>().is_ok() {
-        128
-    } else {
-        return false;
-    };
-    bits.bytes().all(|it| it.is_ascii_digit()) && bits.parse::<u8>().is_ok_and(|it| it <= most)
+    parse_cidr_sloppy(value).is_some()
 }
 
 fn mac(value: &str) -> bool {
