@@ -95,5 +95,5 @@ pub fn add_finalizer(object: &mut Value, finalizer: &str) {
 /// Truth as Go's `strconv.ParseBool` reads it; what is none is false.
 #[must_use]
 pub fn parse_bool(text: &str) -> bool {
-    matches!(text, "1" | "t" | "T" | "TRUE" | "true" | "True")
+    gocompat::strconv::parse_bool(text.as_bytes()).unwrap_or(false)
 }
