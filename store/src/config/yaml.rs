@@ -3,6 +3,8 @@
 //! Only the first document counts, the last of two equal keys wins, and `<<` merges mappings. The parser
 //! resolves scalars by YAML 1.2, so what only 1.1 reads as a boolean or number arrives as a string; [`boolean`]
 //! and [`integer`] read those where a setting needs one. They also accept such a word in quotes, which etcd rejects.
+//!
+//! This uses serde_norway rather than `api::wire::yaml` because the store must not depend on the Kubernetes API crate.
 
 use std::fmt;
 

@@ -2,6 +2,10 @@
 //!
 //! evanphx/json-patch 4 is laxer than the RFC, and clients may rely on it: `replace` creates a missing field, indexes
 //! may be negative, a missing `value` is `null`, and everything before a path's first `/` is ignored.
+//!
+//! The `json-patch` crate is not used. It follows the RFC in all four cases, cannot limit the bytes that `copy` adds
+//! ([`MAX_COPIED`]), and reports "path is invalid" where Kubernetes has a message for each operation and cause.
+//! `tests/patches` compares results and messages with Kubernetes.
 
 mod container;
 mod operation;

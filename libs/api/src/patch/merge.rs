@@ -1,4 +1,6 @@
 //! JSON merge patch (RFC 7396), compatible with the library that Kubernetes uses.
+//!
+//! `json_patch::merge` is not used: it keeps the `null` fields of objects inside an added list, which Kubernetes drops.
 
 use serde_json::{Map, Value};
 
