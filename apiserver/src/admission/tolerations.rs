@@ -1,5 +1,6 @@
 //! `DefaultTolerationSeconds`: pods stay for a while on nodes that are not ready or cannot be reached.
 
+use api::toleration::Toleration;
 use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
@@ -46,10 +47,8 @@ impl Plugin for DefaultTolerationSeconds {
             return Ok(());
         }
         let tolerations = tree::list(tree::field(object, "spec"), "tolerations");
-        let tolerates = |of: &Value, key: &str| {
-            let (its, effect) = (tree::text(&of["key"]), tree::text(&of["effect"]));
-            (its.is_empty() || its == key) && (effect.is_empty() || effect == "NoExecute")
-        };
+        let tolerates =
+            |of: &Value, key: &str| Toleration::from_json(of).applies_to(key, "NoExecute");
         let wanted = [(NOT_READY, self.not_ready), (UNREACHABLE, self.unreachable)];
         let missing = wanted.map(|(key, _)| !tolerations.iter().any(|of| tolerates(of, key)));
         for ((key, seconds), missing) in wanted.into_iter().zip(missing) {

@@ -1,10 +1,8 @@
-//! What controllers want to know of nodes: their conditions and taints, and who bears which.
+//! Node helpers for controllers: reading conditions, and reading and updating taints.
 
 pub(crate) mod affinity;
-#[cfg(test)]
-mod tests;
 
-use k8s_openapi::api::core::v1::{Node, NodeCondition, Taint, Toleration};
+use k8s_openapi::api::core::v1::{Node, NodeCondition, Taint};
 use kube::{Client, ResourceExt};
 use reconcile::Error;
 use serde_json::json;
@@ -32,33 +30,6 @@ pub(crate) fn ready(node: &Node) -> Option<&str> {
 pub(crate) fn taints(node: &Node) -> &[Taint] {
     let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_deref());
     taints.unwrap_or_default()
-}
-
-/// Whether a pod with this toleration bears a taint.
-pub(crate) fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
-    let is_empty_or = |text: &Option<String>, value: &str| {
-        text.as_deref()
-            .is_none_or(|text| text.is_empty() || text == value)
-    };
-    let (key, value) = (
-        &toleration.key,
-        toleration.value.as_deref().unwrap_or_default(),
-    );
-    let given = taint.value.as_deref().unwrap_or_default();
-    let number = |text: &str| text.parse::<i64>().ok();
-    is_empty_or(&toleration.effect, &taint.effect)
-        && is_empty_or(key, &taint.key)
-        && match toleration.operator.as_deref().unwrap_or_default() {
-            "Exists" => true,
-            "" | "Equal" => value == given,
-            "Lt" => number(given)
-                .zip(number(value))
-                .is_some_and(|(given, most)| given < most),
-            "Gt" => number(given)
-                .zip(number(value))
-                .is_some_and(|(given, least)| given > least),
-            _ => false,
-        }
 }
 
 /// Gives a node the taints that `change` finds for it, if it finds any; again where others were quicker.

@@ -17,13 +17,14 @@ use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
+use reconcile::taints::tolerates;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
 use crate::events::{Recorder, Type};
 use crate::feed::{Change, Grace};
 use crate::feeds::Feeds;
-use crate::nodes::{self, NO_EXECUTE, tolerates};
+use crate::nodes::{self, NO_EXECUTE};
 use crate::pods;
 use crate::work::work;
 

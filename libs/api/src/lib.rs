@@ -18,6 +18,7 @@ pub mod schema;
 pub mod selector;
 pub mod semantic;
 pub mod status;
+pub mod toleration;
 pub mod validate;
 pub mod versions;
 pub mod wire;

@@ -23,6 +23,7 @@ mod mock;
 pub mod process;
 pub mod queue;
 pub mod run;
+pub mod taints;
 pub mod time;
 
 pub use error::Error;

@@ -7,7 +7,8 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
+use k8s_openapi::api::core::v1::{Node, Pod};
+use reconcile::taints::is_tolerated;
 
 use crate::memory::Failure;
 use crate::pod::PodExt;
@@ -119,9 +120,8 @@ fn tolerated(pod: &Pod, node: &Node) -> Result<(), Failure> {
     let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_deref());
     let mut taints = taints.unwrap_or_default().iter();
     let tolerations = pod.spec().tolerations.as_deref().unwrap_or_default();
-    let evicts = taints.any(|taint| {
-        taint.effect == "NoExecute" && !tolerations.iter().any(|one| tolerates(one, taint))
-    });
+    let evicts =
+        taints.any(|taint| taint.effect == "NoExecute" && !is_tolerated(tolerations, taint));
     if !evicts {
         return Ok(());
     }
@@ -129,21 +129,6 @@ fn tolerated(pod: &Pod, node: &Node) -> Result<(), Failure> {
         "TaintToleration",
         "Predicate TaintToleration failed: node(s) had untolerated taint(s)",
     ))
-}
-
-fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
-    let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    let (effect, key) = (text(&toleration.effect), text(&toleration.key));
-    if !effect.is_empty() && effect != taint.effect {
-        return false;
-    }
-    if !key.is_empty() && key != taint.key {
-        return false;
-    }
-    match toleration.operator.as_deref().unwrap_or_default() {
-        "Exists" => true,
-        _ => text(&toleration.value) == text(&taint.value),
-    }
 }
 
 fn ports(pod: &Pod, others: &[&Pod]) -> Result<(), Failure> {

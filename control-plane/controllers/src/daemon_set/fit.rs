@@ -9,9 +9,10 @@ use k8s_openapi::api::core::v1::{
     Toleration,
 };
 use kube::ResourceExt;
+use reconcile::taints::is_tolerated;
 
 use crate::history;
-use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE, affinity, tolerates};
+use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE, affinity};
 
 /// Troubles of nodes that daemons bear, for they may be there to end them.
 const BORNE: [(&str, &str); 6] = [
@@ -48,7 +49,7 @@ pub fn fit(spec: &PodSpec, node: &Node) -> Fit {
         let mut taints = nodes::taints(node)
             .iter()
             .filter(|taint| taint.effect == effect);
-        taints.any(|taint| !tolerations.iter().any(|it| tolerates(it, taint)))
+        taints.any(|taint| !is_tolerated(&tolerations, taint))
     };
     if unborne(NO_EXECUTE) {
         Fit::Not

@@ -1,8 +1,8 @@
 //! Nodes that are closed take only pods that tolerate the taint which says so.
 
 use k8s_openapi::api::core::v1::Taint;
+use reconcile::taints::is_tolerated;
 
-use super::taint_toleration::tolerates;
 use super::{Check, Plugin, Refusal, Scope};
 use crate::news::News;
 use crate::snapshot::{Host, Snapshot};
@@ -40,7 +40,7 @@ fn does_not_mind(pod: &Pod) -> bool {
         effect: "NoSchedule".to_owned(),
         ..Taint::default()
     };
-    tolerates(&pod.tolerations, &taint)
+    is_tolerated(&pod.tolerations, &taint)
 }
 
 #[derive(Clone, Copy)]

@@ -1,6 +1,6 @@
 //! Taints keep away pods that do not tolerate them, or make them prefer other nodes.
 
-use k8s_openapi::api::core::v1::{Taint, Toleration};
+use reconcile::taints::is_tolerated;
 
 use super::{Check, Plugin, Refusal, Scope, normalize};
 use crate::news::News;
@@ -30,7 +30,7 @@ impl Plugin for TaintToleration {
                 .iter()
                 .filter(|taint| taint.effect == PREFERS_NOT);
             let minded = taints
-                .filter(|taint| !tolerates(&pod.tolerations, taint))
+                .filter(|taint| !is_tolerated(&pod.tolerations, taint))
                 .count();
             i64::try_from(minded).unwrap_or(i64::MAX)
         });
@@ -66,21 +66,5 @@ impl<'a> Check<'a> for Tolerates<'a> {
 /// Whether no taint of a node keeps a pod away.
 pub(super) fn welcomes(node: &Node, pod: &Pod) -> bool {
     let mut taints = node.taints.iter();
-    taints.all(|taint| taint.effect == PREFERS_NOT || tolerates(&pod.tolerations, taint))
-}
-
-/// Whether one of the tolerations is for this taint.
-pub(super) fn tolerates(tolerations: &[Toleration], taint: &Taint) -> bool {
-    let is_any = |text: &Option<String>| text.as_deref().unwrap_or_default().is_empty();
-    tolerations.iter().any(|one| {
-        let is_meant = (is_any(&one.effect) || one.effect.as_ref() == Some(&taint.effect))
-            && (is_any(&one.key) || one.key.as_ref() == Some(&taint.key));
-        let value = |text: &Option<String>| text.clone().unwrap_or_default();
-        is_meant
-            && match one.operator.as_deref() {
-                None | Some("" | "Equal") => value(&one.value) == value(&taint.value),
-                Some("Exists") => true,
-                Some(_) => false,
-            }
-    })
+    taints.all(|taint| taint.effect == PREFERS_NOT || is_tolerated(&pod.tolerations, taint))
 }
