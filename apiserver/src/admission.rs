@@ -27,7 +27,6 @@ pub mod priority;
 mod privileged;
 pub mod quota;
 pub mod request;
-pub mod resources;
 pub mod runtime_class;
 pub mod service_account;
 pub mod storage_class;
@@ -44,3 +43,6 @@ mod upstream;
 pub use chain::{Chain, ChainError};
 pub use plugin::{Lookup, Plugin};
 pub use request::{Ask, Notes, Operation, Request};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_admission_resources::*;

@@ -14,6 +14,7 @@ pub mod chain;
 pub mod compaction;
 pub mod connect;
 pub mod custom;
+mod deprecated;
 pub mod documents;
 pub mod fault;
 pub mod flags;

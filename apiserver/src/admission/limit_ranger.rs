@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use api::pod_resources::{self, Field, JsonPod, Options};
 use api::quantity::Quantity;
+use api::resource_list::{self, ResourceList};
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::resources::{self, Amounts};
 use super::tree;
 use crate::fault::Result;
 
@@ -127,17 +128,17 @@ fn check_claim(claim: &Value, limit: &Value, faults: &mut Vec<String>) {
     if limit["type"] != "PersistentVolumeClaim" {
         return;
     }
-    let requests = resources::amounts(&claim["spec"]["resources"]["requests"]);
-    let limits = Amounts::new();
+    let requests = resource_list::from_json(&claim["spec"]["resources"]["requests"]);
+    let limits = ResourceList::new();
     let asked = Asked {
         of: "PersistentVolumeClaim",
         requests: &requests,
         limits: &limits,
     };
-    for (name, bound) in &resources::amounts(&limit["min"]) {
+    for (name, bound) in &resource_list::from_json(&limit["min"]) {
         faults.extend(asked.below(name, bound));
     }
-    for (name, bound) in &resources::amounts(&limit["max"]) {
+    for (name, bound) in &resource_list::from_json(&limit["max"]) {
         faults.extend(asked.request_above(name, bound));
     }
 }
@@ -147,40 +148,53 @@ fn check_pod(pod: &Value, limit: &Value, faults: &mut Vec<String>) {
         "Container" => {
             for field in ["containers", "initContainers"] {
                 for container in tree::items(&pod["spec"][field]) {
-                    let requests = resources::amounts(&container["resources"]["requests"]);
-                    let limits = resources::amounts(&container["resources"]["limits"]);
+                    let requests = resource_list::from_json(&container["resources"]["requests"]);
+                    let limits = resource_list::from_json(&container["resources"]["limits"]);
                     check("Container", &requests, &limits, limit, faults);
                 }
             }
         }
         "Pod" => {
-            let asked = |field: &str| {
-                let mut sum = resources::by_containers(pod, field);
-                let whole = resources::amounts(&pod["spec"]["resources"][field]);
-                sum.extend(resources::mask(&whole, |name| {
+            let asked = |field: Field| {
+                let mut sum =
+                    pod_resources::total(&JsonPod::new(pod), field, Options::CONTAINERS_ONLY);
+                let whole = resource_list::from_json(&pod["spec"]["resources"][field.name()]);
+                sum.extend(resource_list::mask(&whole, |name| {
                     matches!(name, "cpu" | "memory")
                 }));
                 sum
             };
-            check("Pod", &asked("requests"), &asked("limits"), limit, faults);
+            check(
+                "Pod",
+                &asked(Field::Requests),
+                &asked(Field::Limits),
+                limit,
+                faults,
+            );
         }
         _ => {}
     }
 }
 
-fn check(of: &str, requests: &Amounts, limits: &Amounts, limit: &Value, faults: &mut Vec<String>) {
+fn check(
+    of: &str,
+    requests: &ResourceList,
+    limits: &ResourceList,
+    limit: &Value,
+    faults: &mut Vec<String>,
+) {
     let asked = Asked {
         of,
         requests,
         limits,
     };
-    for (name, bound) in &resources::amounts(&limit["min"]) {
+    for (name, bound) in &resource_list::from_json(&limit["min"]) {
         faults.extend(asked.below(name, bound));
     }
-    for (name, bound) in &resources::amounts(&limit["max"]) {
+    for (name, bound) in &resource_list::from_json(&limit["max"]) {
         faults.extend(asked.above(name, bound));
     }
-    for (name, bound) in &resources::amounts(&limit["maxLimitRequestRatio"]) {
+    for (name, bound) in &resource_list::from_json(&limit["maxLimitRequestRatio"]) {
         faults.extend(asked.too_wide(name, bound));
     }
 }
@@ -188,8 +202,8 @@ fn check(of: &str, requests: &Amounts, limits: &Amounts, limit: &Value, faults: 
 /// What a thing asks for, and what it is called in messages.
 struct Asked<'a> {
     of: &'a str,
-    requests: &'a Amounts,
-    limits: &'a Amounts,
+    requests: &'a ResourceList,
+    limits: &'a ResourceList,
 }
 
 /// A request, a limit and a bound as numbers of the same unit: thousandths if all of them fit.

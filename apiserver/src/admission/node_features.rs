@@ -2,12 +2,13 @@
 //!
 //! Of the features that nodes declare, only those matter here that an update may need.
 
+use api::resource_list;
 use api::status::text::quote;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::{resources, tree};
+use super::tree;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -91,7 +92,7 @@ fn is_same(old: &Value, new: &Value) -> bool {
     old.is_null() == new.is_null()
         && amounts
             .iter()
-            .all(|kind| resources::equal(&old[*kind], &new[*kind]))
+            .all(|kind| resource_list::equal(&old[*kind], &new[*kind]))
 }
 
 fn resizes_init_container(old: &Value, new: &Value) -> bool {
@@ -108,7 +109,7 @@ fn resizes_memory_volume(old: &Value, new: &Value) -> bool {
     let new_volumes = tree::items(&new["volumes"]);
     let mut pairs = tree::items(&old["volumes"]).zip(new_volumes);
     let resizes = |old: &Value, new: &Value| {
-        let size = |of: &Value| resources::quantity(&of["emptyDir"]["sizeLimit"]);
+        let size = |of: &Value| resource_list::quantity(&of["emptyDir"]["sizeLimit"]);
         let sizes = size(old).zip(size(new));
         old["name"] == new["name"]
             && new["emptyDir"]["medium"] == "Memory"

@@ -1,11 +1,13 @@
 //! `PodResizeValidator`: a running pod grows only within its node.
 
+use api::pod_resources::{self, Field, JsonPod, Options};
+use api::resource_list;
 use api::status::text::quote;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::{resources, tree};
+use super::tree;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
@@ -68,8 +70,8 @@ impl Plugin for PodResizeValidator {
 
 /// What a pod asks for beyond all that its node has.
 fn lacking(pod: &Value, node: &Value) -> Vec<String> {
-    let requested = resources::requested(pod);
-    let allocatable = resources::amounts(&node["status"]["allocatable"]);
+    let requested = pod_resources::total(&JsonPod::new(pod), Field::Requests, Options::default());
+    let allocatable = resource_list::from_json(&node["status"]["allocatable"]);
     let mut lacks = Vec::new();
     for name in ["cpu", "memory"] {
         let asked = requested.get(name).cloned().unwrap_or_default();

@@ -1,10 +1,11 @@
 //! `RuntimeClass`: a pod costs and is scheduled as the class says by which it is run.
 
+use api::resource_list;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::{resources, tree};
+use super::tree;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -39,7 +40,7 @@ impl Plugin for RuntimeClass {
             let fixed = &class["overhead"]["podFixed"];
             let own = &object["spec"]["overhead"];
             let has_own = tree::entries(own).next().is_some();
-            if has_own && !resources::equal(own, fixed) {
+            if has_own && !resource_list::equal(own, fixed) {
                 return Err(request.forbidden(Some(object), OTHER_OVERHEAD));
             }
             let fixed = fixed.is_object().then(|| fixed.clone());
@@ -63,7 +64,7 @@ impl Plugin for RuntimeClass {
         let overhead = &pod["spec"]["overhead"];
         let class = class_of(request, pod, look)?;
         match class.filter(|class| class["overhead"].is_object()) {
-            Some(class) if !resources::equal(&class["overhead"]["podFixed"], overhead) => {
+            Some(class) if !resource_list::equal(&class["overhead"]["podFixed"], overhead) => {
                 Err(request.forbidden(object, OTHER_OVERHEAD))
             }
             None if overhead.is_object() => Err(request.forbidden(object, OWN_OVERHEAD)),

@@ -1,6 +1,7 @@
 //! What upstream's own functions (1.37.2) made of pods: a choice of some ten thousand random ones and of
 //! all pods of its tests of pod security, all of which were the same here. One case a line.
 
+use api::resource_list;
 use serde_json::{Value, json};
 
 use super::fixture::{Cluster, creates_pod, told};
@@ -8,7 +9,6 @@ use super::limit_ranger::LimitRanger;
 use super::pod_security::{Level, Pod, Rules, Version, details, violations};
 use super::quota::{Evaluator, charge};
 use super::request::Operation;
-use super::resources;
 
 const CASES: &str = include_str!("fixture/upstream.jsonl");
 
@@ -63,7 +63,7 @@ fn quotas_charge_and_refuse_the_same() {
     let now = "2026-01-01T00:00:00Z".parse().unwrap();
     for case in cases("quota") {
         let used = Evaluator::Pods.usage(&case["pod"], now);
-        assert_eq!(resources::to_value(&used), case["used"], "{case}");
+        assert_eq!(resource_list::to_json(&used), case["used"], "{case}");
         let operation = match case["op"].as_str() {
             Some("UPDATE") => Operation::Update,
             _ => Operation::Create,

@@ -1,11 +1,12 @@
 //! `PersistentVolumeClaimResize`: a claim grows only where its class can make its volume grow.
 
+use api::resource_list;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
 use super::storage_class::class_of;
-use super::{resources, tree};
+use super::tree;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -39,7 +40,7 @@ impl Plugin for PersistentVolumeClaimResize {
         };
         let size = |of: &Value| {
             let requests = &of["spec"]["resources"]["requests"];
-            resources::quantity(&requests["storage"]).unwrap_or_default()
+            resource_list::quantity(&requests["storage"]).unwrap_or_default()
         };
         if size(new) <= size(old) {
             return Ok(());

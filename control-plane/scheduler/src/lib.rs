@@ -11,6 +11,7 @@
 mod act;
 pub mod config;
 pub mod cycle;
+mod deprecated;
 mod events;
 #[cfg(test)]
 mod fixture;

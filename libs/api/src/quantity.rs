@@ -210,10 +210,14 @@ impl PartialOrd for Quantity {
 
 impl Ord for Quantity {
     fn cmp(&self, other: &Self) -> Ordering {
-        match (&self.number, &other.number) {
-            (Number::Small(a), Number::Small(b)) if a.scale == b.scale => a.value.cmp(&b.value),
-            _ => self.decimal().compare(&other.decimal()),
+        // Avoids allocating where both fit an `i64` at the finer scale.
+        if let (Number::Small(a), Number::Small(b)) = (&self.number, &other.number) {
+            let scale = a.scale.min(b.scale);
+            if let (Some(a), Some(b)) = (a.at_scale(scale), b.at_scale(scale)) {
+                return a.cmp(&b);
+            }
         }
+        self.decimal().compare(&other.decimal())
     }
 }
 

@@ -20,6 +20,7 @@ pub mod limiter;
 pub mod list_watch;
 #[cfg(test)]
 mod mock;
+pub mod pod_resources;
 pub mod process;
 pub mod queue;
 pub mod run;

@@ -8,12 +8,14 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use api::pod_resources::{self, Field, Options};
 use api::quantity::Quantity as Amount;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use proto::cri::LinuxContainerResources;
+use reconcile::pod_resources::TypedPod;
 
-use crate::pod::{Kind, Member, PodExt};
+use crate::pod::PodExt;
 
 /// The period of which processor time is a part, in microseconds.
 const PERIOD: i64 = 100_000;
@@ -156,80 +158,36 @@ fn oom_score_adj(pod: &Pod, requests: Option<&List>, capacity: i64) -> i64 {
 /// What a pod asks for: processors in thousandths, all else in whole units.
 #[must_use]
 pub fn requests(pod: &Pod) -> BTreeMap<String, i64> {
-    total(pod, |resources| resources.requests.as_ref())
+    total(pod, Field::Requests)
 }
 
 /// What a pod may use, of those resources that all of its containers have a limit for.
 #[must_use]
 pub fn limits(pod: &Pod) -> BTreeMap<String, i64> {
-    let mut total = total(pod, |resources| resources.limits.as_ref());
+    let mut total = total(pod, Field::Limits);
+    let pod_level = pod
+        .spec()
+        .resources
+        .as_ref()
+        .and_then(|own| own.limits.as_ref());
     total.retain(|name, _| {
         pod.regulars().chain(pod.inits()).all(|member| {
             let resources = member.container.resources.as_ref();
             let limits = resources.and_then(|resources| resources.limits.as_ref());
             whole(limits, name).is_some()
-        }) || whole(own(pod, |own| own.limits.as_ref()), name).is_some()
+        }) || whole(pod_level, name).is_some()
     });
     total
 }
 
-fn own(pod: &Pod, pick: impl Fn(&ResourceRequirements) -> Option<&List>) -> Option<&List> {
-    pick(pod.spec().resources.as_ref()?)
-}
-
-fn total(
-    pod: &Pod,
-    pick: impl Fn(&ResourceRequirements) -> Option<&List>,
-) -> BTreeMap<String, i64> {
-    let of = |member: &Member<'_>| {
-        let resources = member.container.resources.clone().unwrap_or_default();
-        numbers(pick(&resources))
-    };
-    // What runs side by side is added; init containers run alone, beside the sidecars before them.
-    let mut sidecars = BTreeMap::new();
-    let mut most = BTreeMap::new();
-    for member in pod.inits() {
-        if member.kind == Kind::Sidecar {
-            add(&mut sidecars, &of(&member));
-            raise(&mut most, &sidecars);
-        } else {
-            let mut alone = of(&member);
-            add(&mut alone, &sidecars);
-            raise(&mut most, &alone);
-        }
-    }
-    let mut total = sidecars;
-    for member in pod.regulars() {
-        add(&mut total, &of(&member));
-    }
-    raise(&mut total, &most);
-    for (name, value) in numbers(own(pod, &pick)) {
-        total.insert(name, value);
-    }
-    add(&mut total, &numbers(pod.spec().overhead.as_ref()));
-    total
-}
-
-fn numbers(list: Option<&List>) -> BTreeMap<String, i64> {
-    let names = list.into_iter().flat_map(|list| list.keys());
-    let number = |name: &String| match name.as_str() {
-        "cpu" => milli(list, name),
-        _ => whole(list, name),
-    };
-    names
-        .filter_map(|name| Some((name.clone(), number(name)?)))
+/// A pod's total by its spec, without zeros: CPU in millicores, all else in whole units.
+fn total(pod: &Pod, field: Field) -> BTreeMap<String, i64> {
+    pod_resources::total(&TypedPod(pod), field, Options::default())
+        .into_iter()
+        .filter(|(_, amount)| !amount.is_zero())
+        .map(|(name, amount)| match name.as_str() {
+            "cpu" => (name, amount.milli_value()),
+            _ => (name, amount.value()),
+        })
         .collect()
-}
-
-fn add(total: &mut BTreeMap<String, i64>, more: &BTreeMap<String, i64>) {
-    for (name, value) in more {
-        *total.entry(name.clone()).or_insert(0) += value;
-    }
-}
-
-fn raise(total: &mut BTreeMap<String, i64>, to: &BTreeMap<String, i64>) {
-    for (name, value) in to {
-        let entry = total.entry(name.clone()).or_insert(0);
-        *entry = (*entry).max(*value);
-    }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::resource_list::{self, ResourceList};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::evaluator::Evaluator;
 use crate::admission::request::{Operation, Request};
-use crate::admission::resources::{self, Amounts};
 use crate::admission::tree;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -119,7 +119,7 @@ impl Case<'_> {
         Ok(true)
     }
 
-    fn refuse_negative(&self, used: &Amounts) -> Result<()> {
+    fn refuse_negative(&self, used: &ResourceList) -> Result<()> {
         let negative = used.iter().filter(|(_, amount)| amount.sign().is_lt());
         let negative: Vec<&str> = negative.map(|(name, _)| name.as_str()).collect();
         if negative.is_empty() {
@@ -131,7 +131,7 @@ impl Case<'_> {
 
     /// What the write adds to a quota: all of it, or what is more than before if the quota counted the
     /// object before.
-    fn added(&self, quota: &Value, used: &Amounts) -> Result<Amounts> {
+    fn added(&self, quota: &Value, used: &ResourceList) -> Result<ResourceList> {
         let mut added = used.clone();
         if self.request.operation == Operation::Update {
             let Some(old) = self.request.old else {
@@ -152,21 +152,21 @@ impl Case<'_> {
         Ok(added)
     }
 
-    fn of(&self, quota: &Value, used: &Amounts) -> Result<Option<Charge>> {
-        let hard = resources::amounts(&quota["status"]["hard"]);
-        let before = resources::amounts(&quota["status"]["used"]);
+    fn of(&self, quota: &Value, used: &ResourceList) -> Result<Option<Charge>> {
+        let hard = resource_list::from_json(&quota["status"]["hard"]);
+        let before = resource_list::from_json(&quota["status"]["used"]);
         let added = self.added(quota, used)?;
-        let added = resources::mask(&added, |name| hard.contains_key(name));
+        let added = resource_list::mask(&added, |name| hard.contains_key(name));
         if added.is_empty() {
             return Ok(None);
         }
         let mut after = before.clone();
-        resources::add(&mut after, &added);
+        resource_list::add(&mut after, &added);
         if self.request.subresource != "status" {
             let is_over = |name: &&String| after.get(*name) > hard.get(*name);
             let exceeded: BTreeSet<&String> = added.keys().filter(is_over).collect();
             if !exceeded.is_empty() {
-                let told = |of: &Amounts| {
+                let told = |of: &ResourceList| {
                     let of = of.iter().filter(|(name, _)| exceeded.contains(name));
                     let of: Vec<String> = of.map(|(name, it)| format!("{name}={it}")).collect();
                     of.join(",")
@@ -181,7 +181,7 @@ impl Case<'_> {
             }
         }
         let mut status = quota["status"].clone();
-        tree::set(&mut status, "used", Some(resources::to_value(&after)));
+        tree::set(&mut status, "used", Some(resource_list::to_json(&after)));
         Ok(Some(Charge {
             namespace: object::namespace(quota).to_owned(),
             name: object::name(quota).to_owned(),

@@ -1,10 +1,10 @@
 //! What a namespace uses of a quota, counted from its objects.
 
+use api::resource_list::{self, ResourceList};
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
 use super::evaluator::{Evaluator, number};
-use crate::admission::resources::{self, Amounts};
 use crate::admission::tree;
 
 /// Resources that quotas call by other names than `count/…`.
@@ -52,31 +52,31 @@ pub fn usage(
     objects: impl Fn(&str, &str) -> Option<Vec<Value>>,
     now: Timestamp,
 ) -> Value {
-    let hard = resources::amounts(&quota["spec"]["hard"]);
-    let before = resources::amounts(&quota["status"]["used"]);
-    let mut used = resources::mask(&before, |name| hard.contains_key(name));
-    let mut counted = Amounts::new();
+    let hard = resource_list::from_json(&quota["spec"]["hard"]);
+    let before = resource_list::from_json(&quota["status"]["used"]);
+    let mut used = resource_list::mask(&before, |name| hard.contains_key(name));
+    let mut counted = ResourceList::new();
     for evaluator in sources(quota) {
         let (group, resource) = evaluator.resource();
         let Some(objects) = objects(group, resource) else {
             continue;
         };
         let names = hard.keys().filter(|name| evaluator.names(name));
-        let mut sum: Amounts = names.map(|name| (name.clone(), number(0))).collect();
+        let mut sum: ResourceList = names.map(|name| (name.clone(), number(0))).collect();
         for object in objects {
             if evaluator.is_in_scope(quota, &object) {
                 let its = evaluator.usage(&object, now);
-                let its = resources::mask(&its, |name| sum.contains_key(name));
-                resources::add(&mut sum, &its);
+                let its = resource_list::mask(&its, |name| sum.contains_key(name));
+                resource_list::add(&mut sum, &its);
             }
         }
-        resources::add(&mut counted, &sum);
+        resource_list::add(&mut counted, &sum);
     }
     used.extend(counted);
     let mut status = Map::new();
     for (field, amounts) in [("hard", &hard), ("used", &used)] {
         if !amounts.is_empty() {
-            status.insert(field.to_owned(), resources::to_value(amounts));
+            status.insert(field.to_owned(), resource_list::to_json(amounts));
         }
     }
     status.into()
@@ -85,6 +85,6 @@ pub fn usage(
 /// Whether a status has to be written over that of a quota.
 #[must_use]
 pub fn differs(quota: &Value, status: &Value) -> bool {
-    let is_same = |field: &str| resources::equal(&quota["status"][field], &status[field]);
+    let is_same = |field: &str| resource_list::equal(&quota["status"][field], &status[field]);
     !is_same("hard") || !is_same("used")
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use api::resource_list::ResourceList;
 use serde_json::Value;
 
 use super::evaluator::number;
-use crate::admission::resources::Amounts;
 use crate::admission::tree;
 
 const COUNT: &str = "count/resourceclaims.resource.k8s.io";
@@ -30,7 +30,7 @@ fn devices(request: &Value) -> (String, i64) {
 }
 
 /// What a claim uses: of alternatives the most of each class.
-pub(super) fn usage(claim: &Value) -> Amounts {
+pub(super) fn usage(claim: &Value) -> ResourceList {
     let mut sums: BTreeMap<String, i64> = BTreeMap::new();
     for request in tree::items(&claim["spec"]["devices"]["requests"]) {
         let mut most: BTreeMap<String, i64> = BTreeMap::new();
@@ -51,7 +51,7 @@ pub(super) fn usage(claim: &Value) -> Amounts {
         }
     }
     let sums = sums.into_iter();
-    let mut used: Amounts = sums
+    let mut used: ResourceList = sums
         .map(|(name, sum)| (name, number(usize::try_from(sum).unwrap_or(0))))
         .collect();
     used.insert(COUNT.to_owned(), number(1));

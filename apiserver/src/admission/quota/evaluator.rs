@@ -1,12 +1,12 @@
 //! What an object of a resource uses, by the names that quotas call it.
 
 use api::quantity::{Format, Quantity};
+use api::resource_list::ResourceList;
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{device, pod, scope, volume};
 use crate::admission::request::{Operation, Request};
-use crate::admission::resources::Amounts;
 use crate::admission::tree;
 
 /// Resources whose objects are not counted, for they are not kept or too many.
@@ -136,7 +136,7 @@ impl Evaluator {
 
     /// What an object uses.
     #[must_use]
-    pub fn usage(&self, object: &Value, now: Timestamp) -> Amounts {
+    pub fn usage(&self, object: &Value, now: Timestamp) -> ResourceList {
         match self {
             Self::Pods => pod::usage(object, now),
             Self::Services => service(object),
@@ -170,7 +170,7 @@ impl Evaluator {
     }
 }
 
-fn service(object: &Value) -> Amounts {
+fn service(object: &Value) -> ResourceList {
     let spec = &object["spec"];
     let ports = || tree::items(&spec["ports"]);
     let (node_ports, balancers) = match tree::text(&spec["type"]) {

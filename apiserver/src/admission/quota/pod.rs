@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::pod_resources::{self, Field, JsonPod, Options, Resize};
+use api::resource_list::{self, ResourceList};
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::evaluator::number;
-use crate::admission::resources::{self, Amounts};
 use crate::admission::tree;
 use crate::object;
 
@@ -52,11 +53,15 @@ pub(super) fn names(name: &str) -> bool {
 }
 
 /// What a pod uses; one that has ended, or should have gone long ago, counts as an object only.
-pub(super) fn usage(pod: &Value, now: Timestamp) -> Amounts {
-    let mut used = Amounts::from([("count/pods".to_owned(), number(1))]);
+pub(super) fn usage(pod: &Value, now: Timestamp) -> ResourceList {
+    let mut used = ResourceList::from([("count/pods".to_owned(), number(1))]);
     if is_alive(pod, now) {
-        let requests = resources::held(pod, "requests");
-        let limits = resources::held(pod, "limits");
+        let options = Options {
+            resize: Resize::ContainerStatus,
+            ..Options::default()
+        };
+        let total = |field| pod_resources::total(&JsonPod::new(pod), field, options);
+        let (requests, limits) = (total(Field::Requests), total(Field::Limits));
         used.extend(named(&requests, &limits));
     }
     used
@@ -75,8 +80,8 @@ fn is_alive(pod: &Value, now: Timestamp) -> bool {
 }
 
 /// Requests and limits by the names of quotas.
-fn named(requests: &Amounts, limits: &Amounts) -> Amounts {
-    let mut used = Amounts::from([("pods".to_owned(), number(1))]);
+fn named(requests: &ResourceList, limits: &ResourceList) -> ResourceList {
+    let mut used = ResourceList::from([("pods".to_owned(), number(1))]);
     for (name, request) in requests {
         let is_compute = COMPUTE.contains(&name.as_str());
         let is_huge = name.starts_with("hugepages-");
@@ -98,7 +103,7 @@ fn named(requests: &Amounts, limits: &Amounts) -> Amounts {
 
 /// Which containers do not say what a quota counts.
 pub(super) fn lacks(pod: &Value, restricted: &[String]) -> Option<String> {
-    if resources::has_pod_level(pod) {
+    if pod_resources::has_pod_level(&JsonPod::new(pod)) {
         return None;
     }
     let wanted = restricted.iter().map(String::as_str);
@@ -106,7 +111,7 @@ pub(super) fn lacks(pod: &Value, restricted: &[String]) -> Option<String> {
     let mut missing: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for field in ["containers", "initContainers"] {
         for container in tree::items(&pod["spec"][field]) {
-            let of = |kind: &str| resources::amounts(&container["resources"][kind]);
+            let of = |kind: &str| resource_list::from_json(&container["resources"][kind]);
             let said = named(&of("requests"), &of("limits"));
             for name in wanted.iter().filter(|name| !said.contains_key(**name)) {
                 let container = tree::text(&container["name"]);

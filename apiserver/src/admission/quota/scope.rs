@@ -1,8 +1,9 @@
 //! Scopes: of which objects of a namespace a quota counts what they use.
 
+use api::pod_resources::{self, JsonPod};
+use api::resource_list;
 use serde_json::Value;
 
-use crate::admission::resources;
 use crate::admission::tree;
 
 /// A scope of a quota.
@@ -45,10 +46,10 @@ fn is_best_effort(pod: &Value) -> bool {
         ["requests", "limits"].iter().all(|kind| {
             let amounts = &of["resources"][*kind];
             let mut compute = ["cpu", "memory"].iter().map(|name| &amounts[*name]);
-            compute.all(|amount| resources::quantity(amount).is_none_or(|it| it.is_zero()))
+            compute.all(|amount| resource_list::quantity(amount).is_none_or(|it| it.is_zero()))
         })
     };
-    if resources::has_pod_level(pod) {
+    if pod_resources::has_pod_level(&JsonPod::new(pod)) {
         return asks_nothing(&pod["spec"]);
     }
     let all = ["initContainers", "containers"];

@@ -1,9 +1,9 @@
+use api::resource_list;
 use jiff::Timestamp;
 use serde_json::json;
 
 use super::*;
 use crate::admission::fixture::{Told, creates_pod, refusal, told};
-use crate::admission::resources;
 
 fn now() -> Timestamp {
     "2026-01-01T00:00:00Z".parse().unwrap()
@@ -285,7 +285,7 @@ fn a_pod_that_begins_to_end_by_itself_changes_its_quota() {
 fn pods_that_have_ended_count_as_objects_only() {
     let mut ended = pod(json!({"cpu": "1"}), json!({}));
     ended["status"] = json!({"phase": "Succeeded"});
-    let used = |pod: &Value| resources::to_value(&Evaluator::Pods.usage(pod, now()));
+    let used = |pod: &Value| resource_list::to_json(&Evaluator::Pods.usage(pod, now()));
     assert_eq!(used(&ended), json!({"count/pods": "1"}));
     let mut late = bare();
     late["metadata"]["deletionTimestamp"] = "2025-12-31T23:59:00Z".into();
@@ -301,7 +301,7 @@ fn pods_use_what_they_ask_for_by_several_names() {
         json!({"cpu": "1", "hugepages-2Mi": "4Mi", "example.com/gpu": "2"}),
         json!({"cpu": "2", "example.com/gpu": "2"}),
     );
-    let used = resources::to_value(&Evaluator::Pods.usage(&asking, now()));
+    let used = resource_list::to_json(&Evaluator::Pods.usage(&asking, now()));
     let expected = json!({
         "count/pods": "1",
         "pods": "1",
@@ -324,7 +324,7 @@ fn claims_of_devices_are_counted_by_class() {
         {"firstAvailable": [exact(1), exact(3)]},
         {"exactly": {"deviceClassName": "gpu", "allocationMode": "All"}},
     ]}}});
-    let used = resources::to_value(&Evaluator::DeviceClaims.usage(&claim, now()));
+    let used = resource_list::to_json(&Evaluator::DeviceClaims.usage(&claim, now()));
     let expected = json!({name: "37", "count/resourceclaims.resource.k8s.io": "1"});
     assert_eq!(used, expected);
 }

@@ -1,10 +1,10 @@
 //! Claims of volumes.
 
 use api::quantity::Quantity;
+use api::resource_list::{self, ResourceList};
 use serde_json::Value;
 
 use super::evaluator::number;
-use crate::admission::resources::{self, Amounts};
 use crate::admission::storage_class::class_of;
 
 const COUNT: &str = "count/persistentvolumeclaims";
@@ -23,8 +23,8 @@ pub(super) fn names(name: &str) -> bool {
 }
 
 /// What a claim uses.
-pub(super) fn usage(claim: &Value) -> Amounts {
-    let mut used = Amounts::new();
+pub(super) fn usage(claim: &Value) -> ResourceList {
+    let mut used = ResourceList::new();
     let class = class_of(claim);
     let mut add = |name: &str, amount: &Quantity| {
         used.insert(name.to_owned(), amount.clone());
@@ -43,9 +43,9 @@ pub(super) fn usage(claim: &Value) -> Amounts {
 /// The size asked for, or the one that is given already if that is more, in whole bytes.
 fn size(claim: &Value) -> Option<Quantity> {
     let asked = &claim["spec"]["resources"]["requests"]["storage"];
-    let asked = round_up(resources::quantity(asked)?);
+    let asked = round_up(resource_list::quantity(asked)?);
     let given = &claim["status"]["allocatedResources"]["storage"];
-    match resources::quantity(given) {
+    match resource_list::quantity(given) {
         Some(given) if given > asked => Some(round_up(given)),
         _ => Some(asked),
     }

@@ -1,14 +1,15 @@
 //! What pods use: themselves, and what their containers ask for and may take.
 //!
 //! Source of the rules: Kubernetes, `pkg/quota/v1/evaluator/core/pods.go` and
-//! `component-helpers/resource/helpers.go`. What a node has allocated is not looked at.
+//! `component-helpers/resource/helpers.go`.
 
+use api::pod_resources::{self, Field, JsonPod, Options, Resize};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::source::is_extended;
-use super::usage::{Amounts, add, amounts, whole};
-use reconcile::call::{array, text};
+use super::usage::{Amounts, whole};
+use reconcile::call::text;
 
 /// What a pod uses beyond counting by `count/pods`; nothing once it has ended or should be gone.
 pub(super) fn usage(pod: &Value, now: Timestamp) -> Amounts {
@@ -17,7 +18,7 @@ pub(super) fn usage(pod: &Value, now: Timestamp) -> Amounts {
         return usage;
     }
     usage.insert("pods".to_owned(), whole(1));
-    for (name, amount) in total(pod, "requests") {
+    for (name, amount) in total(pod, Field::Requests) {
         let plain = matches!(name.as_str(), "cpu" | "memory" | "ephemeral-storage")
             || name.starts_with("hugepages-");
         if plain || is_extended(&name) {
@@ -27,7 +28,7 @@ pub(super) fn usage(pod: &Value, now: Timestamp) -> Amounts {
             usage.insert(name, amount);
         }
     }
-    for (name, amount) in total(pod, "limits") {
+    for (name, amount) in total(pod, Field::Limits) {
         if matches!(name.as_str(), "cpu" | "memory" | "ephemeral-storage") {
             usage.insert(format!("limits.{name}"), amount);
         }
@@ -49,47 +50,10 @@ fn has_ended(pod: &Value, now: Timestamp) -> bool {
     }
 }
 
-/// The requests or limits of a pod: of the containers together, or of the hungriest moment of their
-/// initialisation; in their place those of the pod as a whole; and the overhead.
-fn total(pod: &Value, which: &str) -> Amounts {
-    let of = |container: &Value| amounts(container.pointer(&format!("/resources/{which}")));
-    let mut total = Amounts::new();
-    for container in array(pod, "/spec/containers") {
-        add(&mut total, &of(container));
-    }
-    let mut sidecars = Amounts::new();
-    let mut starting = Amounts::new();
-    for container in array(pod, "/spec/initContainers") {
-        let mut moment = of(container);
-        if text(container, "/restartPolicy") == "Always" {
-            add(&mut total, &moment);
-            add(&mut sidecars, &moment);
-            moment.clone_from(&sidecars);
-        } else {
-            add(&mut moment, &sidecars);
-        }
-        raise(&mut starting, moment);
-    }
-    raise(&mut total, starting);
-    for (name, amount) in amounts(pod.pointer(&format!("/spec/resources/{which}"))) {
-        if matches!(name.as_str(), "cpu" | "memory") || name.starts_with("hugepages-") {
-            total.insert(name, amount);
-        }
-    }
-    let mut overhead = amounts(pod.pointer("/spec/overhead"));
-    if which == "limits" {
-        // Without a limit there is nothing to add to.
-        overhead.retain(|name, _| total.get(name).is_some_and(|limit| !limit.is_zero()));
-    }
-    add(&mut total, &overhead);
-    total
-}
-
-fn raise(total: &mut Amounts, others: Amounts) {
-    for (name, amount) in others {
-        let current = total.entry(name).or_insert_with(|| amount.clone());
-        if amount > *current {
-            *current = amount;
-        }
-    }
+fn total(pod: &Value, field: Field) -> Amounts {
+    let options = Options {
+        resize: Resize::ContainerStatus,
+        ..Options::default()
+    };
+    pod_resources::total(&JsonPod::new(pod), field, options)
 }

@@ -1,8 +1,8 @@
 //! Nodes.
 
 use k8s_openapi::api::core::v1::{Node as Written, Taint};
+use reconcile::pod_resources;
 
-use super::requests;
 use super::{Labels, Resources};
 
 /// What the scheduler knows of a node by itself.
@@ -26,7 +26,7 @@ impl From<Written> for Node {
     fn from(node: Written) -> Self {
         let spec = node.spec.unwrap_or_default();
         let status = node.status.unwrap_or_default();
-        let allocatable = requests::read(status.allocatable.as_ref());
+        let allocatable = pod_resources::parse(status.allocatable.as_ref());
         let images = status.images.into_iter().flatten().flat_map(|image| {
             let size = image.size_bytes.unwrap_or_default();
             let names = image.names.into_iter().flatten();

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use api::selector::LabelSelector;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
+use reconcile::pod_resources;
 
 use super::node_affinity::Terms;
-use super::{Labels, requests, selector};
+use super::{Labels, selector};
 
 /// Where a claim says its class, if it does so in the old way.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
@@ -60,7 +61,7 @@ impl From<PersistentVolumeClaim> for Claim {
         );
         let annotations = metadata.annotations.unwrap_or_default();
         let asked = spec.resources.and_then(|resources| resources.requests);
-        let asked = requests::read(asked.as_ref());
+        let asked = pod_resources::parse(asked.as_ref());
         let class = annotations.get(CLASS).cloned().or(spec.storage_class_name);
         let owners = metadata.owner_references.into_iter().flatten();
         let mut owners = owners.filter(|owner| owner.controller == Some(true));
@@ -123,7 +124,7 @@ impl From<PersistentVolume> for Volume {
             volume.spec.unwrap_or_default(),
             volume.status.unwrap_or_default(),
         );
-        let size = requests::read(spec.capacity.as_ref());
+        let size = pod_resources::parse(spec.capacity.as_ref());
         let old = metadata.annotations.as_ref().and_then(|all| all.get(CLASS));
         let nodes = spec
             .node_affinity

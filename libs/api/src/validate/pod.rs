@@ -32,7 +32,6 @@ mod security;
 mod spec;
 mod spread;
 mod status;
-mod sums;
 mod toleration;
 mod volume;
 pub(super) mod warnings;

@@ -3,7 +3,8 @@
 use serde_json::{Map, Value, json};
 
 use super::annotations::APPARMOR_OF;
-use super::{apparmor, containers, gates, sums};
+use super::{apparmor, containers, gates};
+use crate::pod_resources::{self, Field, JsonPod, Options, is_pod_level_resource};
 use crate::quantity::Quantity;
 use crate::status::field::Path;
 use crate::validate::amounts;
@@ -145,26 +146,30 @@ fn profiles(pod: &mut Value) -> Vec<String> {
 /// A pod that asks for something as a whole asks for what its containers do besides.
 pub(super) fn whole_resources(spec: &mut Value) {
     let own = &spec["resources"];
-    let is_whole = |name: &str| matches!(name, "cpu" | "memory") || amounts::is_huge(name);
     let get =
         |field: &str| -> Map<String, Value> { own[field].as_object().cloned().unwrap_or_default() };
     let (mut requests, mut limits) = (get("requests"), get("limits"));
     if requests.is_empty() && limits.is_empty() {
         return;
     }
-    let most = sums::of(spec, "limits");
+    let total =
+        |field| pod_resources::total(&JsonPod::from_spec(spec), field, Options::CONTAINERS_ONLY);
+    let most = total(Field::Limits);
     for (name, sum) in &most {
-        if amounts::is_huge(name) && !requests.contains_key(*name) && !limits.contains_key(*name) {
-            limits.insert((*name).to_owned(), sum.to_string().into());
+        if amounts::is_huge(name) && !requests.contains_key(name) && !limits.contains_key(name) {
+            limits.insert(name.clone(), sum.to_string().into());
         }
     }
-    for (name, sum) in sums::of(spec, "requests") {
-        if is_whole(name) && amounts::may_overcommit(name) && !requests.contains_key(name) {
+    for (name, sum) in &total(Field::Requests) {
+        if is_pod_level_resource(name)
+            && amounts::may_overcommit(name)
+            && !requests.contains_key(name)
+        {
             requests.insert(name.to_owned(), sum.to_string().into());
         }
     }
     for (name, limit) in &limits {
-        if is_whole(name) && !requests.contains_key(name) {
+        if is_pod_level_resource(name) && !requests.contains_key(name) {
             requests.insert(name.clone(), limit.clone());
         }
     }
@@ -176,7 +181,7 @@ pub(super) fn whole_resources(spec: &mut Value) {
         all
     };
     for (name, request) in &requests {
-        if !is_whole(name) || limits.contains_key(name) || !is_limited(name) {
+        if !is_pod_level_resource(name) || limits.contains_key(name) || !is_limited(name) {
             continue;
         }
         if let Some(sum) = most.get(name.as_str()) {

@@ -5,20 +5,16 @@ mod tests;
 
 use serde_json::Value;
 
+use crate::pod_resources::{JsonPod, has_pod_level};
 use crate::validate::amounts;
-use crate::validate::tree::{items, map};
+use crate::validate::tree::items;
 
 /// The class of a pod: it is guaranteed all if each container has CPU and memory for itself, nothing if none asks for
 /// anything, and something in all other cases.
 #[must_use]
 pub fn qos_class(spec: &Value) -> &'static str {
-    let own = &spec["resources"];
-    let is_whole = ["requests", "limits"].iter().any(|list| {
-        let mut names = map(&own[*list]).map(|(name, _)| name);
-        names.any(|name| matches!(name.as_str(), "cpu" | "memory") || amounts::is_huge(name))
-    });
-    if is_whole {
-        return class(own);
+    if has_pod_level(&JsonPod::from_spec(spec)) {
+        return class(&spec["resources"]);
     }
     let lists = [&spec["initContainers"], &spec["containers"]];
     let containers = lists.into_iter().flat_map(items);

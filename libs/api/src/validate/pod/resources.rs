@@ -4,7 +4,8 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::{Pod, annotations, before, sums};
+use super::{Pod, annotations, before};
+use crate::pod_resources::{self, Field, JsonPod, Options};
 use crate::status::field::{Error, Path};
 use crate::validate::meta::told;
 use crate::validate::shown::shown;
@@ -207,12 +208,18 @@ pub(super) fn of_pod(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         errors.push(Error::forbidden(&path.child("claims"), detail));
     }
     check(pod, own, supported, &path, errors);
-    for (field, only_pages) in [("requests", false), ("limits", true)] {
+    for (field, only_pages) in [(Field::Requests, false), (Field::Limits, true)] {
+        let sums = pod_resources::total(
+            &JsonPod::from_spec(pod.spec),
+            field,
+            Options::CONTAINERS_ONLY,
+        );
+        let field = field.name();
         let at = path.child(field);
-        for (resource, sum) in sums::of(pod.spec, field) {
+        for (resource, sum) in &sums {
             let value = &own[field][resource];
             let counts = is_set(value) && (!only_pages || amounts::is_huge(resource));
-            if counts && sum > amounts::amount(value) {
+            if counts && *sum > amounts::amount(value) {
                 let detail = format!(
                     "must be greater than or equal to aggregate container {field} of {sum}"
                 );
@@ -237,7 +244,7 @@ pub(super) fn of_pod(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
 /// What can be asked for as a whole.
 fn supported(resource: &str, path: &Path<'_>) -> Vec<Error> {
     let mut wrong = amounts::resource(resource, path);
-    if wrong.is_empty() && !matches!(resource, "cpu" | "memory") && !amounts::is_huge(resource) {
+    if wrong.is_empty() && !pod_resources::is_pod_level_resource(resource) {
         let known = ["cpu", "hugepages-", "memory"];
         wrong.push(Error::not_supported(path, resource, known));
     }
