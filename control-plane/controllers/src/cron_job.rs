@@ -3,11 +3,11 @@
 //! Source of the rules: Kubernetes, `pkg/controller/cronjob`.
 
 pub mod due;
-pub mod schedule;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::cron::Schedule;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus, Job};
@@ -24,7 +24,9 @@ use crate::feed::{Change, Grace};
 use crate::feeds::Feeds;
 use crate::owner;
 use crate::work::{WORKERS, work};
-use schedule::Schedule;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_cron_job_schedule::*;
 
 const NAME: &str = "cronjob-controller";
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";

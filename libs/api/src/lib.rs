@@ -6,6 +6,7 @@
 pub mod apply;
 pub mod columns;
 pub mod crd;
+pub mod cron;
 pub mod defaults;
 pub mod discovery;
 

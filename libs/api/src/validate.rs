@@ -11,7 +11,6 @@ mod autoscaler;
 mod budget;
 mod claim;
 mod config_map;
-mod cron;
 mod cron_job;
 mod csi;
 mod diff;

@@ -5,10 +5,9 @@ mod tests;
 
 use std::time::Duration;
 
+use api::cron::Schedule;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
-
-use super::schedule::Schedule;
 
 /// So many missed times are told of.
 const MANY: usize = 100;

@@ -5,10 +5,11 @@ mod tests;
 
 use serde_json::Value;
 
+use super::job;
 use super::meta::not_negative;
 use super::shown::shown;
 use super::tree::text;
-use super::{cron, job};
+use crate::cron;
 use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
@@ -36,7 +37,7 @@ fn spec(spec: &Value, old: Option<&Value>) -> Vec<Error> {
     if schedule.is_empty() {
         errors.push(Error::required(&path, ""));
     } else {
-        if let Err(why) = cron::schedule(schedule) {
+        if let Err(why) = cron::validate(schedule) {
             errors.push(Error::invalid(&path, schedule, why));
         }
         let had_zone = old.is_some_and(|old| text(&old["schedule"]).contains("TZ"));
@@ -112,7 +113,7 @@ fn time_zone(zone: &str, errors: &mut Vec<Error>) {
             "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones";
         wrong(detail.to_owned());
     }
-    if let Err(why) = cron::zone_of(zone) {
+    if let Err(why) = cron::time_zone(zone) {
         wrong(why);
     }
 }

@@ -99,7 +99,7 @@ fn times_are_shown_in_their_zone() {
 }
 
 #[test]
-fn what_is_no_schedule_is_refused() {
+fn invalid_schedules_are_rejected() {
     for text in [
         "",
         "* * * *",
@@ -113,4 +113,67 @@ fn what_is_no_schedule_is_refused() {
         assert!(Schedule::parse(text, None).is_err(), "{text}");
     }
     assert!(Schedule::parse("@daily", Some("Nowhere")).is_err());
+}
+
+#[test]
+fn validation_errors_match_kubernetes() {
+    for text in [
+        "* * * * *",
+        "*/5 0-12/2 1,15 jan-MAR ?",
+        "@daily",
+        "@every 1h30m",
+        "TZ=UTC 0 0 * * *",
+    ] {
+        assert_eq!(validate(text), Ok(()), "{text}");
+    }
+    for (text, why) in [
+        ("", "empty spec string"),
+        ("* * *", "expected exactly 5 fields, found 3: [* * *]"),
+        ("60 * * * *", "end of range (60) above maximum (59): 60"),
+        ("* * 0 * *", "beginning of range (0) below minimum (1): 0"),
+        (
+            "5-1 * * * *",
+            "beginning of range (5) beyond end of range (1): 5-1",
+        ),
+        (
+            "*/0 * * * *",
+            "step of range should be a positive number: */0",
+        ),
+        ("1-2-3 * * * *", "too many hyphens: 1-2-3"),
+        ("1/2/3 * * * *", "too many slashes: 1/2/3"),
+        (
+            "a * * * *",
+            "failed to parse int from a: strconv.Atoi: parsing \"a\": invalid syntax",
+        ),
+        ("@often", "unrecognized descriptor: @often"),
+        (
+            "TZ=Nowhere * * * * *",
+            "provided bad location Nowhere: unknown time zone Nowhere",
+        ),
+    ] {
+        assert_eq!(validate(text), Err(why.to_owned()), "{text}");
+    }
+}
+
+#[test]
+fn time_zones_are_case_sensitive() {
+    assert_eq!(time_zone("Europe/Berlin").map(drop), Ok(()));
+    assert_eq!(
+        time_zone("europe/berlin").map(drop),
+        Err("unknown time zone europe/berlin".to_owned())
+    );
+}
+
+#[test]
+fn every_schedule_that_validates_can_run() {
+    for text in [
+        "*-5 * * * *",
+        "TZ=Local @daily",
+        "TZ= @daily",
+        "0/9223372036854775807 * * * *",
+    ] {
+        assert_eq!(validate(text), Ok(()), "{text}");
+        let schedule = Schedule::parse(text, None).unwrap();
+        assert!(schedule.after(Timestamp::UNIX_EPOCH).is_some(), "{text}");
+    }
 }
