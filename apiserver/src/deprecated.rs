@@ -54,3 +54,38 @@ pub(crate) mod in_admission_resources {
         }
     }
 }
+
+pub(crate) mod in_admission_quota {
+    #[deprecated(note = "moved to `api::quota`")]
+    pub use api::quota::Evaluator;
+    use jiff::Timestamp;
+    use serde_json::Value;
+
+    /// Moved to [`api::quota::evaluators`].
+    #[deprecated(note = "moved to `api::quota::evaluators`")]
+    #[must_use]
+    pub fn sources(quota: &Value) -> Vec<Evaluator> {
+        api::quota::evaluators(quota)
+    }
+
+    /// Moved to [`api::quota::status()`].
+    #[deprecated(note = "moved to `api::quota::status`")]
+    pub fn usage(
+        quota: &Value,
+        objects: impl Fn(&str, &str) -> Option<Vec<Value>>,
+        now: Timestamp,
+    ) -> Value {
+        let objects = |evaluator: &Evaluator| {
+            let (group, resource) = evaluator.resource();
+            objects(group, resource)
+        };
+        api::quota::status(quota, objects, now)
+    }
+
+    /// Moved to [`api::quota::status_differs`].
+    #[deprecated(note = "moved to `api::quota::status_differs`")]
+    #[must_use]
+    pub fn differs(quota: &Value, status: &Value) -> bool {
+        api::quota::status_differs(quota, status)
+    }
+}

@@ -4,15 +4,9 @@
 //! quota, and whoever calls it writes that, each with the resource version of the quota that was judged.
 //! If a quota has changed meanwhile, the charge is asked for again with the newest form of the quotas whose
 //! writes failed, up to [`TRIES`] times in all. If the object is not stored in the end, or less is needed,
-//! the quota controller sets that right: it counts again with [`usage`].
+//! the quota controller sets that right: it counts again with [`api::quota::status()`].
 
 mod charge;
-mod count;
-mod device;
-mod evaluator;
-mod pod;
-mod scope;
-mod volume;
 
 use serde_json::Value;
 
@@ -21,8 +15,9 @@ use super::request::{Operation, Request};
 use crate::fault::Result;
 
 pub use charge::{Charge, charge};
-pub use count::{differs, sources, usage};
-pub use evaluator::Evaluator;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_admission_quota::*;
 
 /// The plugin's name.
 pub const NAME: &str = "ResourceQuota";
@@ -45,6 +40,24 @@ impl Plugin for ResourceQuota {
 
     fn validate(&self, _: &Request<'_>, _: Option<&Value>, _: &dyn Lookup) -> Result<()> {
         Ok(())
+    }
+}
+
+impl api::quota::Attributes for Request<'_> {
+    fn is_create(&self) -> bool {
+        self.operation == Operation::Create
+    }
+
+    fn is_update(&self) -> bool {
+        self.operation == Operation::Update
+    }
+
+    fn subresource(&self) -> &str {
+        self.subresource
+    }
+
+    fn old_object(&self) -> &Value {
+        self.previous()
     }
 }
 

@@ -1,13 +1,14 @@
 //! What upstream's own functions (1.37.2) made of pods: a choice of some ten thousand random ones and of
 //! all pods of its tests of pod security, all of which were the same here. One case a line.
 
+use api::quota::Evaluator;
 use api::resource_list;
 use serde_json::{Value, json};
 
 use super::fixture::{Cluster, creates_pod, told};
 use super::limit_ranger::LimitRanger;
 use super::pod_security::{Level, Pod, Rules, Version, details, violations};
-use super::quota::{Evaluator, charge};
+use super::quota::charge;
 use super::request::Operation;
 
 const CASES: &str = include_str!("fixture/upstream.jsonl");

@@ -1,19 +1,13 @@
-//! ResourceQuota controller: keeps `status.used` in line with the objects in the namespace.
+//! The resource quota controller: keeps the status of each ResourceQuota in line with the objects that exist.
 //!
-//! Only resources that some quota names are watched, starting with the first such quota.
+//! A resource is watched from the first quota on that tracks it. Usage is computed by [`api::quota`], as in admission.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/resourcequota` and `pkg/quota`. ResourceClaim devices and
-//! VolumeAttributesClass scopes are not calculated.
-
-mod pod;
-mod scope;
-pub mod source;
-mod storage;
-pub mod usage;
+//! Source of the rules: Kubernetes, `pkg/controller/resourcequota`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use api::quota::{self, Evaluator};
 use async_trait::async_trait;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
@@ -29,12 +23,14 @@ use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
 use reconcile::{Error, FailureLog, Loop, call};
-use source::Source;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_resource_quota_evaluation::*;
 
 /// Upstream's default of `--concurrent-resource-quota-syncs`.
 const WORKERS: usize = 5;
-/// Sources that wait to be followed; a full channel makes the quota come again.
-const SOURCES: usize = 64;
+/// Resources that wait to be watched; if the channel is full, the quota is requeued.
+const PENDING_MONITORS: usize = 64;
 
 /// The loop.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,7 +44,7 @@ impl Loop for ResourceQuotas {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let (wanted, asked) = mpsc::channel(SOURCES);
+        let (wanted, asked) = mpsc::channel(PENDING_MONITORS);
         let state = State {
             client: client.clone(),
             resource: Resource::core("resourcequotas", "ResourceQuota", true),
@@ -95,8 +91,8 @@ struct State {
     resource: Resource,
     quotas: Store<Value>,
     queue: Queue<Key>,
-    objects: Mutex<HashMap<Source, Store<Value>>>,
-    wanted: mpsc::Sender<Source>,
+    objects: Mutex<HashMap<Evaluator, Store<Value>>>,
+    wanted: mpsc::Sender<Evaluator>,
 }
 
 impl State {
@@ -104,9 +100,9 @@ impl State {
         let Some(quota) = self.quotas.get(key) else {
             return Ok(());
         };
-        for source in usage::sources(&quota) {
-            let is_known = self.objects.lock().contains_key(&source);
-            if !is_known && self.wanted.try_send(source).is_err() {
+        for evaluator in quota::evaluators(&quota) {
+            let is_known = self.objects.lock().contains_key(&evaluator);
+            if !is_known && self.wanted.try_send(evaluator).is_err() {
                 return Err(Error::Malformed(
                     "too many quota resources to watch".to_owned(),
                 ));
@@ -135,31 +131,32 @@ impl State {
     }
 
     fn status(&self, key: &Key, quota: &Value) -> Option<Value> {
-        let objects = |source: &Source| {
-            let store = self.objects.lock().get(source).cloned()?;
+        let objects = |evaluator: &Evaluator| {
+            let store = self.objects.lock().get(evaluator).cloned()?;
             if !store.is_synced() {
                 return None;
             }
             let objects = store.within(&key.namespace).into_iter();
-            Some(objects.map(|(_, object)| object).collect())
+            Some(objects.map(|(_, object)| object).collect::<Vec<_>>())
         };
-        usage::status(quota, objects, Timestamp::now())
+        let status = quota::status(quota, objects, Timestamp::now());
+        quota::status_differs(quota, &status).then_some(status)
     }
 
-    /// Follows the sources that are asked for, once discovery knows them.
+    /// Starts an informer for each requested resource, once discovery knows it.
     async fn monitor(
         &self,
-        mut asked: mpsc::Receiver<Source>,
+        mut asked: mpsc::Receiver<Evaluator>,
         mut catalog: watch::Receiver<Arc<Catalog>>,
     ) {
         let mut running = FuturesUnordered::new();
-        let mut waiting: Vec<Source> = Vec::new();
+        let mut waiting: Vec<Evaluator> = Vec::new();
         loop {
             tokio::select! {
-                source = asked.recv() => {
-                    let Some(source) = source else { return };
-                    if !waiting.contains(&source) {
-                        waiting.push(source);
+                evaluator = asked.recv() => {
+                    let Some(evaluator) = evaluator else { return };
+                    if !waiting.contains(&evaluator) {
+                        waiting.push(evaluator);
                     }
                 }
                 changed = catalog.changed() => {
@@ -170,31 +167,34 @@ impl State {
                 Some(()) = running.next(), if !running.is_empty() => {}
             }
             let known = catalog.borrow_and_update().clone();
-            waiting.retain(|source| {
-                let found = known.by_plural(&source.group, &source.plural);
+            waiting.retain(|evaluator| {
+                let (group, plural) = evaluator.resource();
+                let found = known.by_plural(group, plural);
                 let served = found.filter(|resource| resource.has_verbs(&["list", "watch"]));
                 let Some(resource) = served else { return true };
-                if !self.objects.lock().contains_key(source) {
+                if !self.objects.lock().contains_key(evaluator) {
                     let store = Store::default();
-                    self.objects.lock().insert(source.clone(), store.clone());
-                    running.push(self.follow(source.clone(), resource.clone(), store).boxed());
+                    self.objects.lock().insert(evaluator.clone(), store.clone());
+                    running.push(
+                        self.follow(evaluator.clone(), resource.clone(), store)
+                            .boxed(),
+                    );
                 }
                 false
             });
         }
     }
 
-    async fn follow(&self, source: Source, resource: Resource, store: Store<Value>) {
+    async fn follow(&self, evaluator: Evaluator, resource: Resource, store: Store<Value>) {
         let tell = |change: Change<Value>| match change {
             Change::Applied(..) if !store.is_synced() => {}
             Change::Applied(key, _) | Change::Deleted(key, _) => {
-                self.enqueue(&source, self.quotas.within(&key.namespace));
+                self.enqueue(&evaluator, self.quotas.within(&key.namespace));
             }
-            Change::Synced => self.enqueue(&source, self.quotas.all()),
+            Change::Synced => self.enqueue(&evaluator, self.quotas.all()),
         };
-        let has_amounts =
-            ["pods", "services", "persistentvolumeclaims"].map(|plural| source.is_core(plural));
-        if has_amounts.contains(&true) {
+        // Counting objects needs only their metadata.
+        if !matches!(evaluator, Evaluator::Count { .. }) {
             let api = informer::object_api(&self.client, &resource, "");
             let extract = |object: kube::api::DynamicObject| {
                 let metadata = object.metadata;
@@ -222,9 +222,9 @@ impl State {
         }
     }
 
-    fn enqueue(&self, source: &Source, quotas: Vec<(Key, Arc<Value>)>) {
+    fn enqueue(&self, evaluator: &Evaluator, quotas: Vec<(Key, Arc<Value>)>) {
         for (key, quota) in quotas {
-            if usage::sources(&quota).contains(source) {
+            if quota::evaluators(&quota).contains(evaluator) {
                 self.queue.add(key);
             }
         }

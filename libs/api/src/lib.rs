@@ -8,6 +8,7 @@ pub mod columns;
 pub mod crd;
 pub mod cron;
 pub mod defaults;
+mod deprecated;
 pub mod discovery;
 
 mod go;
@@ -15,6 +16,7 @@ pub mod openapi;
 pub mod patch;
 pub mod pod_resources;
 pub mod quantity;
+pub mod quota;
 pub mod resource_list;
 pub mod resources;
 pub mod schema;

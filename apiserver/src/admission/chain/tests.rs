@@ -305,6 +305,6 @@ proptest! {
         }
         let now = jiff::Timestamp::UNIX_EPOCH;
         let _ = quota::charge(&request, &object, std::slice::from_ref(&other), now);
-        let _ = quota::usage(&other, |_, _| Some(vec![object.clone()]), now);
+        let _ = api::quota::status(&other, |_| Some(vec![object.clone()]), now);
     }
 }

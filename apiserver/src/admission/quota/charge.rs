@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use api::quota::Evaluator;
 use api::resource_list::{self, ResourceList};
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::evaluator::Evaluator;
 use crate::admission::request::{Operation, Request};
 use crate::admission::tree;
 use crate::fault::{Result, Status};
@@ -46,7 +46,7 @@ pub fn charge(
     if request.namespace.is_empty() || is_namespace && request.operation == Operation::Create {
         return Ok(Vec::new());
     }
-    let Some(evaluator) = Evaluator::of(request.group, request.resource) else {
+    let Some(evaluator) = Evaluator::for_resource(request.group, request.resource) else {
         return Ok(Vec::new());
     };
     if !evaluator.handles(request, object) {
@@ -93,7 +93,7 @@ impl Case<'_> {
 
     fn takes(&self, quota: &Value, object: &Value) -> bool {
         let mut hard = tree::entries(&quota["status"]["hard"]);
-        hard.any(|(name, _)| self.evaluator.names(name))
+        hard.any(|(name, _)| self.evaluator.tracks(name))
             && self.evaluator.is_in_scope(quota, object)
     }
 
@@ -105,8 +105,8 @@ impl Case<'_> {
         let name = object::name(quota);
         let status = &quota["status"];
         let hard = tree::entries(&status["hard"]).map(|(name, _)| name.clone());
-        let restricted: Vec<String> = hard.filter(|name| self.evaluator.names(name)).collect();
-        if let Some(lack) = self.evaluator.lacks(self.object, &restricted) {
+        let restricted: Vec<String> = hard.filter(|name| self.evaluator.tracks(name)).collect();
+        if let Some(lack) = self.evaluator.missing_resources(self.object, &restricted) {
             return Err(self.forbidden(format!("failed quota: {name}: {lack}")));
         }
         let is_known = |name: &String| status["used"].get(name).is_some();

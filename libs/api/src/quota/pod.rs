@@ -1,15 +1,14 @@
-//! Pods.
+//! Quota usage of pods: their count, requests and limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::pod_resources::{self, Field, JsonPod, Options, Resize};
-use api::resource_list::{self, ResourceList};
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::evaluator::number;
-use crate::admission::tree;
-use crate::object;
+use super::evaluator::count;
+use crate::pod_resources::{self, Field, JsonPod, Options, Resize};
+use crate::resource_list::{self, ResourceList};
+use crate::validate::tree::{items, text};
 
 const NAMES: [&str; 11] = [
     "count/pods",
@@ -24,7 +23,7 @@ const NAMES: [&str; 11] = [
     "limits.ephemeral-storage",
     "pods",
 ];
-/// What each container has to say if a quota counts it.
+/// Resources that every container must set if a quota tracks them.
 const REQUIRED: [&str; 6] = [
     "cpu",
     "memory",
@@ -36,42 +35,42 @@ const REQUIRED: [&str; 6] = [
 const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 const DEVICE_CLASS: &str = "deviceclass.resource.kubernetes.io/";
 
-/// Whether a resource is none of Kubernetes' own.
-fn is_foreign(name: &str) -> bool {
+/// Whether a resource name is outside the `kubernetes.io` namespace.
+fn is_third_party(name: &str) -> bool {
     name.contains('/') && !name.contains("kubernetes.io/")
 }
 
-/// Whether pods use what a quota calls so.
-pub(super) fn names(name: &str) -> bool {
+/// Whether pods consume the quota resource `name`.
+pub(super) fn tracks(name: &str) -> bool {
     let is_huge = ["hugepages-", "requests.hugepages-"]
         .iter()
         .any(|prefix| name.starts_with(prefix));
     let is_extended = name
         .strip_prefix("requests.")
-        .is_some_and(|rest| is_foreign(name) || rest.starts_with(DEVICE_CLASS));
+        .is_some_and(|rest| is_third_party(name) || rest.starts_with(DEVICE_CLASS));
     NAMES.contains(&name) || is_huge || is_extended
 }
 
-/// What a pod uses; one that has ended, or should have gone long ago, counts as an object only.
+/// The usage of a pod. One that is terminal, or past its deletion grace period, counts only for `count/pods`.
 pub(super) fn usage(pod: &Value, now: Timestamp) -> ResourceList {
-    let mut used = ResourceList::from([("count/pods".to_owned(), number(1))]);
-    if is_alive(pod, now) {
+    let mut used = ResourceList::from([("count/pods".to_owned(), count(1))]);
+    if is_active(pod, now) {
         let options = Options {
             resize: Resize::ContainerStatus,
             ..Options::default()
         };
         let total = |field| pod_resources::total(&JsonPod::new(pod), field, options);
         let (requests, limits) = (total(Field::Requests), total(Field::Limits));
-        used.extend(named(&requests, &limits));
+        used.extend(compute_usage(&requests, &limits));
     }
     used
 }
 
-fn is_alive(pod: &Value, now: Timestamp) -> bool {
-    if matches!(tree::text(&pod["status"]["phase"]), "Failed" | "Succeeded") {
+fn is_active(pod: &Value, now: Timestamp) -> bool {
+    if matches!(text(&pod["status"]["phase"]), "Failed" | "Succeeded") {
         return false;
     }
-    let deleted: Option<Timestamp> = object::text(pod, "deletionTimestamp").parse().ok();
+    let deleted: Option<Timestamp> = text(&pod["metadata"]["deletionTimestamp"]).parse().ok();
     let grace = pod["metadata"]["deletionGracePeriodSeconds"].as_i64();
     let (Some(deleted), Some(grace)) = (deleted, grace) else {
         return true;
@@ -79,13 +78,13 @@ fn is_alive(pod: &Value, now: Timestamp) -> bool {
     now.as_second() <= deleted.as_second().saturating_add(grace)
 }
 
-/// Requests and limits by the names of quotas.
-fn named(requests: &ResourceList, limits: &ResourceList) -> ResourceList {
-    let mut used = ResourceList::from([("pods".to_owned(), number(1))]);
+/// Maps requests and limits to quota resource names.
+fn compute_usage(requests: &ResourceList, limits: &ResourceList) -> ResourceList {
+    let mut used = ResourceList::from([("pods".to_owned(), count(1))]);
     for (name, request) in requests {
         let is_compute = COMPUTE.contains(&name.as_str());
         let is_huge = name.starts_with("hugepages-");
-        let is_extended = is_foreign(name) && !name.starts_with("requests.");
+        let is_extended = is_third_party(name) && !name.starts_with("requests.");
         if is_compute || is_huge {
             used.insert(name.clone(), request.clone());
         }
@@ -101,28 +100,31 @@ fn named(requests: &ResourceList, limits: &ResourceList) -> ResourceList {
     used
 }
 
-/// Which containers do not say what a quota counts.
-pub(super) fn lacks(pod: &Value, restricted: &[String]) -> Option<String> {
+/// The error message naming the containers that do not set a tracked resource, if there are any.
+pub(super) fn missing_resources(pod: &Value, tracked: &[String]) -> Option<String> {
     if pod_resources::has_pod_level(&JsonPod::new(pod)) {
         return None;
     }
-    let wanted = restricted.iter().map(String::as_str);
-    let wanted: BTreeSet<&str> = wanted.filter(|name| REQUIRED.contains(name)).collect();
+    let required = tracked.iter().map(String::as_str);
+    let required: BTreeSet<&str> = required.filter(|name| REQUIRED.contains(name)).collect();
     let mut missing: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for field in ["containers", "initContainers"] {
-        for container in tree::items(&pod["spec"][field]) {
+        for container in items(&pod["spec"][field]).iter() {
             let of = |kind: &str| resource_list::from_json(&container["resources"][kind]);
-            let said = named(&of("requests"), &of("limits"));
-            for name in wanted.iter().filter(|name| !said.contains_key(**name)) {
-                let container = tree::text(&container["name"]);
+            let specified = compute_usage(&of("requests"), &of("limits"));
+            for name in required
+                .iter()
+                .filter(|name| !specified.contains_key(**name))
+            {
+                let container = text(&container["name"]);
                 missing.entry(name).or_default().insert(container);
             }
         }
     }
-    let told = missing.into_iter().map(|(name, containers)| {
+    let messages = missing.into_iter().map(|(name, containers)| {
         let containers: Vec<&str> = containers.into_iter().collect();
         format!("{name} for: {}", containers.join(","))
     });
-    let told: Vec<String> = told.collect();
-    (!told.is_empty()).then(|| format!("must specify {}", told.join("; ")))
+    let messages: Vec<String> = messages.collect();
+    (!messages.is_empty()).then(|| format!("must specify {}", messages.join("; ")))
 }

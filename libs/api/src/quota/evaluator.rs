@@ -1,15 +1,17 @@
-//! What an object of a resource uses, by the names that quotas call it.
+//! Quota evaluators: the usage of one object, by quota resource name.
 
-use api::quantity::{Format, Quantity};
-use api::resource_list::ResourceList;
+#[cfg(test)]
+mod tests;
+
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{device, pod, scope, volume};
-use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use super::{pod, pvc, resource_claim, scope};
+use crate::quantity::{Format, Quantity};
+use crate::resource_list::ResourceList;
+use crate::validate::tree::{items, text};
 
-/// Resources whose objects are not counted, for they are not kept or too many.
+/// Resources that quotas ignore, because they are not stored or are too numerous.
 const IGNORED: [(&str, &str); 10] = [
     ("", "bindings"),
     ("", "componentstatuses"),
@@ -23,26 +25,38 @@ const IGNORED: [(&str, &str); 10] = [
     ("events.k8s.io", "events"),
 ];
 
-/// Resources that quotas call by their bare name as well.
-const ALIASES: [&str; 4] = [
+/// Core resources whose count a quota can also name without `count/`.
+pub(super) const ALIASES: [&str; 4] = [
     "configmaps",
     "resourcequotas",
     "replicationcontrollers",
     "secrets",
 ];
 
-/// The rules by which the objects of one resource are counted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The attributes of an admission request that decide whether it can change usage.
+pub trait Attributes {
+    /// Whether the operation is CREATE.
+    fn is_create(&self) -> bool;
+    /// Whether the operation is UPDATE.
+    fn is_update(&self) -> bool;
+    /// The subresource; empty for the object itself.
+    fn subresource(&self) -> &str;
+    /// The object before an update; null if there is none.
+    fn old_object(&self) -> &Value;
+}
+
+/// Computes the quota usage of the objects of one API resource.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Evaluator {
-    /// Pods: their number, and what their containers ask for.
+    /// Pods: their count, requests and limits.
     Pods,
-    /// Services: their number, and that of their node ports and load balancers.
+    /// Services: their count, and that of their node ports and load balancers.
     Services,
-    /// Claims of volumes: their number and size, by storage class too.
+    /// PersistentVolumeClaims: their count and size, also by StorageClass.
     VolumeClaims,
-    /// Claims of devices: their number, and that of the devices by class.
+    /// ResourceClaims: their count, and their devices by DeviceClass.
     DeviceClaims,
-    /// Others: their number.
+    /// Any other resource: the object count.
     Count {
         /// The API group.
         group: String,
@@ -51,21 +65,21 @@ pub enum Evaluator {
     },
 }
 
-/// A number of things.
-pub(super) fn number(of: usize) -> Quantity {
+/// A count as a quantity.
+pub(super) fn count(of: usize) -> Quantity {
     let of = i64::try_from(of).unwrap_or(i64::MAX);
     Quantity::new(of, Format::DecimalSi)
 }
 
-/// The number of objects of a resource, as quotas call it.
-pub(super) fn count_name(group: &str, resource: &str) -> String {
-    format!("count/{}", api::status::full(group, resource))
+/// The quota resource name of an object count, such as `count/deployments.apps`.
+fn count_name(group: &str, resource: &str) -> String {
+    format!("count/{}", crate::status::full(group, resource))
 }
 
 impl Evaluator {
-    /// The rules for a resource; `None` if it is not counted.
+    /// The evaluator of a resource; `None` if quotas ignore it.
     #[must_use]
-    pub fn of(group: &str, resource: &str) -> Option<Self> {
+    pub fn for_resource(group: &str, resource: &str) -> Option<Self> {
         match (group, resource) {
             ("", "pods") => Some(Self::Pods),
             ("", "services") => Some(Self::Services),
@@ -79,7 +93,7 @@ impl Evaluator {
         }
     }
 
-    /// The group and the resource.
+    /// The API group and the plural name of the resource.
     #[must_use]
     pub fn resource(&self) -> (&str, &str) {
         match self {
@@ -91,16 +105,16 @@ impl Evaluator {
         }
     }
 
-    /// Whether a request may change what is used.
+    /// Whether a request can change usage.
     #[must_use]
-    pub fn handles(&self, request: &Request<'_>, object: &Value) -> bool {
-        let is_create = request.operation == Operation::Create;
-        let is_update = request.operation == Operation::Update;
-        match (self, request.subresource) {
+    pub fn handles(&self, request: &impl Attributes, object: &Value) -> bool {
+        let is_create = request.is_create();
+        let is_update = request.is_update();
+        match (self, request.subresource()) {
             (Self::Pods, "") => {
-                let turns =
-                    || scope::is_terminating(object) != scope::is_terminating(request.previous());
-                is_create || is_update && turns()
+                let changes_scope =
+                    || scope::is_terminating(object) != scope::is_terminating(request.old_object());
+                is_create || is_update && changes_scope()
             }
             (Self::Pods, "resize") => is_update,
             (Self::Services | Self::VolumeClaims | Self::DeviceClaims, "") => {
@@ -112,17 +126,17 @@ impl Evaluator {
         }
     }
 
-    /// Whether objects of the resource use what a quota calls so.
+    /// Whether its objects consume the quota resource `name`.
     #[must_use]
-    pub fn names(&self, name: &str) -> bool {
+    pub fn tracks(&self, name: &str) -> bool {
         match self {
-            Self::Pods => pod::names(name),
+            Self::Pods => pod::tracks(name),
             Self::Services => matches!(
                 name,
                 "count/services" | "services" | "services.nodeports" | "services.loadbalancers"
             ),
-            Self::VolumeClaims => volume::names(name),
-            Self::DeviceClaims => device::names(name),
+            Self::VolumeClaims => pvc::tracks(name),
+            Self::DeviceClaims => resource_claim::tracks(name),
             Self::Count { group, resource } => {
                 name == count_name(group, resource) || self.alias() == Some(name)
             }
@@ -134,37 +148,38 @@ impl Evaluator {
         (group.is_empty() && ALIASES.contains(&resource)).then_some(resource)
     }
 
-    /// What an object uses.
+    /// The usage of one object.
     #[must_use]
     pub fn usage(&self, object: &Value, now: Timestamp) -> ResourceList {
         match self {
             Self::Pods => pod::usage(object, now),
             Self::Services => service(object),
-            Self::VolumeClaims => volume::usage(object),
-            Self::DeviceClaims => device::usage(object),
+            Self::VolumeClaims => pvc::usage(object),
+            Self::DeviceClaims => resource_claim::usage(object),
             Self::Count { group, resource } => {
                 let alias = self.alias().map(ToOwned::to_owned);
                 let names = [Some(count_name(group, resource)), alias];
                 let names = names.into_iter().flatten();
-                names.map(|name| (name, number(1))).collect()
+                names.map(|name| (name, count(1))).collect()
             }
         }
     }
 
-    /// What an object has to say for a quota to count it; the text of what it does not.
-    pub(super) fn lacks(&self, object: &Value, restricted: &[String]) -> Option<String> {
+    /// The error message if `object` does not set a resource that it must set because a quota tracks it.
+    #[must_use]
+    pub fn missing_resources(&self, object: &Value, tracked: &[String]) -> Option<String> {
         match self {
-            Self::Pods => pod::lacks(object, restricted),
+            Self::Pods => pod::missing_resources(object, tracked),
             _ => None,
         }
     }
 
-    /// Whether an object lies within the scopes of a quota.
+    /// Whether an object matches all scopes of a quota.
     #[must_use]
     pub fn is_in_scope(&self, quota: &Value, object: &Value) -> bool {
         scope::of(quota).iter().all(|scope| match self {
-            Self::Pods => scope.takes_pod(object),
-            Self::VolumeClaims => scope.takes_volume_claim(object),
+            Self::Pods => scope.matches_pod(object),
+            Self::VolumeClaims => scope.matches_pvc(object),
             _ => false,
         })
     }
@@ -172,8 +187,8 @@ impl Evaluator {
 
 fn service(object: &Value) -> ResourceList {
     let spec = &object["spec"];
-    let ports = || tree::items(&spec["ports"]);
-    let (node_ports, balancers) = match tree::text(&spec["type"]) {
+    let ports = || items(&spec["ports"]).iter();
+    let (node_ports, balancers) = match text(&spec["type"]) {
         "NodePort" => (ports().count(), 0),
         "LoadBalancer" if spec["allocateLoadBalancerNodePorts"] == false => {
             let own = ports().filter(|port| port["nodePort"].as_i64().unwrap_or(0) != 0);
@@ -189,6 +204,6 @@ fn service(object: &Value) -> ResourceList {
         ("services.loadbalancers", balancers),
     ];
     let used = used.into_iter();
-    used.map(|(name, of)| (name.to_owned(), number(of)))
+    used.map(|(name, of)| (name.to_owned(), count(of)))
         .collect()
 }

@@ -1,12 +1,11 @@
-//! Scopes: of which objects of a namespace a quota counts what they use.
+//! ResourceQuota scopes: which pods and PVCs of a namespace a quota applies to.
 
-use api::pod_resources::{self, JsonPod};
-use api::resource_list;
 use serde_json::Value;
 
-use crate::admission::tree;
+use crate::validate::pod::qos_class;
+use crate::validate::tree::{items, text};
 
-/// A scope of a quota.
+/// An item of a quota's `scopes` or `scopeSelector`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Scope<'a> {
     name: &'a str,
@@ -14,66 +13,56 @@ pub(super) struct Scope<'a> {
     values: Vec<&'a str>,
 }
 
-/// The scopes of a quota; all of them have to hold.
+/// The scopes of a quota; an object must match all of them.
 pub(super) fn of(quota: &Value) -> Vec<Scope<'_>> {
     let spec = &quota["spec"];
-    let plain = tree::items(&spec["scopes"]).map(|name| Scope {
-        name: tree::text(name),
+    let plain = items(&spec["scopes"]).iter().map(|name| Scope {
+        name: text(name),
         operator: "Exists",
         values: Vec::new(),
     });
-    let selected = tree::items(&spec["scopeSelector"]["matchExpressions"]).map(|term| Scope {
-        name: tree::text(&term["scopeName"]),
-        operator: tree::text(&term["operator"]),
-        values: tree::items(&term["values"]).map(tree::text).collect(),
-    });
+    let selected = items(&spec["scopeSelector"]["matchExpressions"])
+        .iter()
+        .map(|term| Scope {
+            name: text(&term["scopeName"]),
+            operator: text(&term["operator"]),
+            values: items(&term["values"]).iter().map(text).collect(),
+        });
     plain.chain(selected).collect()
 }
 
-/// Whether a pod ends by itself after some time.
+/// Whether a pod is in the scope `Terminating`: it has an active deadline.
 pub(super) fn is_terminating(pod: &Value) -> bool {
     let deadline = pod["spec"]["activeDeadlineSeconds"].as_i64();
     deadline.is_some_and(|seconds| seconds >= 0)
 }
 
-/// Whether a pod asks for nothing in particular.
+/// Whether a pod's QoS class is `BestEffort`.
 fn is_best_effort(pod: &Value) -> bool {
-    let class = tree::text(&pod["status"]["qosClass"]);
-    if !class.is_empty() {
-        return class == "BestEffort";
+    match text(&pod["status"]["qosClass"]) {
+        "" => qos_class(&pod["spec"]) == "BestEffort",
+        class => class == "BestEffort",
     }
-    let asks_nothing = |of: &Value| {
-        ["requests", "limits"].iter().all(|kind| {
-            let amounts = &of["resources"][*kind];
-            let mut compute = ["cpu", "memory"].iter().map(|name| &amounts[*name]);
-            compute.all(|amount| resource_list::quantity(amount).is_none_or(|it| it.is_zero()))
-        })
-    };
-    if pod_resources::has_pod_level(&JsonPod::new(pod)) {
-        return asks_nothing(&pod["spec"]);
-    }
-    let all = ["initContainers", "containers"];
-    let mut all = all
-        .iter()
-        .flat_map(|field| tree::items(&pod["spec"][*field]));
-    all.all(asks_nothing)
 }
 
-/// Whether a pod wants to be near or far from pods of other namespaces.
+/// Whether a pod has an affinity or anti-affinity term for other namespaces.
 fn crosses_namespaces(pod: &Value) -> bool {
     let crosses = |term: &Value| {
-        tree::items(&term["namespaces"]).next().is_some() || term["namespaceSelector"].is_object()
+        !items(&term["namespaces"]).is_empty() || term["namespaceSelector"].is_object()
     };
     ["podAffinity", "podAntiAffinity"].iter().any(|kind| {
         let of = &pod["spec"]["affinity"][*kind];
-        tree::items(&of["requiredDuringSchedulingIgnoredDuringExecution"]).any(crosses)
-            || tree::items(&of["preferredDuringSchedulingIgnoredDuringExecution"])
+        items(&of["requiredDuringSchedulingIgnoredDuringExecution"])
+            .iter()
+            .any(crosses)
+            || items(&of["preferredDuringSchedulingIgnoredDuringExecution"])
+                .iter()
                 .any(|weighted| crosses(&weighted["podAffinityTerm"]))
     })
 }
 
 impl Scope<'_> {
-    /// Whether one of several names is as the scope wants it.
+    /// Whether any of `names`, or their absence, satisfies the scope's operator.
     fn selects(&self, names: &[&str]) -> bool {
         let is_listed = |name: &&str| self.values.contains(name);
         match self.operator {
@@ -85,14 +74,14 @@ impl Scope<'_> {
         }
     }
 
-    pub(super) fn takes_pod(&self, pod: &Value) -> bool {
+    pub(super) fn matches_pod(&self, pod: &Value) -> bool {
         match self.name {
             "Terminating" => is_terminating(pod),
             "NotTerminating" => !is_terminating(pod),
             "BestEffort" => is_best_effort(pod),
             "NotBestEffort" => !is_best_effort(pod),
             "PriorityClass" => {
-                let name = tree::text(&pod["spec"]["priorityClassName"]);
+                let name = text(&pod["spec"]["priorityClassName"]);
                 let names = [name];
                 self.selects(if name.is_empty() { &[] } else { &names })
             }
@@ -101,13 +90,13 @@ impl Scope<'_> {
         }
     }
 
-    pub(super) fn takes_volume_claim(&self, claim: &Value) -> bool {
+    pub(super) fn matches_pvc(&self, claim: &Value) -> bool {
         let names = [
             &claim["spec"]["volumeAttributesClassName"],
             &claim["status"]["currentVolumeAttributesClassName"],
             &claim["status"]["modifyVolumeStatus"]["targetVolumeAttributesClassName"],
         ];
-        let names = names.into_iter().map(tree::text);
+        let names = names.into_iter().map(text);
         let names: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
         self.name == "VolumeAttributesClass" && self.selects(&names)
     }

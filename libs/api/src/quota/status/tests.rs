@@ -1,13 +1,19 @@
+use serde_json::json;
+
 use super::*;
 
 fn now() -> Timestamp {
     "2026-01-01T00:01:00Z".parse().unwrap()
 }
 
-/// What is used of `hard` names by objects of one resource.
+/// The new status of a quota, if it differs from the current one.
+fn changed(quota: &Value, objects: impl Fn(&Evaluator) -> Option<Vec<Value>>) -> Option<Value> {
+    Some(status(quota, objects, now())).filter(|status| status_differs(quota, status))
+}
+
+/// The `status.used` of a quota, given the same objects for every resource.
 fn used(quota: &Value, objects: &[Value]) -> Value {
-    let objects: Vec<Arc<Value>> = objects.iter().cloned().map(Arc::new).collect();
-    let status = status(quota, |_| Some(objects.clone()), now()).unwrap();
+    let status = status(quota, |_| Some(objects.to_vec()), now());
     status["used"].clone()
 }
 
@@ -50,7 +56,7 @@ fn pods_are_counted_and_summed() {
 }
 
 #[test]
-fn initialisation_sidecars_and_overhead_count_as_the_scheduler_has_them() {
+fn init_containers_sidecars_and_overhead_count() {
     let container = |cpu: &str| json!({"resources": {"requests": {"cpu": cpu}}});
     let sidecar =
         |cpu: &str| json!({"restartPolicy": "Always", "resources": {"requests": {"cpu": cpu}}});
@@ -67,7 +73,7 @@ fn initialisation_sidecars_and_overhead_count_as_the_scheduler_has_them() {
 }
 
 #[test]
-fn overhead_adds_to_limits_that_are_there_only() {
+fn overhead_adds_to_existing_limits_only() {
     let mut pod = pod(&json!({}), &json!({"cpu": "1"}));
     pod["spec"]["overhead"] = json!({"cpu": "1", "memory": "1Gi"});
     assert_eq!(
@@ -77,7 +83,7 @@ fn overhead_adds_to_limits_that_are_there_only() {
 }
 
 #[test]
-fn a_pod_that_should_be_gone_does_not_count() {
+fn a_pod_past_its_grace_period_does_not_count() {
     let dying = |grace: i64| json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z", "deletionGracePeriodSeconds": grace}});
     let quota = quota(&["pods", "count/pods"]);
     assert_eq!(
@@ -130,7 +136,7 @@ fn claims_count_by_class() {
 }
 
 #[test]
-fn scopes_choose_pods_and_nothing_else() {
+fn pod_scopes_match_no_other_resource() {
     let mut scoped = quota(&["pods"]);
     scoped["spec"]["scopes"] = json!(["BestEffort"]);
     let best = pod(&json!({}), &json!({}));
@@ -153,27 +159,76 @@ fn scopes_choose_pods_and_nothing_else() {
 }
 
 #[test]
-fn a_status_that_is_right_is_left() {
+fn a_correct_status_is_unchanged() {
     let mut quota = quota(&["secrets", "nodes.unknown"]);
-    let one = |_: &Source| Some(vec![Arc::new(json!({}))]);
-    let found = status(&quota, one, now()).unwrap();
+    let one = |_: &Evaluator| Some(vec![json!({})]);
+    let found = changed(&quota, one).unwrap();
     assert_eq!(
         found["hard"],
         json!({"secrets": "10", "nodes.unknown": "10"})
     );
     assert_eq!(found["used"], json!({"secrets": "1"}));
     quota["status"] = found;
-    assert_eq!(status(&quota, one, now()), None);
+    assert_eq!(changed(&quota, one), None);
     // Another form of the same amount is no change; less is.
     quota["status"]["hard"]["secrets"] = json!("10000m");
-    assert_eq!(status(&quota, one, now()), None);
-    assert!(status(&quota, |_| Some(Vec::new()), now()).is_some());
+    assert_eq!(changed(&quota, one), None);
+    assert!(changed(&quota, |_| Some(Vec::new())).is_some());
 }
 
 #[test]
-fn what_cannot_be_known_stays() {
+fn usage_is_kept_if_objects_cannot_be_listed() {
     let mut quota = quota(&["secrets"]);
     quota["status"] = json!({"hard": {"secrets": "10"}, "used": {"secrets": "4", "gone": "1"}});
-    let found = status(&quota, |_| None, now()).unwrap();
+    let found = changed(&quota, |_| None).unwrap();
     assert_eq!(found["used"], json!({"secrets": "4"}));
+}
+
+#[test]
+fn resource_names_select_their_evaluator() {
+    let plural = |name: &str| {
+        let found = evaluators(&quota(&[name])).pop()?;
+        let (group, resource) = found.resource();
+        Some(format!("{resource}.{group}"))
+    };
+    for (name, expected) in [
+        ("count/deployments.apps", "deployments.apps"),
+        ("count/pods", "pods."),
+        ("cpu", "pods."),
+        ("limits.memory", "pods."),
+        ("requests.hugepages-2Mi", "pods."),
+        ("hugepages-2Mi", "pods."),
+        ("requests.example.com/gpu", "pods."),
+        ("services.nodeports", "services."),
+        ("requests.storage", "persistentvolumeclaims."),
+        (
+            "gold.storageclass.storage.k8s.io/requests.storage",
+            "persistentvolumeclaims.",
+        ),
+        ("secrets", "secrets."),
+    ] {
+        assert_eq!(plural(name).as_deref(), Some(expected), "{name}");
+    }
+    for name in [
+        "limits.example.com/gpu",
+        "requests.kubernetes.io/x",
+        "nodes",
+        "count/events",
+        "",
+    ] {
+        assert_eq!(plural(name), None, "{name}");
+    }
+    assert_eq!(
+        used(&quota(&["count/jobs.batch"]), &[json!({})]),
+        json!({"count/jobs.batch": "1"})
+    );
+}
+
+#[test]
+fn a_pod_being_resized_counts_with_its_larger_size() {
+    let pod = json!({
+        "spec": {"containers": [{"name": "c", "resources": {"requests": {"cpu": "1"}}}]},
+        "status": {"containerStatuses": [{"name": "c", "allocatedResources": {"cpu": "2"}}]},
+    });
+    assert_eq!(used(&quota(&["cpu"]), &[pod]), json!({"cpu": "2"}));
 }
