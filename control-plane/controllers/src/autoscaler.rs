@@ -19,13 +19,13 @@ use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscaler, MetricSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, FailureLog, Loop, call, discovery};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feeds::Feeds;
 use crate::work::{WORKERS, work};
 use pace::Past;
@@ -124,9 +124,9 @@ impl Sync<'_> {
         let (path, scale) = match self.target(key, autoscaler).await {
             Ok(found) => found,
             Err(error) => {
-                self.events.tell(
+                self.events.record(
                     autoscaler,
-                    Type::Warning,
+                    EventType::Warning,
                     "FailedGetScale",
                     error.to_string(),
                 );
@@ -185,7 +185,7 @@ impl Sync<'_> {
             if let Err(error) = written.await {
                 let message = format!("New size: {wanted}; reason: {why}; error: {error}");
                 self.events
-                    .tell(autoscaler, Type::Warning, "FailedRescale", message);
+                    .record(autoscaler, EventType::Warning, "FailedRescale", message);
                 let message =
                     format!("the HPA controller was unable to update the target scale: {error}");
                 set(
@@ -208,7 +208,7 @@ impl Sync<'_> {
             );
             let message = format!("New size: {wanted}; reason: {why}");
             self.events
-                .tell(autoscaler, Type::Normal, "SuccessfulRescale", message);
+                .record(autoscaler, EventType::Normal, "SuccessfulRescale", message);
             let now = Timestamp::now();
             self.past
                 .lock()
@@ -301,7 +301,7 @@ impl Sync<'_> {
         if let Some((reason, error)) = failed.filter(|_| shrinks) {
             let message = format!("the HPA was unable to compute the replica count: {error}");
             self.events
-                .tell(autoscaler, Type::Warning, reason, error.clone());
+                .record(autoscaler, EventType::Warning, reason, error.clone());
             set(autoscaler, "ScalingActive", false, reason, &message);
             return Err(Error::Malformed(error));
         }

@@ -14,12 +14,12 @@ use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus, Job};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::core::ObjectMeta;
 use kube::{Client, Resource, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{Change, Grace};
 use crate::feeds::Feeds;
 use crate::owner;
@@ -132,13 +132,14 @@ impl Sync<'_> {
             let name = entry.name.clone().unwrap_or_default();
             let Some(job) = jobs.iter().find(|job| job.uid() == entry.uid) else {
                 let message = format!("Active job went missing: {name}");
-                self.events.tell(cron, Type::Normal, "MissingJob", message);
+                self.events
+                    .record(cron, EventType::Normal, "MissingJob", message);
                 return false;
             };
             if let Some(condition) = end(job) {
                 let message = format!("Saw completed job: {name}, condition: {condition}");
                 self.events
-                    .tell(cron, Type::Normal, "SawCompletedJob", message);
+                    .record(cron, EventType::Normal, "SawCompletedJob", message);
             }
             end(job).is_none()
         });
@@ -189,14 +190,14 @@ impl Sync<'_> {
             Ok(()) => {
                 let message = format!("Deleted job {}", job.name_any());
                 self.events
-                    .tell(cron, Type::Normal, "SuccessfulDelete", message);
+                    .record(cron, EventType::Normal, "SuccessfulDelete", message);
                 Ok(())
             }
             Err(error) if error.is_not_found() => Ok(()),
             Err(error) => {
                 let message = format!("Deleted job: {error}");
                 self.events
-                    .tell(cron, Type::Warning, "FailedDelete", message);
+                    .record(cron, EventType::Warning, "FailedDelete", message);
                 Err(error)
             }
         }
@@ -213,7 +214,7 @@ impl Sync<'_> {
             Err(error) => {
                 let message = format!("unparseable schedule: {:?} : {error}", spec.schedule);
                 self.events
-                    .tell(cron, Type::Warning, "UnparseableSchedule", message);
+                    .record(cron, EventType::Warning, "UnparseableSchedule", message);
                 return Ok(None);
             }
         };
@@ -223,7 +224,7 @@ impl Sync<'_> {
         if found.is_many {
             let message = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew";
             self.events
-                .tell(cron, Type::Warning, "TooManyMissedTimes", message);
+                .record(cron, EventType::Warning, "TooManyMissedTimes", message);
         }
         let Some(time) = found.time else {
             return Ok(next);
@@ -241,7 +242,7 @@ impl Sync<'_> {
             Some("Forbid") if !active.is_empty() => {
                 let message = "Not starting job because prior execution is running and concurrency policy is Forbid";
                 self.events
-                    .tell(cron, Type::Normal, "JobAlreadyActive", message);
+                    .record(cron, EventType::Normal, "JobAlreadyActive", message);
                 return Ok(next);
             }
             Some("Replace") => {
@@ -261,7 +262,7 @@ impl Sync<'_> {
             Ok(made) => {
                 let message = format!("Created job {name}");
                 self.events
-                    .tell(cron, Type::Normal, "SuccessfulCreate", message);
+                    .record(cron, EventType::Normal, "SuccessfulCreate", message);
                 made
             }
             Err(error) if error.is_already_exists() => {
@@ -276,7 +277,7 @@ impl Sync<'_> {
             Err(error) => {
                 let message = format!("Error creating job: {error}");
                 self.events
-                    .tell(cron, Type::Warning, "FailedCreate", message);
+                    .record(cron, EventType::Warning, "FailedCreate", message);
                 return Err(error);
             }
         };

@@ -22,13 +22,13 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{self, Change};
 use crate::feeds::Feeds;
 use crate::history::{self, History};
@@ -149,7 +149,7 @@ impl Sync<'_> {
             let message =
                 "This daemon set is selecting all pods. A non-empty selector is required.";
             self.events
-                .tell(&*set, Type::Warning, "SelectingAll", message);
+                .record(&*set, EventType::Warning, "SelectingAll", message);
             return Ok(Next::Done);
         }
         let history = self.history(&set, &spec, &selector).await?;
@@ -281,14 +281,14 @@ impl Sync<'_> {
                         "Found failed daemon pod {name} on node {node}, will try to kill it"
                     );
                     self.events
-                        .tell(set, Type::Warning, "FailedDaemonPod", message);
+                        .record(set, EventType::Warning, "FailedDaemonPod", message);
                 }
                 "Succeeded" => {
                     let message = format!(
                         "Found succeeded daemon pod {name} on node {node}, will try to delete it"
                     );
                     self.events
-                        .tell(set, Type::Normal, "SucceededDaemonPod", message);
+                        .record(set, EventType::Normal, "SucceededDaemonPod", message);
                 }
                 _ => {}
             }

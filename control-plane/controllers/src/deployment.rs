@@ -26,12 +26,12 @@ use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
+use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::Queue;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::Recorder;
 use crate::feed::{self, Change, Feed};
 use crate::feeds::Feeds;
 use crate::selector::Selector;

@@ -99,3 +99,11 @@ pub(crate) mod in_resource_quota_evaluation {
         }
     }
 }
+
+pub(crate) mod moved_modules {
+    /// Moved to [`reconcile::events`].
+    #[deprecated(note = "moved to `reconcile::events`")]
+    pub mod events {
+        pub use reconcile::events::{EventType as Type, Recorder};
+    }
+}

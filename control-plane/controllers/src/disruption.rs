@@ -14,12 +14,12 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Client, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop, call};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{self, Change};
 use crate::feeds::Feeds;
 use crate::selector::Selector;
@@ -158,8 +158,12 @@ impl Sync<'_> {
             .pods
             .within(&key.namespace, |pod| selector.matches(pod));
         if pods.is_empty() {
-            self.events
-                .tell(&*budget, Type::Normal, "NoPods", "No matching pods found");
+            self.events.record(
+                &*budget,
+                EventType::Normal,
+                "NoPods",
+                "No matching pods found",
+            );
         }
         let now = Timestamp::now();
         let spec = budget.spec.clone().unwrap_or_default();
@@ -173,7 +177,8 @@ impl Sync<'_> {
             Err(error) => {
                 let message = format!("Failed to calculate the number of expected pods: {error}");
                 let reason = "CalculateExpectedPodCountFailed";
-                self.events.tell(&*budget, Type::Warning, reason, message);
+                self.events
+                    .record(&*budget, EventType::Warning, reason, message);
                 (budget::failed(&budget, &error.to_string(), now), None)
             }
         };
@@ -218,7 +223,7 @@ impl Sync<'_> {
                 selector(budget)
             );
             self.events
-                .tell(budget, Type::Warning, "UnmanagedPods", message);
+                .record(budget, EventType::Warning, "UnmanagedPods", message);
         }
         Ok(scales.values().sum())
     }

@@ -16,12 +16,12 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Client, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{self, Change, Feed};
 use crate::feeds::Feeds;
 use crate::work::{WORKERS, work};
@@ -92,9 +92,9 @@ impl EndpointSlices {
             }
             let name = format!("{}/{}", key.namespace, key.name);
             let message = format!("Error updating Endpoint Slices for Service {name}: {error}");
-            events.tell(
+            events.record(
                 &*service,
-                Type::Warning,
+                EventType::Warning,
                 "FailedToUpdateEndpointSlices",
                 message,
             );

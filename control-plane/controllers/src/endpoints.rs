@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Endpoints, Service};
 use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
@@ -17,7 +18,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::endpoint_slice::endpoint::{is_headless, selects};
 use crate::endpoint_slice::{pack::HEADLESS, wake};
-use crate::events::{Recorder, Type};
 use crate::feed::{Change, Grace};
 use crate::feeds::Feeds;
 use crate::work::{WORKERS, work};
@@ -89,7 +89,7 @@ impl EndpointsLoop {
             Err(error) => {
                 let name = format!("{}/{}", key.namespace, key.name);
                 let message = format!("Failed to {what} {name}: {error}");
-                events.tell(&wanted, Type::Warning, reason, message);
+                events.record(&wanted, EventType::Warning, reason, message);
                 Err(error)
             }
             Ok(_) => Ok(Next::Done),

@@ -11,12 +11,12 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Volume};
 use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::Change;
 use crate::feeds::Feeds;
 use crate::owner;
@@ -57,7 +57,12 @@ impl EphemeralVolumes {
                             "ephemeral volume {}: create PVC {name}: {error}",
                             volume.name
                         );
-                        events.tell(&*pod, Type::Warning, "EphemeralVolumeCreateFailed", message);
+                        events.record(
+                            &*pod,
+                            EventType::Warning,
+                            "EphemeralVolumeCreateFailed",
+                            message,
+                        );
                         return Err(error);
                     }
                 },

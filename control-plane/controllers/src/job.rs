@@ -18,13 +18,13 @@ use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobStatus};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{self, Change};
 use crate::feeds::Feeds;
 use crate::selector::Selector;
@@ -248,15 +248,15 @@ impl Sync<'_> {
         };
         if new("Suspended", "True").is_some() {
             self.events
-                .tell(job, Type::Normal, "Suspended", "Job suspended");
+                .record(job, EventType::Normal, "Suspended", "Job suspended");
         }
         if new("Suspended", "False").is_some() {
             self.events
-                .tell(job, Type::Normal, "Resumed", "Job resumed");
+                .record(job, EventType::Normal, "Resumed", "Job resumed");
         }
         if new("Complete", "True").is_some() {
             self.events
-                .tell(job, Type::Normal, "Completed", "Job completed");
+                .record(job, EventType::Normal, "Completed", "Job completed");
         }
         if let Some(failed) = new("Failed", "True") {
             let message = failed.message.unwrap_or_default();
@@ -270,7 +270,7 @@ impl Sync<'_> {
             let reason = failed.reason.unwrap_or_default();
             let reason = reasons.into_iter().find(|known| *known == reason);
             self.events
-                .tell(job, Type::Warning, reason.unwrap_or("Failed"), message);
+                .record(job, EventType::Warning, reason.unwrap_or("Failed"), message);
         }
     }
 }

@@ -41,7 +41,6 @@ pub mod endpoint_slice;
 pub mod endpoint_slice_mirroring;
 pub mod endpoints;
 pub mod ephemeral_volume;
-pub mod events;
 pub mod feed;
 pub mod feeds;
 pub mod flags;
@@ -70,3 +69,6 @@ pub mod volume_protection;
 mod work;
 
 pub use all::{Settings, all};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::moved_modules::*;

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Node;
 use kube::Client;
+use reconcile::events::{EventType, Recorder};
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::Change;
 use crate::feeds::Feeds;
 use crate::work::work;
@@ -51,7 +51,7 @@ impl NodeIpam {
         let free: Option<Vec<String>> = self.ranges.iter().map(|it| it.free(&taken)).collect();
         let Some(free) = free else {
             let message = format!("Node {name} status is now: CIDRNotAvailable");
-            events.tell(&*node, Type::Normal, "CIDRNotAvailable", message);
+            events.record(&*node, EventType::Normal, "CIDRNotAvailable", message);
             return Err(Error::Malformed(
                 "no free pod CIDR left in the cluster CIDR".to_owned(),
             ));

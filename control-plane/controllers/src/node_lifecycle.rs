@@ -19,12 +19,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Node;
 use kube::{Client, ResourceExt};
+use reconcile::events::Recorder;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::events::Recorder;
 use crate::feeds::Feeds;
 use crate::nodes;
 use crate::work::work;

@@ -12,9 +12,9 @@ use k8s_openapi::api::core::v1::{Pod, PodCondition, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, ResourceExt};
 use reconcile::Error;
+use reconcile::events::{EventType, Recorder};
 use serde_json::json;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{Feed, Grace, Kind};
 use crate::owner;
 
@@ -122,13 +122,13 @@ pub(crate) async fn create<O: Kind>(
     match feed.create(client, pod).await {
         Ok(made) => {
             let message = format!("Created pod: {}", made.name_any());
-            events.tell(parent, Type::Normal, "SuccessfulCreate", message);
+            events.record(parent, EventType::Normal, "SuccessfulCreate", message);
             Ok(Some(made))
         }
         Err(error) if error.is_namespace_terminating() => Ok(None),
         Err(error) => {
             let message = format!("Error creating: {error}");
-            events.tell(parent, Type::Warning, "FailedCreate", message);
+            events.record(parent, EventType::Warning, "FailedCreate", message);
             Err(error)
         }
     }
@@ -149,13 +149,13 @@ pub(crate) async fn delete<O: Kind>(
     match feed.delete(client, pod, Grace::Own).await {
         Ok(()) => {
             let message = format!("Deleted pod: {}", pod.name_any());
-            events.tell(parent, Type::Normal, "SuccessfulDelete", message);
+            events.record(parent, EventType::Normal, "SuccessfulDelete", message);
             Ok(())
         }
         Err(error) if error.is_not_found() => Ok(()),
         Err(error) => {
             let message = format!("Error deleting: {error}");
-            events.tell(parent, Type::Warning, "FailedDelete", message);
+            events.record(parent, EventType::Warning, "FailedDelete", message);
             Err(error)
         }
     }

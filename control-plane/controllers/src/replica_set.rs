@@ -13,12 +13,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
+use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::Recorder;
 use crate::feed::{self, Change, Feed};
 use crate::feeds::Feeds;
 use crate::selector::Selector;

@@ -18,12 +18,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{self, Change, Grace};
 use crate::feeds::Feeds;
 use crate::history::{self, History};
@@ -250,14 +250,14 @@ impl Sync<'_> {
         match done {
             Ok(()) => {
                 self.events
-                    .tell(set, Type::Normal, good, format!("{what} successful"));
+                    .record(set, EventType::Normal, good, format!("{what} successful"));
                 Ok(())
             }
             Err(error) if error.is_namespace_terminating() => Ok(()),
             Err(error) if error.is_not_found() && verb == "delete" => Ok(()),
             Err(error) => {
                 let message = format!("{what} failed error: {error}");
-                self.events.tell(set, Type::Warning, bad, message);
+                self.events.record(set, EventType::Warning, bad, message);
                 Err(error)
             }
         }
@@ -277,14 +277,14 @@ impl Sync<'_> {
                             "create Claim {name} Pod {pod} in StatefulSet {set_name} success"
                         );
                         self.events
-                            .tell(set, Type::Normal, "SuccessfulCreate", message);
+                            .record(set, EventType::Normal, "SuccessfulCreate", message);
                     }
                     Err(error) => {
                         let message = format!(
                             "create Claim {name} for Pod {pod} in StatefulSet {set_name} failed error: {error}"
                         );
                         self.events
-                            .tell(set, Type::Warning, "FailedCreate", message);
+                            .record(set, EventType::Warning, "FailedCreate", message);
                         return Err(error);
                     }
                 }

@@ -15,13 +15,13 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::taints::tolerates;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{Recorder, Type};
 use crate::feed::{Change, Grace};
 use crate::feeds::Feeds;
 use crate::nodes::{self, NO_EXECUTE};
@@ -108,7 +108,7 @@ impl Eviction<'_> {
             if self.since.lock().remove(&key).is_some() {
                 let message = format!("Cancelling deletion of Pod {name}");
                 self.events
-                    .tell(&*pod, Type::Normal, "TaintManagerEviction", message);
+                    .record(&*pod, EventType::Normal, "TaintManagerEviction", message);
             }
             return Ok(Next::Done);
         };
@@ -128,7 +128,7 @@ impl Eviction<'_> {
         }
         let message = format!("Marking for deletion Pod {name}");
         self.events
-            .tell(&*pod, Type::Normal, "TaintManagerEviction", message);
+            .record(&*pod, EventType::Normal, "TaintManagerEviction", message);
         let reason = "DeletionByTaintManager";
         let message = "Taint manager: deleting due to NoExecute taint";
         let condition = Some(("DisruptionTarget", "True", reason, message));

@@ -20,12 +20,12 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::Client;
+use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::Queue;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::Recorder;
 use crate::feed::Change;
 use crate::feeds::Feeds;
 use crate::work::work;

@@ -8,12 +8,13 @@ use jiff::Timestamp;
 use kube::Client;
 use kube::api::{Patch, PatchParams};
 use reconcile::discovery::Resource;
+use reconcile::events::{Event, EventType, Recorder};
 use reconcile::{Error, call, informer};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::cycle::Placement;
-use crate::events::{Event, Recorder};
+use crate::events;
 use crate::plugin::volume_binding::Bindings;
 use crate::preempt::Plan;
 use crate::shared::Shared;
@@ -61,16 +62,9 @@ impl Actor {
         let Err(message) = bound else {
             let (namespace, name) = (pod.namespace(), &pod.name);
             tracing::debug!(namespace, name, node, "pod bound to node");
-            return self.recorder.record(
-                pod,
-                Event {
-                    kind: "Normal",
-                    reason: "Scheduled",
-                    action: "Binding",
-                    note: format!("Successfully assigned {namespace}/{name} to {node}"),
-                    related: None,
-                },
-            );
+            let note = format!("Successfully assigned {namespace}/{name} to {node}");
+            let event = events::about(pod, EventType::Normal, "Scheduled", "Binding", note);
+            return self.recorder.publish(event);
         };
         // A single failure is normal: the pod may have been deleted meanwhile.
         let object = format!("{}/{} ({})", pod.namespace(), pod.name, pod.uid);
@@ -168,16 +162,15 @@ impl Actor {
         } else {
             "Unschedulable"
         };
-        self.recorder.record(
+        let note = verdict.message.clone();
+        let event = events::about(
             pod,
-            Event {
-                kind: "Warning",
-                reason: "FailedScheduling",
-                action: "Scheduling",
-                note: verdict.message.clone(),
-                related: None,
-            },
+            EventType::Warning,
+            "FailedScheduling",
+            "Scheduling",
+            note,
         );
+        self.recorder.publish(event);
         let condition = condition(pod, reason, &verdict.message);
         if let Err(error) = self
             .set_status(pod, condition, verdict.nominated.as_deref())
@@ -241,16 +234,12 @@ impl Actor {
                 Err(error) if error.is_not_found() => continue,
                 Err(error) => return Err(error),
             }
-            self.recorder.record(
-                victim,
-                Event {
-                    kind: "Normal",
-                    reason: "Preempted",
-                    action: "Preempting",
-                    note: format!("Preempted by pod {} on node {}", pod.uid, plan.node),
-                    related: Some(pod.clone()),
-                },
-            );
+            let note = format!("Preempted by pod {} on node {}", pod.uid, plan.node);
+            let event = Event {
+                related: Some(events::reference(pod)),
+                ..events::about(victim, EventType::Normal, "Preempted", "Preempting", note)
+            };
+            self.recorder.publish(event);
         }
         Ok(())
     }

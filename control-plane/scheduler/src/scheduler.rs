@@ -39,7 +39,7 @@ impl Loop for Scheduler {
         let (recorder, writer) = events::new(client.clone());
         // They end with this run.
         let mut followers = JoinSet::new();
-        followers.spawn(writer.run());
+        followers.spawn(writer);
         let actor = Actor {
             client: client.clone(),
             shared: shared.clone(),

@@ -12,9 +12,11 @@
 pub mod call;
 pub mod client;
 pub mod decode;
+mod deprecated;
 pub mod discovery;
 pub mod election;
 mod error;
+pub mod events;
 pub mod informer;
 pub mod limiter;
 pub mod list_watch;

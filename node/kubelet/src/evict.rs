@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
+use reconcile::events::EventType;
 
-use crate::events::Kind as EventKind;
 use crate::memory::Failure;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
@@ -88,7 +88,7 @@ async fn evict(shared: &Shared, workers: &Workers, free: &Free, disk: bool) {
     tracing::warn!(pod = pod.full_name(), message, "evicting pod");
     shared
         .events
-        .pod(pod, None, EventKind::Warning, "Evicted", message.clone());
+        .pod(pod, None, EventType::Warning, "Evicted", message.clone());
     workers.end(pod.uid(), Failure::new("Evicted", message));
 }
 

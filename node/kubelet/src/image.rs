@@ -12,11 +12,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use parking_lot::Mutex;
 use proto::cri;
+use reconcile::events::EventType;
 use tonic::Status;
 
 use crate::back_off::BackOffs;
 use crate::cri::{Cri, image};
-use crate::events::{Kind, Recorder};
+use crate::events::Recorder;
 use crate::memory::Failure;
 use crate::pod::{Member, PodExt};
 use crate::security::ImageUser;
@@ -99,13 +100,13 @@ impl Images {
                 "Failed to apply default image tag {:?}: {error}",
                 need.image
             );
-            self.tell(need, Kind::Warning, "InspectFailed", &message);
+            self.tell(need, EventType::Warning, "InspectFailed", &message);
             missing("InvalidImageName", message)
         })?;
         let there = self.cri.image(&full).await.map_err(|error| {
             let text = text(&error);
             let message = format!("Failed to inspect image {:?}: {text}", need.image);
-            self.tell(need, Kind::Warning, "InspectFailed", &message);
+            self.tell(need, EventType::Warning, "InspectFailed", &message);
             missing("ImageInspectError", message)
         })?;
         let default = if full.ends_with(":latest") {
@@ -120,7 +121,7 @@ impl Images {
                     "Container image {:?} already present on machine and can be accessed by the pod",
                     need.image
                 );
-                self.tell(need, Kind::Normal, "Pulled", &message);
+                self.tell(need, EventType::Normal, "Pulled", &message);
                 Ok(present(&there))
             }
             None if policy == "Never" => {
@@ -128,7 +129,7 @@ impl Images {
                     "Container image {:?} is not present with pull policy of Never",
                     need.image
                 );
-                self.tell(need, Kind::Warning, "ErrImageNeverPull", &message);
+                self.tell(need, EventType::Warning, "ErrImageNeverPull", &message);
                 Err(missing("ErrImageNeverPull", message))
             }
             _ => self.pull(need, &full).await,
@@ -139,14 +140,14 @@ impl Images {
         let key = format!("{}_{full}", need.pod.uid());
         if let Some((until, cause)) = self.pause(&key) {
             let message = format!("Back-off pulling image {:?}", need.image);
-            self.tell(need, Kind::Normal, "BackOff", &message);
+            self.tell(need, EventType::Normal, "BackOff", &message);
             return Err(Missing {
                 failure: Failure::new("ImagePullBackOff", format!("{message}: {cause}")),
                 retry: Some(until),
             });
         }
         let message = format!("Pulling image {:?}", need.image);
-        self.tell(need, Kind::Normal, "Pulling", &message);
+        self.tell(need, EventType::Normal, "Pulling", &message);
         let began = Instant::now();
         match self.try_all(need, full).await {
             Ok(there) => {
@@ -158,13 +159,13 @@ impl Images {
                     "Successfully pulled image {:?} in {took:?} ({took:?} including waiting). Image size: {} bytes.",
                     need.image, there.size
                 );
-                self.tell(need, Kind::Normal, "Pulled", &message);
+                self.tell(need, EventType::Normal, "Pulled", &message);
                 Ok(present(&there))
             }
             Err(error) => {
                 let text = text(&error);
                 let message = format!("Failed to pull image {:?}: {text}", need.image);
-                self.tell(need, Kind::Warning, "Failed", &message);
+                self.tell(need, EventType::Warning, "Failed", &message);
                 self.count(&key, &text);
                 Err(missing("ErrImagePull", text))
             }
@@ -221,7 +222,7 @@ impl Images {
         pauses.causes.remove(key);
     }
 
-    fn tell(&self, need: &Need<'_>, kind: Kind, reason: &str, message: &str) {
+    fn tell(&self, need: &Need<'_>, kind: EventType, reason: &str, message: &str) {
         self.events
             .pod(need.pod, need.member, kind, reason, message);
     }

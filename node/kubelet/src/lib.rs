@@ -18,6 +18,7 @@ mod changes;
 mod clean;
 pub mod container;
 pub mod cri;
+mod deprecated;
 pub mod dns;
 pub mod env;
 pub mod events;

@@ -12,13 +12,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, Probe};
 use parking_lot::Mutex;
+use reconcile::events::EventType;
 use tally::Tally;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use crate::action::{self, Outcome};
 use crate::cri::Cri;
-use crate::events::{Kind as EventKind, Recorder};
+use crate::events::Recorder;
 use crate::memory::Verdicts;
 use crate::observed::{Found, Observed, time};
 use crate::pod::{Kind, Member, PodExt};
@@ -195,7 +196,7 @@ impl Round {
                 events.pod(
                     &self.pod,
                     Some(member),
-                    EventKind::Warning,
+                    EventType::Warning,
                     "Unhealthy",
                     text,
                 );

@@ -9,13 +9,14 @@ use k8s_openapi::api::core::v1::{Node, Pod, Service};
 use kube::Client;
 use kube::api::Api;
 use proto::cri::{RuntimeConfig, UpdateRuntimeConfigRequest};
+use reconcile::events::EventType;
 use reconcile::informer::{self, Change, Store};
 use reconcile::queue::Queue;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::cri::Cri;
-use crate::events::{Kind, Recorder};
+use crate::events::Recorder;
 use crate::image::Images;
 use crate::machine::Machine;
 use crate::objects::Objects;
@@ -104,7 +105,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
     let registered = async {
         node::register(&shared).await;
         let (name, events) = (&shared.settings.node_name, &shared.events);
-        events.node(name, Kind::Normal, "Starting", "Starting kubelet.");
+        events.node(name, EventType::Normal, "Starting", "Starting kubelet.");
         tokio::join!(node::renew(&shared), node::report(&shared));
     };
     // Streams end with the kubelet, however it ends.

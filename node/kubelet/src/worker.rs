@@ -20,10 +20,10 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use proto::cri::ContainerStatus;
+use reconcile::events::EventType;
 use tokio::sync::{Mutex, Notify, watch};
 use tonic::Status;
 
-use crate::events::Kind;
 use crate::memory::{Failure, Memory};
 use crate::objects::Followed;
 use crate::observed::Observed;
@@ -163,7 +163,7 @@ impl Worker {
             let message = "Pod was active on the node longer than the specified deadline";
             self.ended = Some(Failure::new("DeadlineExceeded", message));
             let events = &self.shared.events;
-            events.pod(pod, None, Kind::Normal, "DeadlineExceeded", message);
+            events.pod(pod, None, EventType::Normal, "DeadlineExceeded", message);
             return Next::Again;
         }
         let observed = match self.look(pod).await {
@@ -291,7 +291,7 @@ impl Worker {
             let text = format!("Back-off restarting failed container {name} in pod {full}");
             let member = pod.member(name);
             let events = &self.shared.events;
-            events.pod(pod, member.as_ref(), Kind::Warning, "BackOff", text);
+            events.pod(pod, member.as_ref(), EventType::Warning, "BackOff", text);
             self.memory.failures.insert(name.clone(), failure);
         }
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Node, Pod};
 use parking_lot::Mutex;
+use reconcile::events::EventType;
 use reconcile::informer::Store;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use crate::admit::admit;
-use crate::events::Kind;
 use crate::memory::Failure;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
@@ -83,7 +83,13 @@ impl Workers {
         }
         let rejected = self.check(pod, &all).map(|why| {
             let events = &self.shared.events;
-            events.pod(pod, None, Kind::Warning, &why.reason, why.message.clone());
+            events.pod(
+                pod,
+                None,
+                EventType::Warning,
+                &why.reason,
+                why.message.clone(),
+            );
             Failure {
                 message: format!("Pod was rejected: {}", why.message),
                 ..why

@@ -6,13 +6,13 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus, ReplicaSet};
 use kube::{Client, ResourceExt};
 use reconcile::Error;
+use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::Next;
 
 use super::conditions::{self, PROGRESSING, condition};
 use super::rolling::Resize;
 use super::{bounds, create, revision, rolling, scaling, status};
-use crate::events::{Recorder, Type};
 use crate::feed::Grace;
 use crate::feeds::Feeds;
 use crate::selector::Selector;
@@ -75,7 +75,7 @@ impl Sync<'_> {
             let message =
                 "This deployment is selecting all pods. A non-empty selector is required.";
             self.events
-                .tell(&*known, Type::Warning, "SelectingAll", message);
+                .record(&*known, EventType::Warning, "SelectingAll", message);
             let mut changed = Deployment::clone(&known);
             changed.status.get_or_insert_default().observed_generation = known.metadata.generation;
             return self.finish(&known, &changed).await;
@@ -250,15 +250,19 @@ impl Sync<'_> {
                     conditions::set(look.status(), told);
                 }
                 self.events
-                    .tell(&look.deployment, Type::Warning, reason, message);
+                    .record(&look.deployment, EventType::Warning, reason, message);
                 return Err(error);
             }
         };
         let (name, size) = (made.name_any(), bounds::size(&made));
         if size > 0 {
             let message = format!("Scaled up replica set {name} from 0 to {size}");
-            self.events
-                .tell(&look.deployment, Type::Normal, "ScalingReplicaSet", message);
+            self.events.record(
+                &look.deployment,
+                EventType::Normal,
+                "ScalingReplicaSet",
+                message,
+            );
         }
         let new = Arc::new(made);
         look.new = Some(new.clone());
@@ -290,8 +294,12 @@ impl Sync<'_> {
                 let way = if before < next { "up" } else { "down" };
                 let name = set.name_any();
                 let message = format!("Scaled {way} replica set {name} from {before} to {next}");
-                self.events
-                    .tell(&look.deployment, Type::Normal, "ScalingReplicaSet", message);
+                self.events.record(
+                    &look.deployment,
+                    EventType::Normal,
+                    "ScalingReplicaSet",
+                    message,
+                );
                 any = true;
             }
         }

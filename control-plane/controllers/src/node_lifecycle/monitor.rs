@@ -9,12 +9,12 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Node;
 use kube::{Client, ResourceExt};
 use reconcile::Error;
+use reconcile::events::{EventType, Recorder};
 use reconcile::{call, discovery};
 
 use super::health::{self, Health};
 use super::zones::{self, Count, Zones};
 use super::{Settings, taints};
-use crate::events::{Recorder, Type};
 use crate::feeds::Feeds;
 use crate::{nodes, pods};
 
@@ -119,7 +119,7 @@ impl<'a> Monitor<'a> {
         if !self.known.contains_key(&name) {
             let message = format!("Node {name} event: Registered Node {name} in Controller");
             self.events
-                .tell(&*node, Type::Normal, "RegisteredNode", message);
+                .record(&*node, EventType::Normal, "RegisteredNode", message);
             self.known.insert(name.clone(), Health::new(&node, now));
         }
         let Some(health) = self.known.get_mut(&name) else {
@@ -154,7 +154,7 @@ impl<'a> Monitor<'a> {
         if has_fallen {
             let message = format!("Node {name} status is now: NodeNotReady");
             self.events
-                .tell(&*node, Type::Normal, "NodeNotReady", message);
+                .record(&*node, EventType::Normal, "NodeNotReady", message);
         }
         // A kubelet that speaks looks after the conditions of its pods itself.
         if has_fallen || ready == "Unknown" {
@@ -178,7 +178,7 @@ impl<'a> Monitor<'a> {
                 Ok(pod) => {
                     let message = "Node is not ready";
                     self.events
-                        .tell(&pod, Type::Warning, "NodeNotReady", message);
+                        .record(&pod, EventType::Warning, "NodeNotReady", message);
                 }
                 Err(error) if error.is_not_found() => {}
                 Err(error) => return Err(error),

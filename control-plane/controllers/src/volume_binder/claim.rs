@@ -6,11 +6,11 @@ use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVo
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::ResourceExt;
 use reconcile::Error;
+use reconcile::events::EventType;
 use reconcile::informer::Key;
 use reconcile::queue::Next;
 
 use super::{BIND_COMPLETED, BOUND_BY_CONTROLLER, Sync, matching};
-use crate::events::Type;
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -87,7 +87,7 @@ impl Sync<'_> {
         if !is_free {
             let message = format!("volume {name:?} already bound to a different claim.");
             self.events
-                .tell(claim, Type::Warning, "FailedBinding", message);
+                .record(claim, EventType::Warning, "FailedBinding", message);
             return self.pending(claim).await;
         }
         match matching::check(volume, claim) {
@@ -95,7 +95,7 @@ impl Sync<'_> {
             Err(why) => {
                 let message = format!("Cannot bind to requested volume {name:?}: {why}");
                 self.events
-                    .tell(claim, Type::Warning, "VolumeMismatch", message);
+                    .record(claim, EventType::Warning, "VolumeMismatch", message);
                 self.pending(claim).await
             }
         }
@@ -128,19 +128,19 @@ impl Sync<'_> {
                 let message =
                     "no persistent volumes available for this claim and no storage class is set";
                 self.events
-                    .tell(claim, Type::Normal, "FailedBinding", message);
+                    .record(claim, EventType::Normal, "FailedBinding", message);
             }
             (Some(_), Some(_))
                 if is_delayed && !claim.annotations().contains_key(SELECTED_NODE) =>
             {
                 let message = "waiting for first consumer to be created before binding";
                 self.events
-                    .tell(claim, Type::Normal, "WaitForFirstConsumer", message);
+                    .record(claim, EventType::Normal, "WaitForFirstConsumer", message);
             }
             (Some(name), None) => {
                 let message = format!("storageclass.storage.k8s.io {name:?} not found");
                 self.events
-                    .tell(claim, Type::Warning, "ProvisioningFailed", message);
+                    .record(claim, EventType::Warning, "ProvisioningFailed", message);
             }
             (Some(_), Some(class)) => return self.provision(claim, &class).await,
         }
@@ -194,7 +194,7 @@ impl Sync<'_> {
              correctly registered."
         );
         self.events
-            .tell(claim, Type::Normal, "ExternalProvisioning", message);
+            .record(claim, EventType::Normal, "ExternalProvisioning", message);
         self.pending(claim).await
     }
 
@@ -222,7 +222,8 @@ impl Sync<'_> {
         status.access_modes = None;
         status.capacity = None;
         self.write_claim_status(claim, &changed).await?;
-        self.events.tell(claim, Type::Warning, reason, message);
+        self.events
+            .record(claim, EventType::Warning, reason, message);
         Ok(())
     }
 

@@ -3,10 +3,10 @@
 use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::ResourceExt;
 use reconcile::Error;
+use reconcile::events::EventType;
 use reconcile::queue::Next;
 
 use super::{BOUND_BY_CONTROLLER, Sync};
-use crate::events::Type;
 
 /// Who made a volume, and will delete it.
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
@@ -78,7 +78,8 @@ impl Sync<'_> {
             _ => return self.phase(volume, "Released", "").await,
         };
         self.phase(volume, "Failed", &message).await?;
-        self.events.tell(volume, Type::Warning, reason, message);
+        self.events
+            .record(volume, EventType::Warning, reason, message);
         Ok(())
     }
 

@@ -8,11 +8,11 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use reconcile::call;
 use reconcile::discovery::Resource;
+use reconcile::events::EventType;
 use serde_json::json;
 use tonic::Status;
 
 use super::{Desired, Next, PAUSE, Worker, after};
-use crate::events::Kind;
 use crate::observed::{Found, Observed};
 use crate::plan::Cause;
 use crate::pod::{Kind as Part, PodExt};
@@ -227,7 +227,7 @@ impl Worker {
     ) -> Result<(), Status> {
         let began = Instant::now();
         if let Some(member) = pod.member(name) {
-            self.container_event(pod, &member, Kind::Normal, "Killing", message);
+            self.container_event(pod, &member, EventType::Normal, "Killing", message);
             let lifecycle = member.container.lifecycle.as_ref();
             let handler = lifecycle.and_then(|lifecycle| lifecycle.pre_stop.as_ref());
             if let Some(handler) = handler.filter(|_| grace > 0) {
@@ -239,7 +239,13 @@ impl Worker {
                 let outcome = tokio::time::timeout(limit, run).await;
                 if outcome.is_ok_and(|outcome| !outcome.good) {
                     let text = "PreStopHook failed";
-                    self.container_event(pod, &member, Kind::Warning, "FailedPreStopHook", text);
+                    self.container_event(
+                        pod,
+                        &member,
+                        EventType::Warning,
+                        "FailedPreStopHook",
+                        text,
+                    );
                 }
             }
         }

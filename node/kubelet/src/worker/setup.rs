@@ -9,10 +9,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use kube::api::Api;
 use reconcile::decode::Lenient;
+use reconcile::events::EventType;
 
 use super::{PAUSE, Worker, after};
 use crate::cgroup;
-use crate::events::Kind;
 use crate::observed::Observed;
 use crate::pod::PodExt;
 use crate::references::{self, Values};
@@ -78,7 +78,7 @@ impl Worker {
 
     fn fail(&self, pod: &Pod, reason: &str, message: &str) {
         let events = &self.shared.events;
-        events.pod(pod, None, Kind::Warning, reason, message);
+        events.pod(pod, None, EventType::Warning, reason, message);
     }
 
     /// The objects that the pod names, as they are now. Their changes wake it.

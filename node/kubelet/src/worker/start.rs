@@ -8,12 +8,12 @@ use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use kube::api::Api;
 use proto::cri;
+use reconcile::events::EventType;
 
 use super::setup::Setup;
 use super::{PAUSE, Worker, after};
 use crate::container::{self, Parts};
 use crate::env::{self, Sources};
-use crate::events::Kind;
 use crate::image::{Missing, Need};
 use crate::memory::Failure;
 use crate::observed::{Observed, attempt};
@@ -38,7 +38,7 @@ impl Worker {
         let events = self.shared.events.clone();
         if !observed.sandboxes.is_empty() {
             let message = "Pod sandbox changed, it will be killed and re-created.";
-            events.pod(pod, None, Kind::Normal, "SandboxChanged", message);
+            events.pod(pod, None, EventType::Normal, "SandboxChanged", message);
             if let Err(error) = self.stop_all(pod, observed, None).await {
                 tracing::warn!(pod = pod.full_name(), %error, "failed to stop old sandbox");
                 return Err(after(PAUSE));
@@ -54,7 +54,13 @@ impl Worker {
         let config = self.sandbox(pod, attempt);
         let fail = |what: &str, error: &tonic::Status| {
             let message = format!("{what}: {}", error.message());
-            events.pod(pod, None, Kind::Warning, "FailedCreatePodSandBox", message);
+            events.pod(
+                pod,
+                None,
+                EventType::Warning,
+                "FailedCreatePodSandBox",
+                message,
+            );
             after(PAUSE)
         };
         let folder = std::path::PathBuf::from(&config.log_directory);
@@ -149,7 +155,7 @@ impl Worker {
                     _ => format!("Error: {reason}"),
                 };
                 if !text.is_empty() {
-                    self.container_event(pod, &member, Kind::Warning, "Failed", &text);
+                    self.container_event(pod, &member, EventType::Warning, "Failed", &text);
                 }
                 let pause = if reason == "ErrImagePull" {
                     SOON
@@ -244,13 +250,25 @@ impl Worker {
         let id = created
             .await
             .map_err(|error| refused("CreateContainerError", error))?;
-        self.container_event(pod, member, Kind::Normal, "Created", "Container created");
+        self.container_event(
+            pod,
+            member,
+            EventType::Normal,
+            "Created",
+            "Container created",
+        );
         let (cri, made) = (self.shared.cri.clone(), id.clone());
         let started = self.make(async move { cri.start_container(&made).await });
         started
             .await
             .map_err(|error| refused("RunContainerError", error))?;
-        self.container_event(pod, member, Kind::Normal, "Started", "Container started");
+        self.container_event(
+            pod,
+            member,
+            EventType::Normal,
+            "Started",
+            "Container started",
+        );
         self.post_start(pod, member, &id, ips.first().map_or("", String::as_str))
             .await
     }
@@ -276,7 +294,7 @@ impl Worker {
             "postStart hook failed"
         );
         let text = "PostStartHook failed";
-        self.container_event(pod, member, Kind::Warning, "FailedPostStartHook", text);
+        self.container_event(pod, member, EventType::Warning, "FailedPostStartHook", text);
         let name = &member.container.name;
         let killed = self.kill(pod, id, name, "FailedPostStartHook", Cause::Other);
         let retry = killed.await.err();
@@ -300,7 +318,7 @@ impl Worker {
         let resources = resources::of_container(pod, &member.container, memory);
         if let Err(error) = self.shared.cri.update_container(id, resources).await {
             let text = format!("Error: {}", error.message());
-            self.container_event(pod, &member, Kind::Warning, "ResizeError", &text);
+            self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
             return Err(after(PAUSE));
         }
         self.memory.resized.insert(id.to_owned(), amounts(&member));
@@ -336,7 +354,7 @@ impl Worker {
         &self,
         pod: &Pod,
         member: &Member<'_>,
-        kind: Kind,
+        kind: EventType,
         reason: &str,
         message: &str,
     ) {

@@ -1,0 +1,30 @@
+//! Deprecated aliases of released names.
+
+#![allow(deprecated, reason = "aliases refer to each other")]
+
+/// The names that these methods had in `controllers::events`.
+impl crate::events::Recorder {
+    /// Renamed to [`Self::record`].
+    #[deprecated(note = "renamed to `record`")]
+    pub fn tell<K: kube::Resource<DynamicType = ()>>(
+        &self,
+        about: &K,
+        kind: crate::events::EventType,
+        reason: &'static str,
+        message: impl Into<String>,
+    ) {
+        self.record(about, kind, reason, message);
+    }
+
+    /// Renamed to [`Self::record_ref`].
+    #[deprecated(note = "renamed to `record_ref`")]
+    pub fn tell_of(
+        &self,
+        about: k8s_openapi::api::core::v1::ObjectReference,
+        kind: crate::events::EventType,
+        reason: &'static str,
+        message: impl Into<String>,
+    ) {
+        self.record_ref(about, kind, reason, message);
+    }
+}
