@@ -18,7 +18,6 @@ use crate::endpoint_slice::EndpointSlices;
 use crate::endpoint_slice_mirroring::EndpointSliceMirroring;
 use crate::endpoints::EndpointsLoop;
 use crate::ephemeral_volume::EphemeralVolumes;
-use crate::feeds::Feeds;
 use crate::garbage::GarbageCollector;
 use crate::job::Jobs;
 use crate::namespace::Namespaces;
@@ -29,6 +28,7 @@ use crate::replica_set::Replicas;
 use crate::resource_quota::ResourceQuotas;
 use crate::root_ca::RootCa;
 use crate::service_account::ServiceAccounts;
+use crate::shared_informers::SharedInformers;
 use crate::stateful_set::StatefulSets;
 use crate::taint_eviction::TaintEviction;
 use crate::ttl_after_finished::TtlAfterFinished;
@@ -73,7 +73,7 @@ pub fn all(settings: Settings) -> Vec<(&'static str, Arc<dyn Loop>)> {
 
 /// The same; `approves` says whether the CertificateSigningRequests of kubelets are approved automatically.
 pub(crate) fn all_with(settings: Settings, approves: bool) -> Vec<(&'static str, Arc<dyn Loop>)> {
-    let feeds = &Feeds::default();
+    let informers = &SharedInformers::default();
     let grace = settings.namespace_grace;
     let mut all: Vec<(&'static str, Arc<dyn Loop>)> = vec![
         ("namespace-controller", Arc::new(Namespaces { grace })),
@@ -87,59 +87,74 @@ pub(crate) fn all_with(settings: Settings, approves: bool) -> Vec<(&'static str,
         ("ttl-after-finished-controller", Arc::new(TtlAfterFinished)),
         (
             "replicaset-controller",
-            Arc::new(Replicas::<ReplicaSet>::new(feeds)),
+            Arc::new(Replicas::<ReplicaSet>::new(informers)),
         ),
         (
             "replication-controller",
-            Arc::new(Replicas::<ReplicationController>::new(feeds)),
+            Arc::new(Replicas::<ReplicationController>::new(informers)),
         ),
-        ("deployment-controller", Arc::new(Deployments::new(feeds))),
-        ("daemon-set-controller", Arc::new(DaemonSets::new(feeds))),
-        ("statefulset-controller", Arc::new(StatefulSets::new(feeds))),
-        ("job-controller", Arc::new(Jobs::new(feeds))),
-        ("cronjob-controller", Arc::new(CronJobs::new(feeds))),
+        (
+            "deployment-controller",
+            Arc::new(Deployments::new(informers)),
+        ),
+        (
+            "daemon-set-controller",
+            Arc::new(DaemonSets::new(informers)),
+        ),
+        (
+            "statefulset-controller",
+            Arc::new(StatefulSets::new(informers)),
+        ),
+        ("job-controller", Arc::new(Jobs::new(informers))),
+        ("cronjob-controller", Arc::new(CronJobs::new(informers))),
         (
             "horizontal-pod-autoscaler",
-            Arc::new(Autoscalers::new(feeds)),
+            Arc::new(Autoscalers::new(informers)),
         ),
-        ("disruption-controller", Arc::new(Disruption::new(feeds))),
-        ("endpoint-controller", Arc::new(EndpointsLoop::new(feeds))),
+        (
+            "disruption-controller",
+            Arc::new(Disruption::new(informers)),
+        ),
+        (
+            "endpoint-controller",
+            Arc::new(EndpointsLoop::new(informers)),
+        ),
         (
             "endpointslice-controller",
-            Arc::new(EndpointSlices::new(feeds)),
+            Arc::new(EndpointSlices::new(informers)),
         ),
         (
             "endpointslicemirroring-controller",
-            Arc::new(EndpointSliceMirroring::new(feeds)),
+            Arc::new(EndpointSliceMirroring::new(informers)),
         ),
         (
             "node-controller",
-            Arc::new(NodeLifecycle::new(feeds, settings.nodes)),
+            Arc::new(NodeLifecycle::new(informers, settings.nodes)),
         ),
-        ("node-controller", Arc::new(TaintEviction::new(feeds))),
+        ("node-controller", Arc::new(TaintEviction::new(informers))),
         (
             "persistent-volume-binder",
-            Arc::new(VolumeBinder::new(feeds)),
+            Arc::new(VolumeBinder::new(informers)),
         ),
         (
             "pvc-protection-controller",
-            Arc::new(ClaimProtection::new(feeds)),
+            Arc::new(ClaimProtection::new(informers)),
         ),
         (
             "pv-protection-controller",
-            Arc::new(VolumeProtection::new(feeds)),
+            Arc::new(VolumeProtection::new(informers)),
         ),
         (
             "ephemeral-volume-controller",
-            Arc::new(EphemeralVolumes::new(feeds)),
+            Arc::new(EphemeralVolumes::new(informers)),
         ),
         (
             "certificate-controller",
-            Arc::new(Certificates::new(feeds, settings.signer).with_approval(approves)),
+            Arc::new(Certificates::new(informers, settings.signer).with_approval(approves)),
         ),
         (
             "pod-garbage-collector",
-            Arc::new(PodGc::new(feeds, settings.terminated_pods)),
+            Arc::new(PodGc::new(informers, settings.terminated_pods)),
         ),
     ];
     if !settings.root_ca.is_empty() {
@@ -151,7 +166,7 @@ pub(crate) fn all_with(settings: Settings, approves: bool) -> Vec<(&'static str,
     if !settings.cluster_cidrs.is_empty() {
         all.push((
             "node-controller",
-            Arc::new(NodeIpam::new(feeds, settings.cluster_cidrs)),
+            Arc::new(NodeIpam::new(informers, settings.cluster_cidrs)),
         ));
     }
     all

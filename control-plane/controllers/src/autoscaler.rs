@@ -26,7 +26,7 @@ use reconcile::{Error, FailureLog, Loop, call, discovery};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use crate::feeds::Feeds;
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use pace::Past;
 use status::{reason, set, status, target};
@@ -41,15 +41,15 @@ const TOLERANCE: f64 = 0.1;
 /// The loop.
 #[derive(Debug)]
 pub struct Autoscalers {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl Autoscalers {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -60,9 +60,9 @@ impl Loop for Autoscalers {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             autoscalers, pods, ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::new(PERIOD));
         let add = queue.clone();
         let _autoscalers = autoscalers.listen(&client, move |change| {
@@ -76,7 +76,7 @@ impl Loop for Autoscalers {
         tokio::join!(autoscalers.synced(), pods.synced());
         let sync = Sync {
             events: Recorder::new(&client, "horizontal-pod-autoscaler"),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
             past: Mutex::default(),
             failures: FailureLog::default(),
@@ -88,14 +88,14 @@ impl Loop for Autoscalers {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
     past: Mutex<HashMap<Key, Past>>,
     failures: FailureLog,
 }
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(known) = self.feeds.autoscalers.get(&key) else {
+        let Some(known) = self.informers.autoscalers.get(&key) else {
             self.past.lock().remove(&key);
             return Ok(Next::Done);
         };
@@ -103,7 +103,7 @@ impl Sync<'_> {
         let done = self.scale(&key, &mut autoscaler).await;
         if autoscaler.status != known.status {
             match self
-                .feeds
+                .informers
                 .autoscalers
                 .replace_status(&self.client, &autoscaler)
                 .await
@@ -379,7 +379,7 @@ impl Sync<'_> {
         let target = target(wanted)?;
         let selector =
             api::selector::LabelSelector::parse(selector).map_err(|error| error.to_string())?;
-        let pods = self.feeds.pods.within(&key.namespace, |pod| {
+        let pods = self.informers.pods.within(&key.namespace, |pod| {
             selector.matches(|label| pod.labels().get(label).map(String::as_str))
         });
         let usage = usage::read(items, resource, container);

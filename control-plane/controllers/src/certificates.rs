@@ -21,8 +21,8 @@ use reconcile::{Error, Loop, call};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::Grace;
-use crate::feeds::Feeds;
+use crate::shared_informer::Grace;
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use rules::Request;
 pub use sign::Signer;
@@ -36,18 +36,18 @@ const PENDING: Duration = Duration::from_secs(24 * 60 * 60);
 /// The loop.
 #[derive(Debug)]
 pub struct Certificates {
-    feeds: Feeds,
+    informers: SharedInformers,
     signer: Option<Signer>,
     approves: bool,
 }
 
 impl Certificates {
-    /// On what the feeds know. Without a signer requests are approved and end, but are not signed.
+    /// Creates the controller on the shared informers. Without a signer requests are approved and end, but are not signed.
     #[must_use]
-    pub fn new(feeds: &Feeds, signer: Option<Signer>) -> Self {
-        let feeds = feeds.clone();
+    pub fn new(informers: &SharedInformers, signer: Option<Signer>) -> Self {
+        let informers = informers.clone();
         Self {
-            feeds,
+            informers,
             signer,
             approves: true,
         }
@@ -59,13 +59,13 @@ impl Certificates {
     }
 
     async fn sync(&self, client: &Client, name: String) -> Result<Next, Error> {
-        let Some(request) = self.feeds.requests.find("", &name) else {
+        let Some(request) = self.informers.requests.find("", &name) else {
             return Ok(Next::Done);
         };
         let left = left(&request, Timestamp::now());
         if left.is_zero() {
             match self
-                .feeds
+                .informers
                 .requests
                 .delete(client, &*request, Grace::Own)
                 .await
@@ -125,7 +125,7 @@ impl Certificates {
                 continue;
             }
             let approved = with(request, "Approved", "AutoApproved", message);
-            self.feeds
+            self.informers
                 .requests
                 .replace_part(client, &approved, "approval")
                 .await?;
@@ -162,7 +162,10 @@ impl Certificates {
                 changed
             }
         };
-        self.feeds.requests.replace_status(client, &changed).await?;
+        self.informers
+            .requests
+            .replace_status(client, &changed)
+            .await?;
         Ok(())
     }
 }
@@ -176,7 +179,7 @@ impl Loop for Certificates {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
-        let requests = &self.feeds.requests;
+        let requests = &self.informers.requests;
         let _requests = requests.listen(&client, move |change| add.add(change.key.name.clone()));
         requests.synced().await;
         work(&stop, &queue, WORKERS, NAME, |name| {

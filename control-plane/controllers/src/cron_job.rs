@@ -20,9 +20,9 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{Change, Grace};
-use crate::feeds::Feeds;
 use crate::owner;
+use crate::shared_informer::{Change, Grace};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
 #[allow(deprecated, reason = "alias of a released name")]
@@ -36,15 +36,15 @@ const DELTA: Duration = Duration::from_millis(100);
 /// The loop.
 #[derive(Debug)]
 pub struct CronJobs {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl CronJobs {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -55,9 +55,9 @@ impl Loop for CronJobs {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             cron_jobs, jobs, ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _cron_jobs = cron_jobs.listen(&client, move |change| add.add(change.key.clone()));
@@ -72,7 +72,7 @@ impl Loop for CronJobs {
         tokio::join!(cron_jobs.synced(), jobs.synced());
         let sync = Sync {
             events: Recorder::new(&client, NAME),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
         };
         work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
@@ -82,7 +82,7 @@ impl Loop for CronJobs {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
 }
 
 /// How a job has ended: `Complete`, `Failed`, or not yet.
@@ -95,12 +95,12 @@ fn end(job: &Job) -> Option<&str> {
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(known) = self.feeds.cron_jobs.get(&key) else {
+        let Some(known) = self.informers.cron_jobs.get(&key) else {
             return Ok(Next::Done);
         };
         let mut cron = CronJob::clone(&known);
         let jobs = self
-            .feeds
+            .informers
             .jobs
             .within(&key.namespace, |job| owner::controls(&*known, job));
         self.observe(&mut cron, &jobs);
@@ -112,7 +112,7 @@ impl Sync<'_> {
         };
         if cron.status != known.status {
             match self
-                .feeds
+                .informers
                 .cron_jobs
                 .replace_status(&self.client, &cron)
                 .await
@@ -186,7 +186,12 @@ impl Sync<'_> {
     }
 
     async fn delete(&self, cron: &CronJob, job: &Job) -> Result<(), Error> {
-        match self.feeds.jobs.delete(&self.client, job, Grace::Own).await {
+        match self
+            .informers
+            .jobs
+            .delete(&self.client, job, Grace::Own)
+            .await
+        {
             Ok(()) => {
                 let message = format!("Deleted job {}", job.name_any());
                 self.events
@@ -249,7 +254,7 @@ impl Sync<'_> {
                 for entry in &active {
                     let name = entry.name.as_deref().unwrap_or_default();
                     let namespace = cron.namespace().unwrap_or_default();
-                    if let Some(job) = self.feeds.jobs.find(&namespace, name) {
+                    if let Some(job) = self.informers.jobs.find(&namespace, name) {
                         self.delete(cron, &job).await?;
                     }
                 }
@@ -258,7 +263,7 @@ impl Sync<'_> {
             _ => {}
         }
         let job = job(cron, &name, time, &schedule);
-        let made = match self.feeds.jobs.create(&self.client, &job).await {
+        let made = match self.informers.jobs.create(&self.client, &job).await {
             Ok(made) => {
                 let message = format!("Created job {name}");
                 self.events
@@ -267,7 +272,7 @@ impl Sync<'_> {
             }
             Err(error) if error.is_already_exists() => {
                 let namespace = cron.namespace().unwrap_or_default();
-                let found = self.feeds.jobs.find(&namespace, &name);
+                let found = self.informers.jobs.find(&namespace, &name);
                 match found.filter(|job| owner::controls(cron, &**job)) {
                     Some(job) => Job::clone(&job),
                     None => return Ok(next),

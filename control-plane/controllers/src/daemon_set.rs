@@ -29,10 +29,10 @@ use reconcile::{Error, Loop};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change};
-use crate::feeds::Feeds;
 use crate::history::{self, History};
 use crate::selector::Selector;
+use crate::shared_informer::{self, Change};
+use crate::shared_informers::SharedInformers;
 use crate::work::work;
 use crate::{owner, pods};
 use plan::{Look, Plan};
@@ -48,15 +48,15 @@ const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_se
 /// The loop.
 #[derive(Debug)]
 pub struct DaemonSets {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl DaemonSets {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -67,13 +67,13 @@ impl Loop for DaemonSets {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             daemon_sets,
             revisions,
             nodes,
             pods,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _sets = daemon_sets.listen(&client, move |change| add.add(change.key.clone()));
@@ -91,7 +91,7 @@ impl Loop for DaemonSets {
             let Some(pod) = orphan else { return };
             for set in all.within(&change.key.namespace, |_| true) {
                 if Selector::new(Some(&set.spec.selector)).matches(&**pod) {
-                    add.add(feed::key(&*set));
+                    add.add(shared_informer::key(&*set));
                 }
             }
         });
@@ -119,7 +119,7 @@ impl Loop for DaemonSets {
         );
         let sync = Sync {
             events: Recorder::new(&client, NAME),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
             failures: Mutex::default(),
         };
@@ -130,14 +130,14 @@ impl Loop for DaemonSets {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
     /// When a failed pod may be replaced, and the pause after that, by set and node.
     failures: Mutex<HashMap<(String, String), (Instant, Duration)>>,
 }
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(set) = self.feeds.daemon_sets.get(&key) else {
+        let Some(set) = self.informers.daemon_sets.get(&key) else {
             return Ok(Next::Done);
         };
         if set.metadata.deletion_timestamp.is_some() {
@@ -156,7 +156,7 @@ impl Sync<'_> {
         let hash = history::hash(&history.current).to_owned();
         let pods = self.claim(&set, &selector).await?;
         let nodes: Vec<Arc<Node>> = self
-            .feeds
+            .informers
             .nodes
             .all()
             .into_iter()
@@ -171,7 +171,7 @@ impl Sync<'_> {
         }
         let done = self.carry_out(&set, &spec, &hash, plan).await;
         let pods = self
-            .feeds
+            .informers
             .pods
             .within(&key.namespace, |pod| owner::controls(&*set, pod));
         let look = Look::new(&spec, &nodes, &pods, &hash, now);
@@ -180,7 +180,7 @@ impl Sync<'_> {
             let mut changed = DaemonSet::clone(&set);
             changed.status = Some(status);
             match self
-                .feeds
+                .informers
                 .daemon_sets
                 .replace_status(&self.client, &changed)
                 .await
@@ -198,7 +198,7 @@ impl Sync<'_> {
         let limit = spec.revision_history_limit;
         history::trim(
             &self.client,
-            &self.feeds.revisions,
+            &self.informers.revisions,
             history.old,
             limit,
             is_used,
@@ -218,25 +218,33 @@ impl Sync<'_> {
         spec: &DaemonSetSpec,
         selector: &Selector,
     ) -> Result<History, Error> {
-        let feed = &self.feeds.revisions;
+        let informer = &self.informers.revisions;
         let namespace = set.namespace().unwrap_or_default();
-        let all = feed.within(&namespace, |revision| {
+        let all = informer.within(&namespace, |revision| {
             owner::controller(&revision.metadata).is_none() || owner::controls(set, revision)
         });
         let matches = |revision: &ControllerRevision| selector.matches(revision);
-        let all = owner::claim_all(&self.client, set, feed, all, matches).await?;
+        let all = owner::claim_all(&self.client, set, informer, all, matches).await?;
         let collisions = set
             .status
             .as_ref()
             .and_then(|status| status.collision_count);
         let (client, template) = (&self.client, &spec.template);
-        let found = history::find(client, feed, set, all, template, collisions, history::HASH);
+        let found = history::find(
+            client,
+            informer,
+            set,
+            all,
+            template,
+            collisions,
+            history::HASH,
+        );
         match found.await {
             Err(error) if error.is_already_exists() => {
                 let mut changed = set.clone();
                 let status = changed.status.get_or_insert_default();
                 status.collision_count = Some(collisions.unwrap_or_default() + 1);
-                self.feeds
+                self.informers
                     .daemon_sets
                     .replace_status(&self.client, &changed)
                     .await?;
@@ -247,12 +255,12 @@ impl Sync<'_> {
     }
 
     async fn claim(&self, set: &DaemonSet, selector: &Selector) -> Result<Vec<Arc<Pod>>, Error> {
-        let feed = &self.feeds.pods;
-        let all = feed.within(&set.namespace().unwrap_or_default(), |pod| {
+        let informer = &self.informers.pods;
+        let all = informer.within(&set.namespace().unwrap_or_default(), |pod| {
             owner::controller(&pod.metadata).is_none() || owner::controls(set, pod)
         });
         let matches = |pod: &Pod| selector.matches(pod);
-        owner::claim_all(&self.client, set, feed, all, matches).await
+        owner::claim_all(&self.client, set, informer, all, matches).await
     }
 
     /// Failed pods are replaced later each time, so that one that always fails does not keep everybody busy.
@@ -304,13 +312,13 @@ impl Sync<'_> {
         hash: &str,
         plan: Plan,
     ) -> Result<(), Error> {
-        let (client, feed, events) = (&self.client, &self.feeds.pods, &self.events);
+        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let template = fit::template(set, spec, hash);
         let nodes: Vec<String> = plan.create.into_iter().take(BURST).collect();
         let made = pods::slowly(nodes.len(), async |at| {
             let mut pod = pods::from_template(&template, set);
             fit::bind(&mut pod, &nodes[at]);
-            pods::create(client, feed, events, set, &pod)
+            pods::create(client, informer, events, set, &pod)
                 .await
                 .map(drop)
         })
@@ -318,10 +326,10 @@ impl Sync<'_> {
         // A node that cannot be decoded is not gone.
         let is_node_known = |pod: &&Arc<Pod>| {
             let is_its_node = |node: &ObjectMeta| node.name.as_deref() == Some(pods::node(pod));
-            self.feeds.nodes.check_decodable(is_its_node).is_ok()
+            self.informers.nodes.check_decodable(is_its_node).is_ok()
         };
         let ending = plan.delete.iter().filter(is_node_known).take(BURST);
-        let ending = ending.map(|pod| pods::delete(client, feed, events, set, pod));
+        let ending = ending.map(|pod| pods::delete(client, informer, events, set, pod));
         let ended: Result<(), Error> = futures::future::join_all(ending)
             .await
             .into_iter()

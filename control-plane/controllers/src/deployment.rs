@@ -32,9 +32,9 @@ use reconcile::queue::Queue;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change, Feed};
-use crate::feeds::Feeds;
 use crate::selector::Selector;
+use crate::shared_informer::{self, Change, SharedInformer};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
 
@@ -43,15 +43,15 @@ const NAME: &str = "deployment-controller";
 /// The loop.
 #[derive(Debug)]
 pub struct Deployments {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl Deployments {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -62,12 +62,12 @@ impl Loop for Deployments {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             deployments,
             replica_sets,
             pods,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _deployments = deployments.listen(&client, move |change| add.add(change.key.clone()));
@@ -78,7 +78,7 @@ impl Loop for Deployments {
         tokio::join!(deployments.synced(), replica_sets.synced(), pods.synced());
         let sync = sync::Sync {
             events: Recorder::new(&client, NAME),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
         };
         work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
@@ -86,7 +86,7 @@ impl Loop for Deployments {
 }
 
 /// The deployment of a set is looked at, and those that may want one which has no owner.
-fn wake(change: &Change<ReplicaSet>, deployments: &Feed<Deployment>, queue: &Queue<Key>) {
+fn wake(change: &Change<ReplicaSet>, deployments: &SharedInformer<Deployment>, queue: &Queue<Key>) {
     for set in change.states() {
         if let Some(key) = owner::controller_key::<Deployment>(&set.metadata) {
             queue.add(key);
@@ -98,7 +98,7 @@ fn wake(change: &Change<ReplicaSet>, deployments: &Feed<Deployment>, queue: &Que
     }
     for deployment in deployments.within(&change.key.namespace, |_| true) {
         if Selector::new(Some(&deployment.spec.selector)).matches(&**set) {
-            queue.add(feed::key(&*deployment));
+            queue.add(shared_informer::key(&*deployment));
         }
     }
 }
@@ -106,8 +106,8 @@ fn wake(change: &Change<ReplicaSet>, deployments: &Feed<Deployment>, queue: &Que
 /// Deployments that wait for all old pods to end are looked at when one has.
 fn ended(
     change: &Change<Pod>,
-    sets: &Feed<ReplicaSet>,
-    deployments: &Feed<Deployment>,
+    sets: &SharedInformer<ReplicaSet>,
+    deployments: &SharedInformer<Deployment>,
     queue: &Queue<Key>,
 ) {
     if change

@@ -101,6 +101,18 @@ pub(crate) mod in_resource_quota_evaluation {
 }
 
 pub(crate) mod moved_modules {
+    /// Renamed to [`crate::shared_informer`].
+    #[deprecated(note = "renamed to `shared_informer`")]
+    pub mod feed {
+        pub use crate::shared_informer::{SharedInformer as Feed, *};
+    }
+
+    /// Renamed to [`crate::shared_informers`].
+    #[deprecated(note = "renamed to `shared_informers`")]
+    pub mod feeds {
+        pub use crate::shared_informers::SharedInformers as Feeds;
+    }
+
     /// Moved to [`reconcile::events`].
     #[deprecated(note = "moved to `reconcile::events`")]
     pub mod events {

@@ -20,9 +20,9 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop, call};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change};
-use crate::feeds::Feeds;
 use crate::selector::Selector;
+use crate::shared_informer::{self, Change};
+use crate::shared_informers::SharedInformers;
 use crate::work::work;
 use crate::{owner, pods};
 
@@ -35,15 +35,15 @@ const STALE: Duration = Duration::from_secs(120);
 /// The loop.
 #[derive(Debug)]
 pub struct Disruption {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl Disruption {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -61,7 +61,7 @@ impl Loop for Disruption {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             disruption_budgets: budgets,
             pods,
             replica_sets,
@@ -69,7 +69,7 @@ impl Loop for Disruption {
             stateful_sets,
             deployments,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _budgets = budgets.listen(&client, move |change| {
@@ -80,7 +80,7 @@ impl Loop for Disruption {
             for budget in all.within(&change.key.namespace, |_| true) {
                 let selector = selector(&budget);
                 if change.states().any(|pod| selector.matches(&**pod)) {
-                    add.add(Work::Budget(feed::key(&*budget)));
+                    add.add(Work::Budget(shared_informer::key(&*budget)));
                 }
             }
             if change
@@ -108,7 +108,7 @@ impl Loop for Disruption {
         );
         let sync = Sync {
             events: Recorder::new(&client, "controllermanager"),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
         };
         work(&stop, &queue, WORKERS, NAME, |work: Work| async {
@@ -144,17 +144,17 @@ fn stale_in(pod: &Pod, now: Timestamp) -> Option<Duration> {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
 }
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(budget) = self.feeds.disruption_budgets.get(&key) else {
+        let Some(budget) = self.informers.disruption_budgets.get(&key) else {
             return Ok(Next::Done);
         };
         let selector = selector(&budget);
         let pods = self
-            .feeds
+            .informers
             .pods
             .within(&key.namespace, |pod| selector.matches(pod));
         if pods.is_empty() {
@@ -186,7 +186,7 @@ impl Sync<'_> {
             let mut changed = PodDisruptionBudget::clone(&budget);
             changed.status = Some(status);
             let written = self
-                .feeds
+                .informers
                 .disruption_budgets
                 .replace_status(&self.client, &changed);
             match written.await {
@@ -232,21 +232,26 @@ impl Sync<'_> {
     async fn scale(&self, namespace: &str, owner: &OwnerReference) -> Result<(String, i32), Error> {
         let (uid, name) = (owner.uid.clone(), owner.name.as_str());
         let size = match owner.kind.as_str() {
-            "ReplicaSet" => self.feeds.replica_sets.find(namespace, name).map(|set| {
-                let above =
-                    owner::controller_key::<k8s_openapi::api::apps::v1::Deployment>(&set.metadata);
-                let deployment = above.and_then(|key| self.feeds.deployments.get(&key));
-                match deployment {
-                    Some(it) => (it.uid().unwrap_or_default(), it.spec.replicas),
-                    None => (uid.clone(), set.spec.replicas),
-                }
-            }),
+            "ReplicaSet" => self
+                .informers
+                .replica_sets
+                .find(namespace, name)
+                .map(|set| {
+                    let above = owner::controller_key::<k8s_openapi::api::apps::v1::Deployment>(
+                        &set.metadata,
+                    );
+                    let deployment = above.and_then(|key| self.informers.deployments.get(&key));
+                    match deployment {
+                        Some(it) => (it.uid().unwrap_or_default(), it.spec.replicas),
+                        None => (uid.clone(), set.spec.replicas),
+                    }
+                }),
             "ReplicationController" => {
-                let found = self.feeds.replication_controllers.find(namespace, name);
+                let found = self.informers.replication_controllers.find(namespace, name);
                 found.map(|it| (uid.clone(), it.spec.as_ref().and_then(|spec| spec.replicas)))
             }
             "StatefulSet" => {
-                let found = self.feeds.stateful_sets.find(namespace, name);
+                let found = self.informers.stateful_sets.find(namespace, name);
                 found.map(|it| (uid.clone(), it.spec.replicas))
             }
             _ => None,
@@ -269,7 +274,7 @@ impl Sync<'_> {
 
     /// Takes back the mark of a pod that was about to go, and has not.
     async fn unmark(&self, key: Key) -> Result<Next, Error> {
-        let Some(pod) = self.feeds.pods.get(&key) else {
+        let Some(pod) = self.informers.pods.get(&key) else {
             return Ok(Next::Done);
         };
         match stale_in(&pod, Timestamp::now()) {
@@ -278,7 +283,7 @@ impl Sync<'_> {
             Some(_) => {}
         }
         let condition = Some(("DisruptionTarget", "False", "", ""));
-        match pods::set_condition(&self.client, &self.feeds.pods, &pod, condition, None).await {
+        match pods::set_condition(&self.client, &self.informers.pods, &pod, condition, None).await {
             Err(error) if !error.is_not_found() => Err(error),
             Ok(_) | Err(_) => Ok(Next::Done),
         }

@@ -22,8 +22,8 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change, Feed};
-use crate::feeds::Feeds;
+use crate::shared_informer::{self, Change, SharedInformer};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use pack::Packing;
 
@@ -34,25 +34,25 @@ const MANAGER: &str = "endpointslice-controller.k8s.io";
 /// The loop.
 #[derive(Debug)]
 pub struct EndpointSlices {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl EndpointSlices {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 
     async fn sync(&self, client: &Client, events: &Recorder, key: Key) -> Result<Next, Error> {
-        let Feeds {
+        let SharedInformers {
             services,
             pods,
             nodes,
             slices,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         // The slices of a service that is gone are collected as its dependents.
         let Some(service) = services.get(&key) else {
             return Ok(Next::Done);
@@ -111,13 +111,13 @@ impl Loop for EndpointSlices {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             services,
             pods,
             nodes,
             slices,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
@@ -153,7 +153,7 @@ impl Loop for EndpointSlices {
 }
 
 /// The services that select a pod, or did, are looked at, if what they tell of it has changed.
-pub(crate) fn wake(change: &Change<Pod>, services: &Feed<Service>, queue: &Queue<Key>) {
+pub(crate) fn wake(change: &Change<Pod>, services: &SharedInformer<Service>, queue: &Queue<Key>) {
     let told = |pod: &Arc<Pod>| endpoint::told(pod);
     if change.old.as_ref().map(told) == change.new.as_ref().map(told) {
         return;
@@ -166,6 +166,6 @@ pub(crate) fn wake(change: &Change<Pod>, services: &Feed<Service>, queue: &Queue
         selector.is_some_and(|it| change.states().any(|pod| endpoint::selects(it, pod)))
     };
     for service in services.within(&change.key.namespace, selects) {
-        queue.add(feed::key(&*service));
+        queue.add(shared_informer::key(&*service));
     }
 }

@@ -20,9 +20,9 @@ use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
 use crate::endpoint_slice::pack::{self, MANAGED_BY, Packing, Plan, SERVICE, Wanted};
-use crate::feed::Change;
-use crate::feeds::Feeds;
 use crate::owner;
+use crate::shared_informer::Change;
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
 const NAME: &str = "endpointslice-mirroring-controller";
@@ -40,32 +40,32 @@ const MOST: usize = 1000;
 /// The loop.
 #[derive(Debug)]
 pub struct EndpointSliceMirroring {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl EndpointSliceMirroring {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 
     async fn sync(&self, client: &Client, key: Key) -> Result<Next, Error> {
-        let slices = &self.feeds.slices;
+        let slices = &self.informers.slices;
         let mut existing = slices.within(&key.namespace, |slice| {
             pack::belongs_to(slice, &key.name, MANAGER)
         });
         existing.retain(|slice| slice.metadata.deletion_timestamp.is_none());
-        self.feeds
+        self.informers
             .services
             .check_decodable(|it| Key::of(it) == key)?;
-        self.feeds
+        self.informers
             .endpoints
             .check_decodable(|it| Key::of(it) == key)?;
-        let service = self.feeds.services.get(&key);
+        let service = self.informers.services.get(&key);
         let endpoints = self
-            .feeds
+            .informers
             .endpoints
             .get(&key)
             .filter(|it| is_mirrored(it, service.as_deref()));
@@ -98,12 +98,12 @@ impl Loop for EndpointSliceMirroring {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             services,
             endpoints,
             slices,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));

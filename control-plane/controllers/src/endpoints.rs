@@ -18,8 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::endpoint_slice::endpoint::{is_headless, selects};
 use crate::endpoint_slice::{pack::HEADLESS, wake};
-use crate::feed::{Change, Grace};
-use crate::feeds::Feeds;
+use crate::shared_informer::{Change, Grace};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
 const NAME: &str = "endpoints-controller";
@@ -31,26 +31,26 @@ const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
 /// The loop.
 #[derive(Debug)]
 pub struct EndpointsLoop {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl EndpointsLoop {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 
     async fn sync(&self, client: &Client, events: &Recorder, key: Key) -> Result<Next, Error> {
-        let feed = &self.feeds.endpoints;
-        let known = feed.get(&key);
-        let Some(service) = self.feeds.services.get(&key) else {
-            self.feeds
+        let informer = &self.informers.endpoints;
+        let known = informer.get(&key);
+        let Some(service) = self.informers.services.get(&key) else {
+            self.informers
                 .services
                 .check_decodable(|it| Key::of(it) == key)?;
             if let Some(known) = known {
-                match feed.delete(client, &*known, Grace::Own).await {
+                match informer.delete(client, &*known, Grace::Own).await {
                     Err(error) if !error.is_not_found() => return Err(error),
                     Ok(()) | Err(_) => {}
                 }
@@ -65,18 +65,18 @@ impl EndpointsLoop {
             return Ok(Next::Done);
         };
         let pods = self
-            .feeds
+            .informers
             .pods
             .within(&key.namespace, |pod| selects(&selector, pod));
         let wanted = endpoints(&service, known.as_deref(), subsets::of(&service, &pods));
         let (written, reason, what) = match &known {
             Some(known) if **known == wanted => return Ok(Next::Done),
             Some(_) => {
-                let written = feed.replace(client, &wanted).await;
+                let written = informer.replace(client, &wanted).await;
                 (written, "FailedToUpdateEndpoint", "update endpoint")
             }
             None => {
-                let written = feed.create(client, &wanted).await;
+                let written = informer.create(client, &wanted).await;
                 (
                     written,
                     "FailedToCreateEndpoint",
@@ -104,12 +104,12 @@ impl Loop for EndpointsLoop {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             services,
             pods,
             endpoints,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));

@@ -17,9 +17,9 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::Change;
-use crate::feeds::Feeds;
 use crate::owner;
+use crate::shared_informer::Change;
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
 const NAME: &str = "ephemeral-volume-controller";
@@ -27,19 +27,19 @@ const NAME: &str = "ephemeral-volume-controller";
 /// The loop.
 #[derive(Debug)]
 pub struct EphemeralVolumes {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl EphemeralVolumes {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 
     async fn sync(&self, client: &Client, events: &Recorder, key: Key) -> Result<Next, Error> {
-        let pod = self.feeds.pods.get(&key);
+        let pod = self.informers.pods.get(&key);
         let Some(pod) = pod.filter(|pod| pod.metadata.deletion_timestamp.is_none()) else {
             return Ok(Next::Done);
         };
@@ -48,8 +48,8 @@ impl EphemeralVolumes {
                 continue;
             };
             let name = claim.name_any();
-            match self.feeds.claims.find(&key.namespace, &name) {
-                None => match self.feeds.claims.create(client, &claim).await {
+            match self.informers.claims.find(&key.namespace, &name) {
+                None => match self.informers.claims.create(client, &claim).await {
                     Ok(_) => {}
                     Err(error) if error.is_namespace_terminating() => {}
                     Err(error) => {
@@ -112,7 +112,7 @@ impl Loop for EphemeralVolumes {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds { pods, claims, .. } = &self.feeds;
+        let SharedInformers { pods, claims, .. } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {

@@ -18,7 +18,7 @@ use kube::{Client, ResourceExt};
 use reconcile::Error;
 use serde_json::{Value, json};
 
-use crate::feed::{Feed, Grace, Kind};
+use crate::shared_informer::{Grace, Kind, SharedInformer};
 use crate::{owner, template};
 
 /// The label by which pods name their revision: by its hash those of DaemonSets, by its name those of
@@ -38,7 +38,7 @@ pub(crate) struct History {
 /// tells its hash.
 pub(crate) async fn find<O: Kind>(
     client: &Client,
-    feed: &Feed<ControllerRevision>,
+    informer: &SharedInformer<ControllerRevision>,
     owner: &O,
     mut all: Vec<Arc<ControllerRevision>>,
     wanted: &PodTemplateSpec,
@@ -63,12 +63,12 @@ pub(crate) async fn find<O: Kind>(
     let current = match newest {
         None => {
             let new = revision(owner, wanted, collisions, next, label);
-            Arc::new(feed.create(client, &new).await?)
+            Arc::new(informer.create(client, &new).await?)
         }
         Some(found) if number(&found) < next && !all.is_empty() => {
             let mut changed = ControllerRevision::clone(&found);
             changed.revision = Some(next);
-            Arc::new(feed.replace(client, &changed).await?)
+            Arc::new(informer.replace(client, &changed).await?)
         }
         Some(found) => found,
     };
@@ -78,7 +78,7 @@ pub(crate) async fn find<O: Kind>(
 /// Deletes the oldest revisions beyond `limit`, but for those that are still in use.
 pub(crate) async fn trim(
     client: &Client,
-    feed: &Feed<ControllerRevision>,
+    informer: &SharedInformer<ControllerRevision>,
     old: Vec<Arc<ControllerRevision>>,
     limit: Option<i32>,
     is_used: impl Fn(&ControllerRevision) -> bool,
@@ -90,7 +90,7 @@ pub(crate) async fn trim(
         .collect();
     let surplus = unused.len().saturating_sub(limit);
     for revision in unused.into_iter().take(surplus) {
-        match feed.delete(client, &*revision, Grace::Own).await {
+        match informer.delete(client, &*revision, Grace::Own).await {
             Err(error) if !error.is_not_found() => return Err(error),
             Ok(()) | Err(_) => {}
         }

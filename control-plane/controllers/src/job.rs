@@ -25,9 +25,9 @@ use reconcile::{Error, Loop};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change};
-use crate::feeds::Feeds;
 use crate::selector::Selector;
+use crate::shared_informer::{self, Change};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
 use look::{Actions, Look};
@@ -39,15 +39,15 @@ const MANAGER: &str = "kubernetes.io/job-controller";
 /// The loop.
 #[derive(Debug)]
 pub struct Jobs {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl Jobs {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -66,7 +66,7 @@ impl Loop for Jobs {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds { jobs, pods, .. } = &self.feeds;
+        let SharedInformers { jobs, pods, .. } = &self.informers;
         let queue = Arc::new(Queue::default());
         let (add, all) = (queue.clone(), pods.clone());
         let _jobs = jobs.listen(&client, move |change: &Change<Job>| {
@@ -78,7 +78,7 @@ impl Loop for Jobs {
                     pod::is_tracked(it) && owner::controls(&**job, it)
                 });
                 left.iter()
-                    .for_each(|pod| add.add(Work::Pod(feed::key(&**pod))));
+                    .for_each(|pod| add.add(Work::Pod(shared_informer::key(&**pod))));
             }
         });
         let (add, all) = (queue.clone(), jobs.clone());
@@ -93,7 +93,7 @@ impl Loop for Jobs {
                 for job in all.within(&change.key.namespace, |_| true) {
                     let selector = job.spec.as_ref().and_then(|spec| spec.selector.as_ref());
                     if Selector::new(selector).matches(&**pod) {
-                        add.add(Work::Job(feed::key(&*job)));
+                        add.add(Work::Job(shared_informer::key(&*job)));
                     }
                 }
             }
@@ -104,7 +104,7 @@ impl Loop for Jobs {
         tokio::join!(jobs.synced(), pods.synced());
         let sync = Sync {
             events: Recorder::new(&client, NAME),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
         };
         work(&stop, &queue, WORKERS, NAME, |work: Work| async {
@@ -137,12 +137,12 @@ fn is_foreign(job: &Job) -> bool {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
 }
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(job) = self.feeds.jobs.get(&key) else {
+        let Some(job) = self.informers.jobs.get(&key) else {
             return Ok(Next::Done);
         };
         if is_finished(&job) || is_foreign(&job) {
@@ -153,14 +153,19 @@ impl Sync<'_> {
         let next = actions.next;
         let done = self.carry_out(&job, actions).await;
         let pods = self
-            .feeds
+            .informers
             .pods
             .within(&key.namespace, |pod| owner::controls(&*job, pod));
         let (status, counted) = Look::new(&job, &pods, Timestamp::now()).status();
         if Some(&status) != job.status.as_ref() {
             let mut changed = Job::clone(&job);
             changed.status = Some(status.clone());
-            match self.feeds.jobs.replace_status(&self.client, &changed).await {
+            match self
+                .informers
+                .jobs
+                .replace_status(&self.client, &changed)
+                .await
+            {
                 Err(error) if error.is_not_found() => return Ok(Next::Done),
                 Err(error) => return Err(error),
                 Ok(written) => self.tell(&written, job.status.as_ref()),
@@ -176,21 +181,21 @@ impl Sync<'_> {
 
     async fn claim(&self, job: &Job) -> Result<Vec<Arc<Pod>>, Error> {
         let selector = Selector::new(job.spec.as_ref().and_then(|spec| spec.selector.as_ref()));
-        let feed = &self.feeds.pods;
-        let all = feed.within(&job.namespace().unwrap_or_default(), |pod| {
+        let informer = &self.informers.pods;
+        let all = informer.within(&job.namespace().unwrap_or_default(), |pod| {
             owner::controller(&pod.metadata).is_none() || owner::controls(job, pod)
         });
         let matches = |pod: &Pod| selector.matches(pod);
-        owner::claim_all(&self.client, job, feed, all, matches).await
+        owner::claim_all(&self.client, job, informer, all, matches).await
     }
 
     async fn carry_out(&self, job: &Job, actions: Actions) -> Result<(), Error> {
-        let (client, feed, events) = (&self.client, &self.feeds.pods, &self.events);
+        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let ending = actions.delete.iter().map(|pod| async {
             if actions.is_uncounted {
                 self.release(pod).await?;
             }
-            pods::delete(client, feed, events, job, pod).await
+            pods::delete(client, informer, events, job, pod).await
         });
         let ended: Result<(), Error> = futures::future::join_all(ending)
             .await
@@ -198,7 +203,7 @@ impl Sync<'_> {
             .collect();
         let create = &actions.create;
         let made = pods::slowly(create.len(), async |at| {
-            pods::create(client, feed, events, job, &create[at])
+            pods::create(client, informer, events, job, &create[at])
                 .await
                 .map(drop)
         });
@@ -207,11 +212,11 @@ impl Sync<'_> {
 
     /// Lets go of a pod whose job is over, gone, or not interested.
     async fn let_go(&self, key: Key) -> Result<Next, Error> {
-        let Some(pod) = self.feeds.pods.get(&key) else {
+        let Some(pod) = self.informers.pods.get(&key) else {
             return Ok(Next::Done);
         };
         let of = owner::controller_key::<Job>(&pod.metadata);
-        let job = of.and_then(|key| self.feeds.jobs.get(&key));
+        let job = of.and_then(|key| self.informers.jobs.get(&key));
         let is_wanted = job.filter(|job| owner::controls(&**job, &*pod));
         if is_wanted.is_some_and(|job| !is_finished(&job) || is_foreign(&job)) {
             return Ok(Next::Done);
@@ -231,7 +236,7 @@ impl Sync<'_> {
         if !pod::is_tracked(pod) {
             return Ok(());
         }
-        match self.feeds.pods.patch(&self.client, pod, &patch).await {
+        match self.informers.pods.patch(&self.client, pod, &patch).await {
             Err(error) if !error.is_not_found() => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }

@@ -15,8 +15,8 @@ use reconcile::{Error, Loop};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::Change;
-use crate::feeds::Feeds;
+use crate::shared_informer::Change;
+use crate::shared_informers::SharedInformers;
 use crate::work::work;
 pub use range::Range;
 
@@ -27,26 +27,26 @@ const WORKERS: usize = 1;
 /// The loop.
 #[derive(Debug)]
 pub struct NodeIpam {
-    feeds: Feeds,
+    informers: SharedInformers,
     ranges: Vec<Range>,
 }
 
 impl NodeIpam {
     /// Gives out parts of these ranges, one of each to every node.
     #[must_use]
-    pub fn new(feeds: &Feeds, ranges: Vec<Range>) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds, ranges }
+    pub fn new(informers: &SharedInformers, ranges: Vec<Range>) -> Self {
+        let informers = informers.clone();
+        Self { informers, ranges }
     }
 
     async fn sync(&self, client: &Client, events: &Recorder, name: String) -> Result<Next, Error> {
-        let Some(node) = self.feeds.nodes.find("", &name) else {
+        let Some(node) = self.informers.nodes.find("", &name) else {
             return Ok(Next::Done);
         };
         if !given(&node).is_empty() {
             return Ok(Next::Done);
         }
-        let all = self.feeds.nodes.all();
+        let all = self.informers.nodes.all();
         let taken: Vec<String> = all.iter().flat_map(|(_, node)| given(node)).collect();
         let free: Option<Vec<String>> = self.ranges.iter().map(|it| it.free(&taken)).collect();
         let Some(free) = free else {
@@ -57,7 +57,7 @@ impl NodeIpam {
             ));
         };
         let patch = json!({"spec": {"podCIDR": free.first(), "podCIDRs": free}});
-        self.feeds.nodes.patch(client, &*node, &patch).await?;
+        self.informers.nodes.patch(client, &*node, &patch).await?;
         Ok(Next::Done)
     }
 }
@@ -82,7 +82,7 @@ impl Loop for NodeIpam {
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _nodes = self
-            .feeds
+            .informers
             .nodes
             .listen(&client, move |change: &Change<Node>| {
                 if change
@@ -93,7 +93,7 @@ impl Loop for NodeIpam {
                     add.add(change.key.name.clone());
                 }
             });
-        self.feeds.nodes.synced().await;
+        self.informers.nodes.synced().await;
         let events = Recorder::new(&client, "cidrAllocator");
         work(&stop, &queue, WORKERS, NAME, |name| {
             self.sync(&client, &events, name)

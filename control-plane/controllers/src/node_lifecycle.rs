@@ -25,8 +25,8 @@ use reconcile::{Error, Loop};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::feeds::Feeds;
 use crate::nodes;
+use crate::shared_informers::SharedInformers;
 use crate::work::work;
 
 const NAME: &str = "node-lifecycle-controller";
@@ -60,16 +60,19 @@ impl Default for Settings {
 /// The loop.
 #[derive(Debug)]
 pub struct NodeLifecycle {
-    feeds: Feeds,
+    informers: SharedInformers,
     settings: Settings,
 }
 
 impl NodeLifecycle {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds, settings: Settings) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds, settings }
+    pub fn new(informers: &SharedInformers, settings: Settings) -> Self {
+        let informers = informers.clone();
+        Self {
+            informers,
+            settings,
+        }
     }
 }
 
@@ -80,12 +83,12 @@ impl Loop for NodeLifecycle {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             nodes,
             leases,
             pods,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _nodes = nodes.listen(&client, move |change| add.add(change.key.name.clone()));
@@ -95,11 +98,11 @@ impl Loop for NodeLifecycle {
         let monitoring = monitor::run(monitor::Monitor::new(
             client.clone(),
             Recorder::new(&client, "node-controller"),
-            &self.feeds,
+            &self.informers,
             self.settings,
         ));
         let working = work(&stop, &queue, WORKERS, NAME, |name: String| {
-            reconcile_node(&client, &self.feeds, name)
+            reconcile_node(&client, &self.informers, name)
         });
         tokio::select! {
             ended = working => ended,
@@ -109,16 +112,20 @@ impl Loop for NodeLifecycle {
 }
 
 /// Has a node carry the taints that its conditions call for, and old names of its labels.
-async fn reconcile_node(client: &Client, feeds: &Feeds, name: String) -> Result<Next, Error> {
-    let Some(node) = feeds.nodes.find("", &name) else {
+async fn reconcile_node(
+    client: &Client,
+    informers: &SharedInformers,
+    name: String,
+) -> Result<Next, Error> {
+    let Some(node) = informers.nodes.find("", &name) else {
         return Ok(Next::Done);
     };
     let wanted = |node: &Node| taints::by_conditions(node, jiff::Timestamp::now());
-    nodes::change_taints(client, &feeds.nodes, &name, wanted).await?;
+    nodes::change_taints(client, &informers.nodes, &name, wanted).await?;
     let missing = taints::old_labels(node.labels());
     if !missing.is_empty() {
         let patch = json!({"metadata": {"labels": missing}});
-        feeds.nodes.patch(client, &*node, &patch).await?;
+        informers.nodes.patch(client, &*node, &patch).await?;
     }
     Ok(Next::Done)
 }

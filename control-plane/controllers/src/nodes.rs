@@ -7,7 +7,7 @@ use kube::{Client, ResourceExt};
 use reconcile::Error;
 use serde_json::json;
 
-use crate::feed::Feed;
+use crate::shared_informer::SharedInformer;
 
 /// What a node in trouble is tainted with, besides the name of the trouble.
 pub(crate) const NO_EXECUTE: &str = "NoExecute";
@@ -35,13 +35,13 @@ pub(crate) fn taints(node: &Node) -> &[Taint] {
 /// Gives a node the taints that `change` finds for it, if it finds any; again where others were quicker.
 pub(crate) async fn change_taints(
     client: &Client,
-    feed: &Feed<Node>,
+    informer: &SharedInformer<Node>,
     name: &str,
     change: impl Fn(&Node) -> Option<Vec<Taint>>,
 ) -> Result<(), Error> {
     let mut tries = 0;
     loop {
-        let Some(node) = feed.find("", name) else {
+        let Some(node) = informer.find("", name) else {
             return Ok(());
         };
         let Some(taints) = change(&node) else {
@@ -51,12 +51,12 @@ pub(crate) async fn change_taints(
             "metadata": {"resourceVersion": node.resource_version()},
             "spec": {"taints": taints},
         });
-        match feed.patch(client, &*node, &patch).await {
+        match informer.patch(client, &*node, &patch).await {
             Ok(_) => return Ok(()),
             Err(error) if error.is_not_found() => return Ok(()),
             Err(error) if error.is_conflict() && tries < TRIES => {
                 tries += 1;
-                feed.refresh(client, &*node).await?;
+                informer.refresh(client, &*node).await?;
             }
             Err(error) => return Err(error),
         }

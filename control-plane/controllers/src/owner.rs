@@ -14,7 +14,7 @@ use reconcile::Error;
 use reconcile::informer::Key;
 use serde_json::json;
 
-use crate::feed::{Feed, Kind};
+use crate::shared_informer::{Kind, SharedInformer};
 
 /// The reference to who controls an object.
 pub(crate) fn controller(metadata: &ObjectMeta) -> Option<&OwnerReference> {
@@ -82,7 +82,7 @@ fn claim(owner: &ObjectMeta, object: &ObjectMeta, matches: bool) -> Claim {
 pub(crate) async fn claim_all<O: Kind, K: Kind>(
     client: &Client,
     owner: &O,
-    feed: &Feed<K>,
+    informer: &SharedInformer<K>,
     objects: Vec<Arc<K>>,
     matches: impl Fn(&K) -> bool,
 ) -> Result<Vec<Arc<K>>, Error> {
@@ -103,7 +103,7 @@ pub(crate) async fn claim_all<O: Kind, K: Kind>(
                 let patch = json!({"metadata": {
                     "uid": object.uid(), "ownerReferences": [reference(owner)],
                 }});
-                match feed.patch(client, &*object, &patch).await {
+                match informer.patch(client, &*object, &patch).await {
                     Ok(adopted) => claimed.push(Arc::new(adopted)),
                     Err(error) if error.is_not_found() => {}
                     Err(error) => failed = Some(error),
@@ -114,7 +114,7 @@ pub(crate) async fn claim_all<O: Kind, K: Kind>(
                     "uid": object.uid(),
                     "ownerReferences": [{"$patch": "delete", "uid": owner.uid()}],
                 }});
-                match feed.patch(client, &*object, &patch).await {
+                match informer.patch(client, &*object, &patch).await {
                     Ok(_) => {}
                     // It is gone, or another one has its name: nothing is left to let go of.
                     Err(error) if error.is_not_found() || error.code() == Some(422) => {}

@@ -18,8 +18,8 @@ use reconcile::{Error, FailureLog, Loop, call, discovery};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::Grace;
-use crate::feeds::Feeds;
+use crate::shared_informer::Grace;
+use crate::shared_informers::SharedInformers;
 use crate::{nodes, pods};
 
 /// How often all pods are looked at.
@@ -31,17 +31,20 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// The loop.
 #[derive(Debug)]
 pub struct PodGc {
-    feeds: Feeds,
+    informers: SharedInformers,
     /// How many finished pods are kept; all if 0.
     threshold: usize,
 }
 
 impl PodGc {
-    /// On what the feeds know. Upstream keeps 12,500 finished pods.
+    /// Creates the controller on the shared informers. Upstream keeps 12,500 finished pods.
     #[must_use]
-    pub fn new(feeds: &Feeds, threshold: usize) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds, threshold }
+    pub fn new(informers: &SharedInformers, threshold: usize) -> Self {
+        let informers = informers.clone();
+        Self {
+            informers,
+            threshold,
+        }
     }
 }
 
@@ -61,9 +64,9 @@ impl Loop for PodGc {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let _nodes = self.feeds.nodes.keep(&client);
-        let _pods = self.feeds.pods.keep(&client);
-        tokio::join!(self.feeds.nodes.synced(), self.feeds.pods.synced());
+        let _nodes = self.informers.nodes.keep(&client);
+        let _pods = self.informers.pods.keep(&client);
+        tokio::join!(self.informers.nodes.synced(), self.informers.pods.synced());
         let failures = FailureLog::default();
         let mut missing: HashMap<String, Instant> = HashMap::new();
         until(&stop, async {
@@ -85,13 +88,13 @@ impl PodGc {
         failures: &FailureLog,
     ) {
         let all: Vec<Arc<Pod>> = self
-            .feeds
+            .informers
             .pods
             .all()
             .into_iter()
             .map(|(_, pod)| pod)
             .collect();
-        let node = |name: &str| self.feeds.nodes.find("", name);
+        let node = |name: &str| self.informers.nodes.find("", name);
         let lost: HashSet<&str> = all
             .iter()
             .map(|pod| pods::node(pod))
@@ -109,21 +112,21 @@ impl PodGc {
             if let Err(error) = self.end(client, &pod, why).await
                 && !error.is_not_found()
             {
-                failures.warn("delete a pod", crate::feed::key(&*pod), error);
+                failures.warn("delete a pod", crate::shared_informer::key(&*pod), error);
             }
         }
     }
 
     /// Marks a pod as failed, since nobody else will, and deletes it at once.
     async fn end(&self, client: &Client, pod: &Pod, why: Why) -> Result<(), Error> {
-        let feed = &self.feeds.pods;
+        let informer = &self.informers.pods;
         if !pods::is_finished(pod) {
             let message = "PodGC: node no longer exists";
             let condition = ("DisruptionTarget", "True", "DeletionByPodGC", message);
             let condition = (why == Why::Orphaned).then_some(condition);
-            pods::set_condition(client, feed, pod, condition, Some("Failed")).await?;
+            pods::set_condition(client, informer, pod, condition, Some("Failed")).await?;
         }
-        feed.delete(client, pod, Grace::None).await
+        informer.delete(client, pod, Grace::None).await
     }
 }
 

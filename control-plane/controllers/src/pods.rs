@@ -15,8 +15,8 @@ use reconcile::Error;
 use reconcile::events::{EventType, Recorder};
 use serde_json::json;
 
-use crate::feed::{Feed, Grace, Kind};
 use crate::owner;
+use crate::shared_informer::{Grace, Kind, SharedInformer};
 
 /// The longest name that a generated one may start with: five characters and the 63 of a label are left.
 const LONGEST_PREFIX: usize = 253;
@@ -114,12 +114,12 @@ pub(crate) fn from_template<O: Kind>(template: &PodTemplateSpec, parent: &O) -> 
 /// If it cannot be created, but for a namespace that is going: that is `None`.
 pub(crate) async fn create<O: Kind>(
     client: &Client,
-    feed: &Feed<Pod>,
+    informer: &SharedInformer<Pod>,
     events: &Recorder,
     parent: &O,
     pod: &Pod,
 ) -> Result<Option<Pod>, Error> {
-    match feed.create(client, pod).await {
+    match informer.create(client, pod).await {
         Ok(made) => {
             let message = format!("Created pod: {}", made.name_any());
             events.record(parent, EventType::Normal, "SuccessfulCreate", message);
@@ -141,12 +141,12 @@ pub(crate) async fn create<O: Kind>(
 /// If it cannot be deleted.
 pub(crate) async fn delete<O: Kind>(
     client: &Client,
-    feed: &Feed<Pod>,
+    informer: &SharedInformer<Pod>,
     events: &Recorder,
     parent: &O,
     pod: &Pod,
 ) -> Result<(), Error> {
-    match feed.delete(client, pod, Grace::Own).await {
+    match informer.delete(client, pod, Grace::Own).await {
         Ok(()) => {
             let message = format!("Deleted pod: {}", pod.name_any());
             events.record(parent, EventType::Normal, "SuccessfulDelete", message);
@@ -190,7 +190,7 @@ where
 /// If the server refuses or cannot be reached.
 pub(crate) async fn set_condition(
     client: &Client,
-    feed: &Feed<Pod>,
+    informer: &SharedInformer<Pod>,
     pod: &Pod,
     condition: Option<(&str, &str, &str, &str)>,
     phase: Option<&str>,
@@ -212,5 +212,5 @@ pub(crate) async fn set_condition(
     if let Some(phase) = phase {
         patch["status"]["phase"] = phase.into();
     }
-    feed.patch_status(client, pod, &patch).await
+    informer.patch_status(client, pod, &patch).await
 }

@@ -19,9 +19,9 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change, Feed};
-use crate::feeds::Feeds;
 use crate::selector::Selector;
+use crate::shared_informer::{self, Change, SharedInformer};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
 pub use kind::Replicated;
@@ -32,17 +32,17 @@ const BURST: usize = 500;
 /// The loop, for one of both kinds.
 #[derive(Debug)]
 pub struct Replicas<K> {
-    feeds: Feeds,
-    owners: Feed<K>,
+    informers: SharedInformers,
+    owners: SharedInformer<K>,
 }
 
 impl<K: Replicated> Replicas<K> {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
+    pub fn new(informers: &SharedInformers) -> Self {
         Self {
-            feeds: feeds.clone(),
-            owners: K::feed(feeds),
+            informers: informers.clone(),
+            owners: K::informer(informers),
         }
     }
 }
@@ -61,22 +61,22 @@ impl<K: Replicated> Loop for Replicas<K> {
             .listen(&client, move |change| add.add(change.key.clone()));
         let (add, owners) = (queue.clone(), self.owners.clone());
         let _pods = self
-            .feeds
+            .informers
             .pods
             .listen(&client, move |change| wake(change, &owners, &add));
         let sync = Sync {
             events: Recorder::new(&client, K::SOURCE),
-            feeds: &self.feeds,
+            informers: &self.informers,
             owners: &self.owners,
             client,
         };
-        tokio::join!(self.owners.synced(), self.feeds.pods.synced());
+        tokio::join!(self.owners.synced(), self.informers.pods.synced());
         work(&stop, &queue, WORKERS, K::LOOP, |key: Key| sync.sync(key)).await
     }
 }
 
 /// The owner of a pod is looked at, and those that may want one which has no owner.
-fn wake<K: Replicated>(change: &Change<Pod>, owners: &Feed<K>, queue: &Queue<Key>) {
+fn wake<K: Replicated>(change: &Change<Pod>, owners: &SharedInformer<K>, queue: &Queue<Key>) {
     for pod in change.states() {
         if let Some(key) = owner::controller_key::<K>(&pod.metadata) {
             queue.add(key);
@@ -89,7 +89,7 @@ fn wake<K: Replicated>(change: &Change<Pod>, owners: &Feed<K>, queue: &Queue<Key
     for owner in owners.within(&change.key.namespace, |_| true) {
         let set = owner.as_set();
         if Selector::new(Some(&set.spec.selector)).matches(&**pod) {
-            queue.add(feed::key(&*owner));
+            queue.add(shared_informer::key(&*owner));
         }
     }
 }
@@ -97,8 +97,8 @@ fn wake<K: Replicated>(change: &Change<Pod>, owners: &Feed<K>, queue: &Queue<Key
 struct Sync<'a, K> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
-    owners: &'a Feed<K>,
+    informers: &'a SharedInformers,
+    owners: &'a SharedInformer<K>,
 }
 
 impl<K: Replicated> Sync<'_, K> {
@@ -109,14 +109,14 @@ impl<K: Replicated> Sync<'_, K> {
         let set = owner.as_set();
         let spec = set.spec.clone();
         let selector = Selector::new(Some(&spec.selector));
-        let feed = &self.feeds.pods;
-        let all = feed.within(&key.namespace, |pod| {
+        let informer = &self.informers.pods;
+        let all = informer.within(&key.namespace, |pod| {
             owner::controller(&pod.metadata).is_none() || owner::controls(&*owner, pod)
         });
         let (active, others): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|pod| pods::is_active(pod));
         let matches = |pod: &Pod| selector.matches(pod);
-        let active = owner::claim_all(&self.client, &*owner, feed, active, matches).await?;
+        let active = owner::claim_all(&self.client, &*owner, informer, active, matches).await?;
         let is_own =
             |pod: &&Arc<Pod>| pods::is_terminating(pod) && owner::controls(&*owner, &***pod);
         let terminating = others
@@ -152,7 +152,7 @@ impl<K: Replicated> Sync<'_, K> {
 
     /// Makes or ends as many pods as it takes.
     async fn manage(&self, owner: &K, set: &ReplicaSet, active: &[Arc<Pod>]) -> Result<(), Error> {
-        let (client, feed, events) = (&self.client, &self.feeds.pods, &self.events);
+        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let wanted = set.spec.replicas.unwrap_or(1);
         let wanted = usize::try_from(wanted).unwrap_or_default();
         if active.len() < wanted {
@@ -160,7 +160,7 @@ impl<K: Replicated> Sync<'_, K> {
             let pod = pods::from_template(&template, owner);
             let missing = (wanted - active.len()).min(BURST);
             return pods::slowly(missing, async |_| {
-                pods::create(client, feed, events, owner, &pod)
+                pods::create(client, informer, events, owner, &pod)
                     .await
                     .map(drop)
             })
@@ -174,7 +174,7 @@ impl<K: Replicated> Sync<'_, K> {
         let victims = victims::choose(active, &related, surplus, Timestamp::now());
         let ending = victims
             .iter()
-            .map(|pod| pods::delete(client, feed, events, owner, pod));
+            .map(|pod| pods::delete(client, informer, events, owner, pod));
         futures::future::join_all(ending)
             .await
             .into_iter()
@@ -191,7 +191,7 @@ impl<K: Replicated> Sync<'_, K> {
             None => other.uid() == owner.uid(),
         });
         let uids: Vec<_> = siblings.iter().filter_map(|it| it.uid()).collect();
-        self.feeds.pods.within(&namespace, |pod| {
+        self.informers.pods.within(&namespace, |pod| {
             pods::is_active(pod)
                 && owner::controller(&pod.metadata).is_some_and(|it| uids.contains(&it.uid))
         })

@@ -24,10 +24,10 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{self, Change, Grace};
-use crate::feeds::Feeds;
 use crate::history::{self, History};
 use crate::selector::Selector;
+use crate::shared_informer::{self, Change, Grace};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
 use plan::{Look, Step};
@@ -37,15 +37,15 @@ const NAME: &str = "statefulset-controller";
 /// The loop.
 #[derive(Debug)]
 pub struct StatefulSets {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl StatefulSets {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -56,13 +56,13 @@ impl Loop for StatefulSets {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             stateful_sets,
             revisions,
             claims,
             pods,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _sets = stateful_sets.listen(&client, move |change| add.add(change.key.clone()));
@@ -79,7 +79,7 @@ impl Loop for StatefulSets {
                 .filter(|pod| owner::controller(&pod.metadata).is_none());
             let Some(pod) = orphan else { return };
             for set in all.within(&change.key.namespace, |set| pod::is_member(set, pod)) {
-                add.add(feed::key(&*set));
+                add.add(shared_informer::key(&*set));
             }
         });
         let _revisions = revisions.keep(&client);
@@ -92,7 +92,7 @@ impl Loop for StatefulSets {
         );
         let sync = Sync {
             events: Recorder::new(&client, NAME),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
         };
         work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
@@ -102,12 +102,12 @@ impl Loop for StatefulSets {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
 }
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(set) = self.feeds.stateful_sets.get(&key) else {
+        let Some(set) = self.informers.stateful_sets.get(&key) else {
             return Ok(Next::Done);
         };
         let spec = set.spec.clone();
@@ -130,7 +130,7 @@ impl Sync<'_> {
         };
         let done = self.carry_out(&set, steps).await;
         let pods = self
-            .feeds
+            .informers
             .pods
             .within(&key.namespace, |pod| owner::controls(&*set, pod));
         let status = Look::new(&set, revisions, &pods, now).status();
@@ -138,7 +138,7 @@ impl Sync<'_> {
             let mut changed = StatefulSet::clone(&set);
             changed.status = Some(status);
             match self
-                .feeds
+                .informers
                 .stateful_sets
                 .replace_status(&self.client, &changed)
                 .await
@@ -156,7 +156,7 @@ impl Sync<'_> {
         let limit = spec.revision_history_limit;
         history::trim(
             &self.client,
-            &self.feeds.revisions,
+            &self.informers.revisions,
             history.old,
             limit,
             is_used,
@@ -171,12 +171,12 @@ impl Sync<'_> {
     }
 
     async fn history(&self, set: &StatefulSet, selector: &Selector) -> Result<History, Error> {
-        let feed = &self.feeds.revisions;
-        let all = feed.within(&set.namespace().unwrap_or_default(), |revision| {
+        let informer = &self.informers.revisions;
+        let all = informer.within(&set.namespace().unwrap_or_default(), |revision| {
             owner::controller(&revision.metadata).is_none() || owner::controls(set, revision)
         });
         let matches = |revision: &ControllerRevision| selector.matches(revision);
-        let all = owner::claim_all(&self.client, set, feed, all, matches).await?;
+        let all = owner::claim_all(&self.client, set, informer, all, matches).await?;
         let collisions = set
             .status
             .as_ref()
@@ -184,12 +184,12 @@ impl Sync<'_> {
         let template = set.spec.template.clone();
         let client = &self.client;
         let label = history::OWN_HASH;
-        match history::find(client, feed, set, all, &template, collisions, label).await {
+        match history::find(client, informer, set, all, &template, collisions, label).await {
             Err(error) if error.is_already_exists() => {
                 let mut changed = set.clone();
                 let status = changed.status.get_or_insert_default();
                 status.collision_count = Some(collisions.unwrap_or_default() + 1);
-                self.feeds
+                self.informers
                     .stateful_sets
                     .replace_status(client, &changed)
                     .await?;
@@ -200,12 +200,12 @@ impl Sync<'_> {
     }
 
     async fn claim(&self, set: &StatefulSet, selector: &Selector) -> Result<Vec<Arc<Pod>>, Error> {
-        let feed = &self.feeds.pods;
-        let all = feed.within(&set.namespace().unwrap_or_default(), |pod| {
+        let informer = &self.informers.pods;
+        let all = informer.within(&set.namespace().unwrap_or_default(), |pod| {
             owner::controller(&pod.metadata).is_none() || owner::controls(set, pod)
         });
         let matches = |pod: &Pod| selector.matches(pod) && pod::is_member(set, pod);
-        owner::claim_all(&self.client, set, feed, all, matches).await
+        owner::claim_all(&self.client, set, informer, all, matches).await
     }
 
     async fn carry_out(&self, set: &StatefulSet, steps: Vec<Step>) -> Result<(), Error> {
@@ -213,12 +213,12 @@ impl Sync<'_> {
         pods::slowly(steps.len(), async |at| match &steps[at] {
             Step::Create(pod) => {
                 self.claims(set, pod).await?;
-                let made = self.feeds.pods.create(&self.client, pod).await;
+                let made = self.informers.pods.create(&self.client, pod).await;
                 self.told(set, "create", &pod.name_any(), made.map(drop))
             }
             Step::Delete(pod) => {
                 let ended = self
-                    .feeds
+                    .informers
                     .pods
                     .delete(&self.client, &**pod, Grace::Own)
                     .await;
@@ -226,7 +226,7 @@ impl Sync<'_> {
             }
             Step::Correct(pod) => {
                 self.claims(set, pod).await?;
-                let written = self.feeds.pods.replace(&self.client, pod).await;
+                let written = self.informers.pods.replace(&self.client, pod).await;
                 self.told(set, "update", &pod.name_any(), written.map(drop))
             }
             Step::Claims(pod) => self.claims(set, pod).await,
@@ -265,13 +265,13 @@ impl Sync<'_> {
 
     /// The claims of a pod are there, and belong to whom the set says.
     async fn claims(&self, set: &StatefulSet, pod: &Pod) -> Result<(), Error> {
-        let feed = &self.feeds.claims;
+        let informer = &self.informers.claims;
         let namespace = set.namespace().unwrap_or_default();
         for claim in claims::of(set, pod) {
             let name = claim.name_any();
-            let Some(known) = feed.find(&namespace, &name) else {
+            let Some(known) = informer.find(&namespace, &name) else {
                 let (pod, set_name) = (pod.name_any(), set.name_any());
-                match feed.create(&self.client, &claim).await {
+                match informer.create(&self.client, &claim).await {
                     Ok(_) => {
                         let message = format!(
                             "create Claim {name} Pod {pod} in StatefulSet {set_name} success"
@@ -294,7 +294,7 @@ impl Sync<'_> {
                 return Err(Error::Malformed(format!("pvc {name} is being deleted")));
             }
             if let Some(changed) = claims::owned(set, pod, &known) {
-                feed.replace(&self.client, &changed).await?;
+                informer.replace(&self.client, &changed).await?;
             }
         }
         Ok(())

@@ -22,10 +22,10 @@ use reconcile::taints::tolerates;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{Change, Grace};
-use crate::feeds::Feeds;
 use crate::nodes::{self, NO_EXECUTE};
 use crate::pods;
+use crate::shared_informer::{Change, Grace};
+use crate::shared_informers::SharedInformers;
 use crate::work::work;
 
 const NAME: &str = "taint-eviction-controller";
@@ -34,15 +34,15 @@ const WORKERS: usize = 8;
 /// The loop.
 #[derive(Debug)]
 pub struct TaintEviction {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl TaintEviction {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -53,7 +53,7 @@ impl Loop for TaintEviction {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds { nodes, pods, .. } = &self.feeds;
+        let SharedInformers { nodes, pods, .. } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {
@@ -78,7 +78,7 @@ impl Loop for TaintEviction {
         let eviction = Eviction {
             events: Recorder::new(&client, NAME),
             client,
-            feeds: &self.feeds,
+            informers: &self.informers,
             since: Mutex::default(),
         };
         work(&stop, &queue, WORKERS, NAME, |key: Key| eviction.sync(key)).await
@@ -88,17 +88,21 @@ impl Loop for TaintEviction {
 struct Eviction<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
     /// Since when pods bear what they will not bear for ever.
     since: Mutex<HashMap<Key, (String, Timestamp)>>,
 }
 
 impl Eviction<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let pod = self.feeds.pods.get(&key).filter(|pod| pods::is_active(pod));
+        let pod = self
+            .informers
+            .pods
+            .get(&key)
+            .filter(|pod| pods::is_active(pod));
         let node = pod
             .as_ref()
-            .and_then(|pod| self.feeds.nodes.find("", pods::node(pod)));
+            .and_then(|pod| self.informers.nodes.find("", pods::node(pod)));
         let (Some(pod), Some(node)) = (pod, node) else {
             self.since.lock().remove(&key);
             return Ok(Next::Done);
@@ -132,9 +136,9 @@ impl Eviction<'_> {
         let reason = "DeletionByTaintManager";
         let message = "Taint manager: deleting due to NoExecute taint";
         let condition = Some(("DisruptionTarget", "True", reason, message));
-        let feed = &self.feeds.pods;
-        let ended = match pods::set_condition(&self.client, feed, &pod, condition, None).await {
-            Ok(pod) => feed.delete(&self.client, &pod, Grace::Own).await,
+        let informer = &self.informers.pods;
+        let ended = match pods::set_condition(&self.client, informer, &pod, condition, None).await {
+            Ok(pod) => informer.delete(&self.client, &pod, Grace::Own).await,
             Err(error) => Err(error),
         };
         match ended {

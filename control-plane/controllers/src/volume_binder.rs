@@ -26,8 +26,8 @@ use reconcile::queue::Queue;
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::Change;
-use crate::feeds::Feeds;
+use crate::shared_informer::Change;
+use crate::shared_informers::SharedInformers;
 use crate::work::work;
 
 const NAME: &str = "persistentvolume-binder-controller";
@@ -41,15 +41,15 @@ const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 /// The loop.
 #[derive(Debug)]
 pub struct VolumeBinder {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl VolumeBinder {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 }
 
@@ -62,7 +62,7 @@ enum Work {
 struct Sync<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
 }
 
 #[async_trait]
@@ -72,12 +72,12 @@ impl Loop for VolumeBinder {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds {
+        let SharedInformers {
             claims,
             volumes,
             classes,
             ..
-        } = &self.feeds;
+        } = &self.informers;
         let queue = Arc::new(Queue::default());
         let (add, all) = (queue.clone(), claims.clone());
         let _volumes = volumes.listen(&client, move |change| {
@@ -117,7 +117,7 @@ impl Loop for VolumeBinder {
         tokio::join!(claims.synced(), volumes.synced(), classes.synced());
         let sync = Sync {
             events: Recorder::new(&client, "persistentvolume-controller"),
-            feeds: &self.feeds,
+            informers: &self.informers,
             client,
         };
         work(&stop, &queue, WORKERS, NAME, |work: Work| async {

@@ -15,9 +15,9 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, Loop};
 use tokio_util::sync::CancellationToken;
 
-use crate::feed::{Change, Feed, Kind};
-use crate::feeds::Feeds;
 use crate::pods;
+use crate::shared_informer::{Change, Kind, SharedInformer};
+use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
 const CLAIM: &str = "kubernetes.io/pvc-protection";
@@ -26,53 +26,53 @@ const VOLUME: &str = "kubernetes.io/pv-protection";
 /// The loop for claims.
 #[derive(Debug)]
 pub struct ClaimProtection {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 /// The loop for volumes.
 #[derive(Debug)]
 pub struct VolumeProtection {
-    feeds: Feeds,
+    informers: SharedInformers,
 }
 
 impl ClaimProtection {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 
     async fn sync(&self, client: &Client, key: Key) -> Result<Next, Error> {
-        let Some(claim) = self.feeds.claims.get(&key) else {
+        let Some(claim) = self.informers.claims.get(&key) else {
             return Ok(Next::Done);
         };
         if claim.metadata.deletion_timestamp.is_some() {
-            let pods = &self.feeds.pods;
+            let pods = &self.informers.pods;
             pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
         }
         let is_used = || {
             let users = self
-                .feeds
+                .informers
                 .pods
                 .within(&key.namespace, |pod| uses(pod, &key.name));
             !users.is_empty()
         };
-        protect(client, &self.feeds.claims, &claim, CLAIM, is_used).await?;
+        protect(client, &self.informers.claims, &claim, CLAIM, is_used).await?;
         Ok(Next::Done)
     }
 }
 
 impl VolumeProtection {
-    /// On what the feeds know.
+    /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(feeds: &Feeds) -> Self {
-        let feeds = feeds.clone();
-        Self { feeds }
+    pub fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
     }
 
     async fn sync(&self, client: &Client, name: String) -> Result<Next, Error> {
-        let Some(volume) = self.feeds.volumes.find("", &name) else {
+        let Some(volume) = self.informers.volumes.find("", &name) else {
             return Ok(Next::Done);
         };
         let phase = volume
@@ -80,7 +80,7 @@ impl VolumeProtection {
             .as_ref()
             .and_then(|status| status.phase.as_deref());
         let is_bound = || phase == Some("Bound");
-        protect(client, &self.feeds.volumes, &volume, VOLUME, is_bound).await?;
+        protect(client, &self.informers.volumes, &volume, VOLUME, is_bound).await?;
         Ok(Next::Done)
     }
 }
@@ -88,7 +88,7 @@ impl VolumeProtection {
 /// Keeps an object by its finalizer as long as it is used.
 async fn protect<K: Kind>(
     client: &Client,
-    feed: &Feed<K>,
+    informer: &SharedInformer<K>,
     object: &K,
     finalizer: &str,
     is_used: impl Fn() -> bool,
@@ -100,7 +100,7 @@ async fn protect<K: Kind>(
         (false, false) => changed.finalizers_mut().push(finalizer.to_owned()),
         _ => return Ok(()),
     }
-    match feed.replace(client, &changed).await {
+    match informer.replace(client, &changed).await {
         Err(error) if !error.is_not_found() => Err(error),
         Ok(_) | Err(_) => Ok(()),
     }
@@ -136,7 +136,7 @@ impl Loop for ClaimProtection {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let Feeds { claims, pods, .. } = &self.feeds;
+        let SharedInformers { claims, pods, .. } = &self.informers;
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
         let _claims = claims.listen(&client, move |change: &Change<PersistentVolumeClaim>| {
@@ -170,7 +170,7 @@ impl Loop for VolumeProtection {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let queue = Arc::new(Queue::default());
         let add = queue.clone();
-        let volumes = &self.feeds.volumes;
+        let volumes = &self.informers.volumes;
         let _volumes = volumes.listen(&client, move |change| add.add(change.key.name.clone()));
         volumes.synced().await;
         work(&stop, &queue, WORKERS, self.name(), |name| {

@@ -1,4 +1,4 @@
-//! The list-watch loop behind every informer and feed.
+//! The list-watch loop behind every informer, including the controllers' shared informers.
 //!
 //! A watch is resumed from its last resource version only if the server ended it at the requested timeout. Any
 //! other end starts a new list: the server may have restarted on a restored store, where the old version is

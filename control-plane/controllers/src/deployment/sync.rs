@@ -13,15 +13,15 @@ use reconcile::queue::Next;
 use super::conditions::{self, PROGRESSING, condition};
 use super::rolling::Resize;
 use super::{bounds, create, revision, rolling, scaling, status};
-use crate::feed::Grace;
-use crate::feeds::Feeds;
 use crate::selector::Selector;
+use crate::shared_informer::Grace;
+use crate::shared_informers::SharedInformers;
 use crate::{owner, pods, template};
 
 pub(super) struct Sync<'a> {
     pub(super) client: Client,
     pub(super) events: Recorder,
-    pub(super) feeds: &'a Feeds,
+    pub(super) informers: &'a SharedInformers,
 }
 
 /// A deployment and its sets as they are known while it is looked at.
@@ -67,7 +67,7 @@ impl Look {
 
 impl Sync<'_> {
     pub(super) async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(known) = self.feeds.deployments.get(&key) else {
+        let Some(known) = self.informers.deployments.get(&key) else {
             return Ok(Next::Done);
         };
         let selector = Selector::new(Some(&known.spec.selector));
@@ -80,12 +80,12 @@ impl Sync<'_> {
             changed.status.get_or_insert_default().observed_generation = known.metadata.generation;
             return self.finish(&known, &changed).await;
         }
-        let sets = self.feeds.replica_sets.within(&key.namespace, |set| {
+        let sets = self.informers.replica_sets.within(&key.namespace, |set| {
             owner::controller(&set.metadata).is_none() || owner::controls(&*known, set)
         });
-        let feed = &self.feeds.replica_sets;
+        let informer = &self.informers.replica_sets;
         let matches = |set: &ReplicaSet| selector.matches(set);
-        let sets = owner::claim_all(&self.client, &*known, feed, sets, matches).await?;
+        let sets = owner::claim_all(&self.client, &*known, informer, sets, matches).await?;
         let mut look = Look::new(Deployment::clone(&known), sets);
         let ended = self.step(&mut look).await;
         // What was found out is told in any case, above all why it failed.
@@ -98,7 +98,7 @@ impl Sync<'_> {
     async fn finish(&self, known: &Deployment, now: &Deployment) -> Result<Next, Error> {
         if known.status != now.status || known.annotations() != now.annotations() {
             match self
-                .feeds
+                .informers
                 .deployments
                 .replace_status(&self.client, now)
                 .await
@@ -172,7 +172,7 @@ impl Sync<'_> {
                 && owner::controller(&pod.metadata).is_some_and(|it| uids.contains(&it.uid))
         };
         look.old.iter().map(of).sum::<i32>() > 0
-            || !self.feeds.pods.within(&namespace, is_old).is_empty()
+            || !self.informers.pods.within(&namespace, is_old).is_empty()
     }
 
     /// Has the new set carry what it should, and the deployment its revision.
@@ -192,7 +192,7 @@ impl Sync<'_> {
         wanted.spec.min_ready_seconds = look.deployment.spec.min_ready_seconds;
         if wanted != *new {
             let written = self
-                .feeds
+                .informers
                 .replica_sets
                 .replace(&self.client, &wanted)
                 .await?;
@@ -230,7 +230,7 @@ impl Sync<'_> {
             + 1;
         let others = bounds::total(look.old.iter().map(|set| &**set));
         let set = create::new_set(&look.deployment, others, next);
-        let made = match self.feeds.replica_sets.create(&self.client, &set).await {
+        let made = match self.informers.replica_sets.create(&self.client, &set).await {
             Ok(made) => made,
             Err(error) if error.is_already_exists() => {
                 // Another template has the same hash, or what it belonged to has just gone.
@@ -284,7 +284,7 @@ impl Sync<'_> {
                 continue;
             };
             let written = self
-                .feeds
+                .informers
                 .replica_sets
                 .replace(&self.client, &changed)
                 .await?;
@@ -310,7 +310,7 @@ impl Sync<'_> {
     async fn forget(&self, look: &mut Look) -> Result<(), Error> {
         for set in forgotten(&look.deployment, &look.old) {
             match self
-                .feeds
+                .informers
                 .replica_sets
                 .delete(&self.client, &*set, Grace::Own)
                 .await

@@ -10,7 +10,7 @@ use kube::{Client, ResourceExt};
 use reconcile::Error;
 use reconcile::informer::Key;
 
-use crate::feed::{Feed, Grace};
+use crate::shared_informer::{Grace, SharedInformer};
 
 pub(crate) const SERVICE: &str = "kubernetes.io/service-name";
 pub(crate) const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
@@ -208,16 +208,16 @@ impl Plan {
     pub(crate) async fn carry_out(
         self,
         client: &Client,
-        feed: &Feed<EndpointSlice>,
+        informer: &SharedInformer<EndpointSlice>,
     ) -> Result<(), Error> {
         for slice in &self.create {
-            feed.create(client, slice).await?;
+            informer.create(client, slice).await?;
         }
         for slice in &self.update {
-            feed.replace(client, slice).await?;
+            informer.replace(client, slice).await?;
         }
         for slice in &self.delete {
-            match feed.delete(client, &**slice, Grace::Own).await {
+            match informer.delete(client, &**slice, Grace::Own).await {
                 Err(error) if !error.is_not_found() => return Err(error),
                 Ok(()) | Err(_) => {}
             }

@@ -15,7 +15,7 @@ use reconcile::{call, discovery};
 use super::health::{self, Health};
 use super::zones::{self, Count, Zones};
 use super::{Settings, taints};
-use crate::feeds::Feeds;
+use crate::shared_informers::SharedInformers;
 use crate::{nodes, pods};
 
 /// Where kubelets renew their leases.
@@ -27,7 +27,7 @@ const EXCLUDED: &str = "node.kubernetes.io/exclude-disruption";
 pub(super) struct Monitor<'a> {
     client: Client,
     events: Recorder,
-    feeds: &'a Feeds,
+    informers: &'a SharedInformers,
     settings: Settings,
     known: HashMap<String, Health>,
     zones: Zones,
@@ -48,13 +48,13 @@ impl<'a> Monitor<'a> {
     pub(super) fn new(
         client: Client,
         events: Recorder,
-        feeds: &'a Feeds,
+        informers: &'a SharedInformers,
         settings: Settings,
     ) -> Self {
         Self {
             client,
             events,
-            feeds,
+            informers,
             settings,
             known: HashMap::new(),
             zones: Zones::default(),
@@ -63,7 +63,7 @@ impl<'a> Monitor<'a> {
     }
 
     async fn look(&mut self) {
-        let all = self.feeds.nodes.all();
+        let all = self.informers.nodes.all();
         self.known.retain(|name, _| {
             let is_there = all.iter().any(|(key, _)| key.name == *name);
             if !is_there {
@@ -106,7 +106,7 @@ impl<'a> Monitor<'a> {
                 true if is_next => taints::driving_away(node, now),
                 true => None,
             };
-            let (name, nodes) = (node.name_any(), &self.feeds.nodes);
+            let (name, nodes) = (node.name_any(), &self.informers.nodes);
             let changed = nodes::change_taints(&self.client, nodes, &name, change).await;
             self.failures
                 .track("update the taints of a node", name, &changed);
@@ -125,7 +125,7 @@ impl<'a> Monitor<'a> {
         let Some(health) = self.known.get_mut(&name) else {
             return Ok(node);
         };
-        let lease = self.feeds.leases.find(LEASES, &name);
+        let lease = self.informers.leases.find(LEASES, &name);
         health.see(&node, lease.as_deref(), now);
         let grace = match nodes::ready(&node) {
             Some(_) => self.settings.grace,
@@ -143,7 +143,7 @@ impl<'a> Monitor<'a> {
                 return Ok(node);
             }
             let written = self
-                .feeds
+                .informers
                 .nodes
                 .replace_status(&self.client, &unknown)
                 .await?;
@@ -168,13 +168,13 @@ impl<'a> Monitor<'a> {
 
     /// Pods that nobody hears of are not ready, so that services do not lead to them.
     async fn mark_pods(&self, node: &str) -> Result<(), Error> {
-        let feed = &self.feeds.pods;
-        for (_, pod) in feed.all() {
+        let informer = &self.informers.pods;
+        for (_, pod) in informer.all() {
             if pods::node(&pod) != node || !pods::is_ready(&pod) {
                 continue;
             }
             let condition = Some(("Ready", "False", "", ""));
-            match pods::set_condition(&self.client, feed, &pod, condition, None).await {
+            match pods::set_condition(&self.client, informer, &pod, condition, None).await {
                 Ok(pod) => {
                     let message = "Node is not ready";
                     self.events

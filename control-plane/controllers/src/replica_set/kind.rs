@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
-use crate::feed::{Feed, Kind};
-use crate::feeds::Feeds;
+use crate::shared_informer::{Kind, SharedInformer};
+use crate::shared_informers::SharedInformers;
 
 /// A kind that wants a number of equal pods. Decisions are made on a `ReplicaSet`.
 pub trait Replicated: Kind {
@@ -21,7 +21,7 @@ pub trait Replicated: Kind {
     const TELLS_TERMINATING: bool;
 
     /// What is known of the objects.
-    fn feed(feeds: &Feeds) -> Feed<Self>;
+    fn informer(informers: &SharedInformers) -> SharedInformer<Self>;
     /// The object as a `ReplicaSet`.
     fn as_set(&self) -> ReplicaSet;
     /// The object with another status.
@@ -34,8 +34,8 @@ impl Replicated for ReplicaSet {
     const SOURCE: &'static str = "replicaset-controller";
     const TELLS_TERMINATING: bool = true;
 
-    fn feed(feeds: &Feeds) -> Feed<Self> {
-        feeds.replica_sets.clone()
+    fn informer(informers: &SharedInformers) -> SharedInformer<Self> {
+        informers.replica_sets.clone()
     }
 
     fn as_set(&self) -> ReplicaSet {
@@ -56,8 +56,8 @@ impl Replicated for ReplicationController {
     const SOURCE: &'static str = "replication-controller";
     const TELLS_TERMINATING: bool = false;
 
-    fn feed(feeds: &Feeds) -> Feed<Self> {
-        feeds.replication_controllers.clone()
+    fn informer(informers: &SharedInformers) -> SharedInformer<Self> {
+        informers.replication_controllers.clone()
     }
 
     fn as_set(&self) -> ReplicaSet {

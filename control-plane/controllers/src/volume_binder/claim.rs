@@ -29,7 +29,7 @@ pub(super) fn is_bound(claim: &PersistentVolumeClaim) -> bool {
 
 impl Sync<'_> {
     pub(super) async fn claim(&self, key: Key) -> Result<Next, Error> {
-        let Some(claim) = self.feeds.claims.get(&key) else {
+        let Some(claim) = self.informers.claims.get(&key) else {
             return Ok(Next::Done);
         };
         let name = claim
@@ -37,7 +37,7 @@ impl Sync<'_> {
             .as_ref()
             .and_then(|spec| spec.volume_name.clone());
         let name = name.unwrap_or_default();
-        let volume = self.feeds.volumes.find("", &name);
+        let volume = self.informers.volumes.find("", &name);
         match (is_bound(&claim), volume) {
             (true, None) => {
                 let what = if name.is_empty() {
@@ -103,7 +103,7 @@ impl Sync<'_> {
 
     async fn search(&self, claim: &PersistentVolumeClaim) -> Result<(), Error> {
         let volumes: Vec<_> = self
-            .feeds
+            .informers
             .volumes
             .all()
             .into_iter()
@@ -112,7 +112,7 @@ impl Sync<'_> {
         let name = matching::class_of(claim);
         let class = name
             .as_ref()
-            .and_then(|name| self.feeds.classes.find("", name));
+            .and_then(|name| self.informers.classes.find("", name));
         let waits = |class: &Arc<StorageClass>| {
             class.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer")
         };
@@ -149,7 +149,12 @@ impl Sync<'_> {
 
     /// A claim that leaves its class open has the default one, from when there is one.
     async fn choose_class(&self, claim: &PersistentVolumeClaim) -> Result<bool, Error> {
-        let all = self.feeds.classes.all().into_iter().map(|(_, class)| class);
+        let all = self
+            .informers
+            .classes
+            .all()
+            .into_iter()
+            .map(|(_, class)| class);
         let is_default = |class: &Arc<StorageClass>| {
             class
                 .annotations()
@@ -164,7 +169,10 @@ impl Sync<'_> {
         };
         let mut changed = claim.clone();
         changed.spec.get_or_insert_default().storage_class_name = Some(class.name_any());
-        self.feeds.claims.replace(&self.client, &changed).await?;
+        self.informers
+            .claims
+            .replace(&self.client, &changed)
+            .await?;
         Ok(true)
     }
 
@@ -185,7 +193,10 @@ impl Sync<'_> {
                 .insert(annotation.to_owned(), who.clone());
         }
         if changed != *claim {
-            self.feeds.claims.replace(&self.client, &changed).await?;
+            self.informers
+                .claims
+                .replace(&self.client, &changed)
+                .await?;
             return Ok(());
         }
         let message = format!(
@@ -233,7 +244,10 @@ impl Sync<'_> {
         new: &PersistentVolumeClaim,
     ) -> Result<(), Error> {
         if old != new {
-            self.feeds.claims.replace_status(&self.client, new).await?;
+            self.informers
+                .claims
+                .replace_status(&self.client, new)
+                .await?;
         }
         Ok(())
     }
@@ -267,7 +281,10 @@ impl Sync<'_> {
         let volume = if changed == *volume {
             changed
         } else {
-            self.feeds.volumes.replace(&self.client, &changed).await?
+            self.informers
+                .volumes
+                .replace(&self.client, &changed)
+                .await?
         };
         self.phase(&volume, "Bound", "").await?;
         let mut changed = claim.clone();
@@ -284,7 +301,10 @@ impl Sync<'_> {
         let claim = if changed == *claim {
             changed
         } else {
-            self.feeds.claims.replace(&self.client, &changed).await?
+            self.informers
+                .claims
+                .replace(&self.client, &changed)
+                .await?
         };
         let spec = volume.spec.unwrap_or_default();
         let mut changed = claim.clone();

@@ -13,7 +13,7 @@ const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 
 impl Sync<'_> {
     pub(super) async fn volume(&self, name: String) -> Result<Next, Error> {
-        let Some(volume) = self.feeds.volumes.find("", &name) else {
+        let Some(volume) = self.informers.volumes.find("", &name) else {
             return Ok(Next::Done);
         };
         let spec = volume.spec.clone().unwrap_or_default();
@@ -27,11 +27,11 @@ impl Sync<'_> {
         };
         let namespace = wanted.namespace.unwrap_or_default();
         let claim = self
-            .feeds
+            .informers
             .claims
             .find(&namespace, wanted.name.as_deref().unwrap_or_default());
         let Some(claim) = claim.filter(|claim| claim.uid() == wanted.uid) else {
-            self.feeds
+            self.informers
                 .claims
                 .check_decodable(|it| it.uid == wanted.uid)?;
             self.release(&volume).await?;
@@ -95,7 +95,11 @@ impl Sync<'_> {
             claim.uid = None;
             claim.resource_version = None;
         }
-        let written = self.feeds.volumes.replace(&self.client, &changed).await?;
+        let written = self
+            .informers
+            .volumes
+            .replace(&self.client, &changed)
+            .await?;
         self.phase(&written, "Available", "").await
     }
 
@@ -112,7 +116,7 @@ impl Sync<'_> {
         }
         status.phase = Some(phase.to_owned());
         status.message = Some(message.to_owned()).filter(|message| !message.is_empty());
-        self.feeds
+        self.informers
             .volumes
             .replace_status(&self.client, &changed)
             .await?;

@@ -1,4 +1,4 @@
-//! Writes, of which the feed knows at once.
+//! Writes through a shared informer: each response updates the cache before the write returns.
 
 use kube::Client;
 use kube::api::{
@@ -10,29 +10,29 @@ use reconcile::informer::Key;
 use reconcile::{Error, call, decode};
 use serde_json::Value;
 
-use super::{Feed, Kind};
+use super::{Kind, SharedInformer};
 use crate::owner;
 
-/// Who writes, as managed fields tell it; upstream's controllers have one name together.
+/// The field manager, which all controllers share as in Kubernetes.
 const MANAGER: &str = "kube-controller-manager";
 
-/// How long a deleted object may take to end.
+/// The grace period of a deletion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Grace {
-    /// As long as it says itself.
+    /// The object's own grace period.
     #[default]
     Own,
-    /// It is gone at once.
+    /// No grace period.
     None,
 }
 
-impl<K: Kind> Feed<K> {
+impl<K: Kind> SharedInformer<K> {
     /// Creates an object, unless its controller already has one that cannot be decoded: the controller does not
     /// count that one, and would replace it without end.
     ///
     /// # Errors
     ///
-    /// If the server refuses or cannot be reached; the same goes for all writes.
+    /// The server rejects the request or is unreachable.
     pub async fn create(&self, client: &Client, object: &K) -> Result<K, Error> {
         if let Some(controller) = owner::controller(object.meta()) {
             self.check_decodable(|other| {
@@ -44,41 +44,41 @@ impl<K: Kind> Feed<K> {
         self.written(client, request).await
     }
 
-    /// Reads an object that others have changed, before the server tells of it by itself.
+    /// Reads an object into the cache after a conflict, without waiting for the watch.
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn refresh(&self, client: &Client, object: &K) -> Result<(), Error> {
         let request = requests(object).get(&object.name_any(), &GetParams::default());
         self.written(client, request).await.map(drop)
     }
 
-    /// Replaces an object, if nobody else has changed it.
+    /// Updates an object; fails with a conflict if its resource version is stale.
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn replace(&self, client: &Client, object: &K) -> Result<K, Error> {
         let body = update_body(client, object).await?;
         let request = requests(object).replace(&object.name_any(), &posting(), body);
         self.written(client, request).await
     }
 
-    /// Replaces the status of an object, if nobody else has changed the object.
+    /// Updates the status of an object; fails with a conflict if its resource version is stale.
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn replace_status(&self, client: &Client, object: &K) -> Result<K, Error> {
         self.replace_part(client, object, "status").await
     }
 
-    /// Replaces what a subresource is of an object, if nobody else has changed the object.
+    /// Updates the subresource `part` of an object; fails with a conflict if its resource version is stale.
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn replace_part(&self, client: &Client, object: &K, part: &str) -> Result<K, Error> {
         let (name, body) = (object.name_any(), update_body(client, object).await?);
         let request = requests(object).replace_subresource(part, &name, &posting(), body);
@@ -89,7 +89,7 @@ impl<K: Kind> Feed<K> {
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn patch(&self, client: &Client, object: &K, patch: &Value) -> Result<K, Error> {
         let request =
             requests(object).patch(&object.name_any(), &patching(), &Patch::Strategic(patch));
@@ -100,7 +100,7 @@ impl<K: Kind> Feed<K> {
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn patch_status(
         &self,
         client: &Client,
@@ -112,11 +112,11 @@ impl<K: Kind> Feed<K> {
         self.written(client, request).await
     }
 
-    /// Deletes an object, and no other of its name; its dependents are collected afterwards.
+    /// Deletes an object with a UID precondition; its dependents are garbage-collected in the background.
     ///
     /// # Errors
     ///
-    /// As [`Feed::create`].
+    /// As [`SharedInformer::create`].
     pub async fn delete(&self, client: &Client, object: &K, grace: Grace) -> Result<(), Error> {
         let params = DeleteParams {
             grace_period_seconds: (grace == Grace::None).then_some(0),
@@ -130,7 +130,7 @@ impl<K: Kind> Feed<K> {
         let request = requests(object).delete(&object.name_any(), &params);
         let request = request.map_err(kube::Error::BuildRequest)?;
         client.request_text(request).await?;
-        self.doom(object);
+        self.mark_deleting(object);
         Ok(())
     }
 

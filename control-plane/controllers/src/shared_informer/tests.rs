@@ -14,13 +14,13 @@ fn object(name: &str, uid: &str, version: u64) -> ConfigMap {
     }
 }
 
-/// A feed that says it is followed, and what it tells, as `+name version`, `~name version`, `-name`.
-fn followed() -> (Feed<ConfigMap>, Arc<Mutex<Vec<String>>>) {
-    let feed = Feed::<ConfigMap>::default();
+/// An informer that appears to be running, and the changes that it delivers, as `+name version`, `~name version`, `-name`.
+fn followed() -> (SharedInformer<ConfigMap>, Arc<Mutex<Vec<String>>>) {
+    let informer = SharedInformer::<ConfigMap>::default();
     let told = Arc::new(Mutex::new(Vec::new()));
     let tell = told.clone();
-    let mut listeners = feed.0.listeners.lock();
-    listeners.following = Some(tokio::spawn(std::future::pending::<()>()).abort_handle());
+    let mut listeners = informer.0.listeners.lock();
+    listeners.list_watch_task = Some(tokio::spawn(std::future::pending::<()>()).abort_handle());
     listeners.all.insert(
         0,
         Arc::new(move |change| {
@@ -33,58 +33,58 @@ fn followed() -> (Feed<ConfigMap>, Arc<Mutex<Vec<String>>>) {
         }),
     );
     drop(listeners);
-    (feed, told)
+    (informer, told)
 }
 
 #[tokio::test]
 async fn what_is_written_is_known_at_once_and_told_once() {
-    let (feed, told) = followed();
-    feed.put(object("a", "1", 10), true);
-    feed.put(object("b", "2", 12), false);
-    assert!(feed.find("", "b").is_some());
+    let (informer, told) = followed();
+    informer.put(object("a", "1", 10), true);
+    informer.put(object("b", "2", 12), false);
+    assert!(informer.find("", "b").is_some());
     // The server tells of another one in between, and then of this one.
-    feed.put(object("a", "1", 11), true);
-    feed.put(object("b", "2", 12), true);
+    informer.put(object("a", "1", 11), true);
+    informer.put(object("b", "2", 12), true);
     assert_eq!(*told.lock(), ["+a 10", "+b 12", "~a 11"]);
 }
 
 #[tokio::test]
 async fn an_answer_that_comes_late_changes_nothing() {
-    let (feed, told) = followed();
-    feed.put(object("a", "1", 10), true);
-    feed.gone(object("a", "1", 11).meta());
-    feed.put(object("a", "1", 10), false);
-    assert!(feed.find("", "a").is_none());
+    let (informer, told) = followed();
+    informer.put(object("a", "1", 10), true);
+    informer.remove(object("a", "1", 11).meta());
+    informer.put(object("a", "1", 10), false);
+    assert!(informer.find("", "a").is_none());
     assert_eq!(*told.lock(), ["+a 10", "-a"]);
 }
 
 #[tokio::test]
 async fn what_was_deleted_counts_as_ending_until_it_is_told() {
-    let (feed, _) = followed();
-    feed.put(object("a", "1", 10), true);
-    feed.doom(&object("a", "1", 10));
-    let is_ending = |feed: &Feed<ConfigMap>| {
-        let object = feed.find("", "a").unwrap();
+    let (informer, _) = followed();
+    informer.put(object("a", "1", 10), true);
+    informer.mark_deleting(&object("a", "1", 10));
+    let is_ending = |informer: &SharedInformer<ConfigMap>| {
+        let object = informer.find("", "a").unwrap();
         object.metadata.deletion_timestamp.is_some()
     };
-    assert!(is_ending(&feed));
+    assert!(is_ending(&informer));
     // A change from before the deletion.
-    feed.put(object("a", "1", 11), true);
-    assert!(is_ending(&feed));
-    feed.gone(object("a", "1", 12).meta());
-    feed.put(object("a", "2", 13), true);
-    assert!(!is_ending(&feed));
+    informer.put(object("a", "1", 11), true);
+    assert!(is_ending(&informer));
+    informer.remove(object("a", "1", 12).meta());
+    informer.put(object("a", "2", 13), true);
+    assert!(!is_ending(&informer));
 }
 
 #[tokio::test]
 async fn a_list_ends_what_is_not_in_it_but_for_what_is_newer() {
-    let (feed, told) = followed();
-    feed.put(object("old", "1", 10), true);
-    feed.listing();
-    feed.put(object("brief", "3", 15), false);
-    feed.put(object("new", "2", 30), false);
-    feed.listed(20);
-    assert!(feed.find("", "new").is_some());
+    let (informer, told) = followed();
+    informer.put(object("old", "1", 10), true);
+    informer.list_started();
+    informer.put(object("brief", "3", 15), false);
+    informer.put(object("new", "2", 30), false);
+    informer.list_done(20);
+    assert!(informer.find("", "new").is_some());
     told.lock().sort();
     let expected = ["+brief 15", "+new 30", "+old 10", "-brief", "-old"];
     assert_eq!(*told.lock(), expected);
@@ -92,42 +92,42 @@ async fn a_list_ends_what_is_not_in_it_but_for_what_is_newer() {
 
 #[tokio::test]
 async fn a_list_of_a_restored_store_supersedes_higher_versions() {
-    let (feed, told) = followed();
+    let (informer, told) = followed();
     for (name, version) in [
         ("same", 5),
         ("deleted", 6),
         ("changed", 800),
         ("later", 900),
     ] {
-        feed.put(object(name, name, version), true);
+        informer.put(object(name, name, version), true);
     }
-    feed.doom(&object("deleted", "deleted", 6));
+    informer.mark_deleting(&object("deleted", "deleted", 6));
     told.lock().clear();
-    feed.listing();
+    informer.list_started();
     for (name, version) in [("same", 5), ("deleted", 6), ("changed", 7)] {
-        feed.put(object(name, name, version), true);
+        informer.put(object(name, name, version), true);
     }
-    feed.listed(10);
-    feed.put(object("written", "written", 11), false);
+    informer.list_done(10);
+    informer.put(object("written", "written", 11), false);
     let expected = ["~deleted 6", "~changed 7", "-later", "+written 11"];
     assert_eq!(*told.lock(), expected);
-    let back = feed.find("", "deleted").unwrap();
+    let back = informer.find("", "deleted").unwrap();
     assert_eq!(back.metadata.deletion_timestamp, None);
 }
 
 #[tokio::test]
 async fn an_undecodable_object_is_not_deleted() {
-    let (feed, told) = followed();
-    feed.put(object("known", "1", 10), true);
-    feed.listing();
-    feed.put_undecodable(object("known", "1", 11).metadata, true);
-    feed.put_undecodable(object("unknown", "2", 12).metadata, true);
-    feed.listed(12);
+    let (informer, told) = followed();
+    informer.put(object("known", "1", 10), true);
+    informer.list_started();
+    informer.put_undecodable(object("known", "1", 11).metadata, true);
+    informer.put_undecodable(object("unknown", "2", 12).metadata, true);
+    informer.list_done(12);
     assert_eq!(*told.lock(), ["+known 10"]);
-    let error = feed.check_decodable(|_| true).unwrap_err();
+    let error = informer.check_decodable(|_| true).unwrap_err();
     assert_eq!(error.to_string(), "ConfigMap unknown cannot be decoded");
-    feed.gone(object("unknown", "2", 13).meta());
-    assert!(feed.check_decodable(|_| true).is_ok());
+    informer.remove(object("unknown", "2", 13).meta());
+    assert!(informer.check_decodable(|_| true).is_ok());
 }
 
 #[tokio::test]
@@ -145,9 +145,9 @@ async fn an_undecodable_dependent_is_not_created_again() {
         let body = kube::client::Body::from(created.clone().into_bytes());
         std::future::ready(Ok::<_, std::io::Error>(http::Response::new(body)))
     });
-    let ((feed, _), client) = (followed(), Client::new(server, "default"));
+    let ((informer, _), client) = (followed(), Client::new(server, "default"));
     for _ in 0..3 {
-        let error = feed.create(&client, &wanted).await.unwrap_err();
+        let error = informer.create(&client, &wanted).await.unwrap_err();
         assert!(
             error.to_string().contains("ConfigMap a cannot be decoded"),
             "{error}"

@@ -1,18 +1,18 @@
-//! What is known of the objects of one kind, shared by all loops that want to know.
+//! The shared informer: one write-through cache per kind, used by all controllers of a process.
 //!
 //! ```text
-//! list_watch ─▶ objects ─▶ listeners: the queues of loops
-//! create, replace, patch, delete ─▶ objects     (what a loop has written, all know at once)
+//! reconcile::list_watch ─▶ cache ─▶ listeners: the controllers' work queues
+//! create, replace, patch, delete ─▶ cache     (every controller sees a write as soon as it returns)
 //! ```
 //!
-//! A loop decides by what the feed holds. Since that holds what was written before the server tells of it, no
-//! loop does twice what it has done already, and none has to expect or to wait. Versions of resources of one
-//! server are numbers that grow, by which is known what has been told already.
+//! A controller decides from the cache. The cache holds the response to a write before the watch event arrives, so no
+//! controller repeats a write, and none needs client-go's expectations. Resource versions of one server are growing
+//! numbers, which orders responses and watch events.
 //!
-//! One list and one watch serve all loops of a process, from the first that listens until the last is gone.
+//! One list-watch runs from the first listener on, until the last one is dropped.
 //!
-//! An object that cannot be decoded keeps its last decoded state. If it has none it is missing from the feed, so
-//! a loop calls [`Feed::check_decodable`] before it takes a missing object for deleted.
+//! An object that cannot be decoded keeps its last decoded state. If it has none it is missing from the cache, so
+//! a controller calls [`SharedInformer::check_decodable`] before it treats a missing object as deleted.
 
 #[cfg(test)]
 mod tests;
@@ -37,7 +37,7 @@ use tokio::task::AbortHandle;
 
 pub use write::Grace;
 
-/// The built-in kinds.
+/// A built-in kind that an informer can cache.
 pub trait Kind:
     Resource<DynamicType = ()>
     + Clone
@@ -64,19 +64,19 @@ impl<K> Kind for K where
 {
 }
 
-/// A change of an object: how it was and how it is. One of both is there.
+/// A change of an object. At least one of the two states is set.
 #[derive(Clone, Debug)]
 pub struct Change<K> {
-    /// Where it is.
+    /// The object's namespace and name.
     pub key: Key,
-    /// How it was.
+    /// The previous state; `None` if the object was added.
     pub old: Option<Arc<K>>,
-    /// How it is.
+    /// The current state; `None` if the object was deleted.
     pub new: Option<Arc<K>>,
 }
 
 impl<K> Change<K> {
-    /// Both states that are there, the older one first.
+    /// The states that are set, the older one first.
     pub fn states(&self) -> impl Iterator<Item = &Arc<K>> {
         self.old.iter().chain(&self.new)
     }
@@ -84,22 +84,22 @@ impl<K> Change<K> {
 
 type Listener<K> = Arc<dyn Fn(&Change<K>) + Send + Sync>;
 
-/// See the module. Clones are the same feed.
-pub struct Feed<K>(Arc<Inner<K>>);
+/// The write-through cache of all objects of kind `K`. Clones share it.
+pub struct SharedInformer<K>(Arc<Inner<K>>);
 
 struct Inner<K> {
     objects: RwLock<Objects<K>>,
-    /// Held while a change is made and told, so that all learn of changes in their order.
+    /// Held while a change is applied and delivered, so that listeners see changes in order.
     listeners: Mutex<Listeners<K>>,
     synced: watch::Sender<bool>,
 }
 
 struct Objects<K> {
     all: BTreeMap<Key, Arc<K>>,
-    /// The newest version that the server has told of.
+    /// The newest resource version that a list or watch has reported.
     seen: u64,
-    /// The UIDs of what has been deleted without the server having told of it.
-    doomed: HashSet<String>,
+    /// The UIDs of objects that were deleted here, until the watch reports it.
+    deleting: HashSet<String>,
     /// During a list, the objects known before it that it has not reported yet. The list supersedes them even with
     /// a lower version, since the store may have been restored.
     stale: HashSet<Key>,
@@ -112,10 +112,10 @@ struct Objects<K> {
 struct Listeners<K> {
     next: u64,
     all: BTreeMap<u64, Listener<K>>,
-    following: Option<AbortHandle>,
+    list_watch_task: Option<AbortHandle>,
 }
 
-/// A listener stays as long as this.
+/// Removes its listener when dropped.
 #[must_use]
 pub struct Subscription(Option<Box<dyn FnOnce() + Send + Sync>>);
 
@@ -127,19 +127,19 @@ impl Drop for Subscription {
     }
 }
 
-impl<K> Clone for Feed<K> {
+impl<K> Clone for SharedInformer<K> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
 }
 
-impl<K> Default for Feed<K> {
+impl<K> Default for SharedInformer<K> {
     fn default() -> Self {
         Self(Arc::new(Inner {
             objects: RwLock::new(Objects {
                 all: BTreeMap::new(),
                 seen: 0,
-                doomed: HashSet::new(),
+                deleting: HashSet::new(),
                 stale: HashSet::new(),
                 written: None,
                 undecodable: BTreeMap::new(),
@@ -147,23 +147,25 @@ impl<K> Default for Feed<K> {
             listeners: Mutex::new(Listeners {
                 next: 0,
                 all: BTreeMap::new(),
-                following: None,
+                list_watch_task: None,
             }),
             synced: watch::Sender::new(false),
         }))
     }
 }
 
-impl<K> Debug for Feed<K> {
+impl<K> Debug for SharedInformer<K> {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let objects = self.0.objects.read().all.len();
-        out.debug_struct("Feed").field("objects", &objects).finish()
+        out.debug_struct("SharedInformer")
+            .field("objects", &objects)
+            .finish()
     }
 }
 
-impl<K: Kind> Feed<K> {
-    /// Tells `listener` of all objects that are there, and then of each change. It must not take long, nor
-    /// write to the feed. The server is asked by the client of whoever comes first.
+impl<K: Kind> SharedInformer<K> {
+    /// Calls `listener` for every cached object, and then for each change. It must not block, nor
+    /// write to the informer. The list-watch uses the client of the first listener.
     pub fn listen(
         &self,
         client: &Client,
@@ -177,46 +179,46 @@ impl<K: Kind> Feed<K> {
         let number = listeners.next;
         listeners.next += 1;
         listeners.all.insert(number, Arc::new(listener));
-        if listeners.following.is_none() {
-            let (feed, api) = (self.clone(), Api::all(client.clone()));
-            let handle = move |event| feed.handle(event);
-            let following = tokio::spawn(list_watch::run(api, informer::config(), handle));
-            listeners.following = Some(following.abort_handle());
+        if listeners.list_watch_task.is_none() {
+            let (informer, api) = (self.clone(), Api::all(client.clone()));
+            let handle = move |event| informer.handle(event);
+            let list_watch_task = tokio::spawn(list_watch::run(api, informer::config(), handle));
+            listeners.list_watch_task = Some(list_watch_task.abort_handle());
         }
-        let feed = self.clone();
-        Subscription(Some(Box::new(move || feed.leave(number))))
+        let informer = self.clone();
+        Subscription(Some(Box::new(move || informer.unsubscribe(number))))
     }
 
-    /// Has the feed kept without listening to it.
+    /// Keeps the cache in sync without a listener.
     pub fn keep(&self, client: &Client) -> Subscription {
         self.listen(client, |_| {})
     }
 
-    fn leave(&self, number: u64) {
+    fn unsubscribe(&self, number: u64) {
         let mut listeners = self.0.listeners.lock();
         listeners.all.remove(&number);
         if listeners.all.is_empty()
-            && let Some(following) = listeners.following.take()
+            && let Some(list_watch_task) = listeners.list_watch_task.take()
         {
-            following.abort();
+            list_watch_task.abort();
             self.0.synced.send_replace(false);
             let mut objects = self.0.objects.write();
             objects.all.clear();
-            objects.doomed.clear();
+            objects.deleting.clear();
             objects.stale.clear();
             objects.undecodable.clear();
             objects.seen = 0;
         }
     }
 
-    /// Waits until all objects of the server are known.
+    /// Waits until the initial list is complete.
     pub async fn synced(&self) {
         let mut synced = self.0.synced.subscribe();
         // The sender lives in `self`, so that waiting cannot fail.
         let _ = synced.wait_for(|synced| *synced).await;
     }
 
-    /// One object.
+    /// The cached object with this key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<Arc<K>> {
         self.0.objects.read().all.get(key).cloned()
@@ -239,7 +241,7 @@ impl<K: Kind> Feed<K> {
         objects.all.iter().map(copy).collect()
     }
 
-    /// The objects of a namespace that are as `wanted`, by name.
+    /// The objects of a namespace that `wanted` accepts, by name.
     pub fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
         let first = Key {
             namespace: namespace.to_owned(),
@@ -256,7 +258,7 @@ impl<K: Kind> Feed<K> {
             .collect()
     }
 
-    /// Confirms that no object which is `wanted` is missing from the feed because it cannot be decoded. `wanted`
+    /// Confirms that no object which is `wanted` is missing from the informer because it cannot be decoded. `wanted`
     /// is given the name, namespace, UID and owners.
     ///
     /// # Errors
@@ -276,23 +278,23 @@ impl<K: Kind> Feed<K> {
 
     fn handle(&self, event: Event<K>) {
         match event {
-            Event::ListStarted => self.listing(),
-            Event::ListDone(version) => self.listed(version.parse().unwrap_or_default()),
+            Event::ListStarted => self.list_started(),
+            Event::ListDone(version) => self.list_done(version.parse().unwrap_or_default()),
             Event::Applied(object) => self.put(object, true),
             Event::Undecodable(metadata) => self.put_undecodable(metadata, true),
-            Event::Deleted(metadata) => self.gone(&metadata),
+            Event::Deleted(metadata) => self.remove(&metadata),
         }
     }
 
-    /// As [`Feed::put`], for an object that cannot be decoded.
-    fn put_undecodable(&self, metadata: ObjectMeta, told: bool) {
+    /// As [`SharedInformer::put`], for an object that cannot be decoded.
+    fn put_undecodable(&self, metadata: ObjectMeta, is_watched: bool) {
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
         let (key, version) = (Key::of(&metadata), version(&metadata));
-        if !told && (version <= objects.seen || listeners.following.is_none()) {
+        if !is_watched && (version <= objects.seen || listeners.list_watch_task.is_none()) {
             return;
         }
-        objects.note(&key, (!told).then_some(version));
+        objects.note(&key, (!is_watched).then_some(version));
         let known = objects.all.get(&key);
         if known.is_some_and(|known| known.meta().uid == metadata.uid) {
             return;
@@ -301,27 +303,27 @@ impl<K: Kind> Feed<K> {
         objects.undecodable.insert(key.clone(), metadata);
         drop(objects);
         if old.is_some() {
-            listeners.tell(key, old, None);
+            listeners.notify(key, old, None);
         }
     }
 
-    /// An object as it is now; `told` if the server tells of it by itself, and not as the answer to a write.
-    fn put(&self, mut object: K, told: bool) {
+    /// Caches an object. `is_watched` is set if a list or watch reported it, and unset for the response to a write.
+    fn put(&self, mut object: K, is_watched: bool) {
         object.meta_mut().managed_fields = None;
         let (key, version) = (key(&object), version(object.meta()));
         let uid = object.uid().unwrap_or_default();
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
-        if told {
+        if is_watched {
             objects.seen = objects.seen.max(version);
-        } else if version <= objects.seen || listeners.following.is_none() {
-            // What has become of it since is known already, or nobody wants to know.
+        } else if version <= objects.seen || listeners.list_watch_task.is_none() {
+            // The watch has already passed this version, or the informer has stopped.
             return;
         }
-        if objects.doomed.contains(&uid) && object.meta().deletion_timestamp.is_none() {
+        if objects.deleting.contains(&uid) && object.meta().deletion_timestamp.is_none() {
             object.meta_mut().deletion_timestamp = Some(Time(Timestamp::now()));
         }
-        let is_listed = told && objects.note(&key, None);
+        let is_listed = is_watched && objects.note(&key, None);
         let is_known = objects.all.get(&key).is_some_and(|known| {
             if is_listed {
                 known.meta() == object.meta()
@@ -332,7 +334,7 @@ impl<K: Kind> Feed<K> {
         if is_known {
             return;
         }
-        if !told {
+        if !is_watched {
             objects.note(&key, Some(version));
         }
         objects.undecodable.remove(&key);
@@ -340,19 +342,19 @@ impl<K: Kind> Feed<K> {
         let mut old = objects.all.insert(key.clone(), new.clone());
         drop(objects);
         if let Some(other) = old.take_if(|old| old.uid().unwrap_or_default() != uid) {
-            listeners.tell(key.clone(), Some(other), None);
+            listeners.notify(key.clone(), Some(other), None);
         }
-        listeners.tell(key, old, Some(new));
+        listeners.notify(key, old, Some(new));
     }
 
-    /// The server tells that an object is gone.
-    fn gone(&self, object: &ObjectMeta) {
+    /// Removes an object whose deletion the watch reported.
+    fn remove(&self, object: &ObjectMeta) {
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
         let (key, version) = (Key::of(object), version(object));
         objects.seen = objects.seen.max(version);
         objects
-            .doomed
+            .deleting
             .remove(object.uid.as_deref().unwrap_or_default());
         let is_it = |known: &ObjectMeta| known.uid == object.uid || self::version(known) <= version;
         if objects.undecodable.get(&key).is_some_and(is_it) {
@@ -365,22 +367,22 @@ impl<K: Kind> Feed<K> {
         if is_it {
             let old = objects.all.remove(&key);
             drop(objects);
-            listeners.tell(key, old, None);
+            listeners.notify(key, old, None);
         }
     }
 
     /// A list is about to be requested. It reflects all writes so far, and its versions may be lower than before.
-    fn listing(&self) {
+    fn list_started(&self) {
         let mut objects = self.0.objects.write();
         let known = objects.all.keys().chain(objects.undecodable.keys());
         objects.stale = known.cloned().collect();
         objects.written = Some(BTreeMap::new());
-        objects.doomed.clear();
+        objects.deleting.clear();
         objects.seen = 0;
     }
 
-    /// The list is complete at `version`. What it lacks is gone, unless it was written after that version.
-    fn listed(&self, version: u64) {
+    /// The list is complete at `version`. An object that it lacks is deleted, unless it was written after that version.
+    fn list_done(&self, version: u64) {
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
         objects.seen = objects.seen.max(version);
@@ -393,16 +395,16 @@ impl<K: Kind> Feed<K> {
             gone.extend(objects.all.remove_entry(&key));
         }
         let uids: HashSet<String> = objects.all.values().filter_map(|it| it.uid()).collect();
-        objects.doomed.retain(|uid| uids.contains(uid));
+        objects.deleting.retain(|uid| uids.contains(uid));
         drop(objects);
         for (key, old) in gone {
-            listeners.tell(key, Some(old), None);
+            listeners.notify(key, Some(old), None);
         }
         self.0.synced.send_replace(true);
     }
 
-    /// An object has been deleted: until the server tells what comes of it, it counts as being deleted.
-    fn doom(&self, object: &K) {
+    /// Marks an object as terminating after a delete request, until the watch reports the outcome.
+    fn mark_deleting(&self, object: &K) {
         let listeners = self.0.listeners.lock();
         let mut objects = self.0.objects.write();
         let (key, uid) = (key(object), object.uid());
@@ -417,15 +419,15 @@ impl<K: Kind> Feed<K> {
         new.meta_mut().deletion_timestamp = Some(Time(Timestamp::now()));
         let new = Arc::new(new);
         objects.all.insert(key.clone(), new.clone());
-        objects.doomed.extend(uid);
+        objects.deleting.extend(uid);
         drop(objects);
-        listeners.tell(key, Some(old), Some(new));
+        listeners.notify(key, Some(old), Some(new));
     }
 }
 
 impl<K> Objects<K> {
     /// Notes for a running list that an object was listed, or `written` at a version. Returns whether its state in
-    /// the feed is from before the list.
+    /// the informer is from before the list.
     fn note(&mut self, key: &Key, written: Option<u64>) -> bool {
         let Some(all) = &mut self.written else {
             return false;
@@ -439,7 +441,7 @@ impl<K> Objects<K> {
 }
 
 impl<K> Listeners<K> {
-    fn tell(&self, key: Key, old: Option<Arc<K>>, new: Option<Arc<K>>) {
+    fn notify(&self, key: Key, old: Option<Arc<K>>, new: Option<Arc<K>>) {
         let change = Change { key, old, new };
         for listener in self.all.values() {
             listener(&change);
@@ -447,13 +449,13 @@ impl<K> Listeners<K> {
     }
 }
 
-/// Where an object is.
+/// The namespace and name of an object.
 #[must_use]
 pub fn key<K: Resource>(object: &K) -> Key {
     Key::of(object.meta())
 }
 
-/// The version of an object as a number; 0 if it has none.
+/// The resource version of an object as a number; 0 if it has none.
 fn version(metadata: &ObjectMeta) -> u64 {
     let version = metadata.resource_version.as_deref();
     version.and_then(|it| it.parse().ok()).unwrap_or_default()
