@@ -60,11 +60,5 @@ pub(super) fn newest(objects: &[Value]) -> Option<&Value> {
     })
 }
 
-/// The class of a claim: that of the old annotation, or of the field; empty if there is none.
-pub(super) fn class_of(claim: &Value) -> &str {
-    let field = tree::text(&claim["spec"]["storageClassName"]);
-    tree::annotation(claim, OLD_CLASS).unwrap_or(field)
-}
-
 #[cfg(test)]
 mod tests;

@@ -1,11 +1,11 @@
 //! `PersistentVolumeClaimResize`: a claim grows only where its class can make its volume grow.
 
+use api::quota::storage_class;
 use api::resource_list;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::storage_class::class_of;
 use super::tree;
 use crate::fault::Result;
 
@@ -49,9 +49,9 @@ impl Plugin for PersistentVolumeClaimResize {
             let why = "Only bound persistent volume claims can be expanded";
             return Err(request.forbidden(object, why));
         }
-        let class = class_of(new);
+        let class = storage_class(new);
         let grows = !class.is_empty()
-            && class == class_of(old)
+            && class == storage_class(old)
             && look
                 .get("storage.k8s.io", "storageclasses", "", class)
                 .is_some_and(|class| class["allowVolumeExpansion"] == true);
