@@ -146,7 +146,7 @@ fn done() -> Response {
     response
 }
 
-/// What a call of the v3 API says, in the words of this one.
+/// Converts the error of a v3 membership call into a v2 API error.
 fn refused(status: &Status, id: &str) -> Refusal {
     match status.code() {
         Code::NotFound => Refusal::new(StatusCode::NOT_FOUND, format!("No such member: {id}")),
