@@ -1,4 +1,5 @@
-//! Whether a pod may run here: whoever bound it may not have known all.
+//! Kubelet pod admission: checks resources, node affinity, taints, host ports and sysctls again, because the scheduler
+//! may have had stale information or been bypassed.
 //!
 //! Source of rules and texts: Kubernetes, `pkg/kubelet/lifecycle/predicate.go`.
 
@@ -10,10 +11,10 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use reconcile::taints::is_tolerated;
 
-use crate::memory::Failure;
 use crate::pod::PodExt;
 use crate::resources::{self, List};
 use crate::sandbox::dotted;
+use crate::worker_state::Failure;
 
 /// Lets a pod in beside others.
 ///

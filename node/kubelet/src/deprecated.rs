@@ -36,3 +36,71 @@ pub(crate) mod in_events {
         pub field_path: String,
     }
 }
+
+pub(crate) mod in_root {
+    /// The former name of [`downward_api`](crate::downward_api).
+    #[deprecated(note = "renamed to `downward_api`")]
+    pub mod fields {
+        pub use crate::downward_api::*;
+    }
+
+    /// The former name of [`worker_state`](crate::worker_state).
+    #[deprecated(note = "renamed to `worker_state`")]
+    pub mod memory {
+        pub use crate::worker_state::*;
+
+        /// The former name of [`PodWorkerState`].
+        #[deprecated(note = "renamed to `PodWorkerState`")]
+        pub type Memory = PodWorkerState;
+    }
+}
+
+pub(crate) mod in_observed {
+    /// The former name of [`RuntimePodStatus`](crate::observed::RuntimePodStatus).
+    #[deprecated(note = "renamed to `RuntimePodStatus`")]
+    pub type Observed = crate::observed::RuntimePodStatus;
+
+    /// The former name of [`RuntimeContainer`](crate::observed::RuntimeContainer).
+    #[deprecated(note = "renamed to `RuntimeContainer`")]
+    pub type Found = crate::observed::RuntimeContainer;
+}
+
+pub(crate) mod in_status {
+    /// The former name of [`StatusInputs`](crate::status::StatusInputs).
+    #[deprecated(note = "renamed to `StatusInputs`")]
+    pub type Facts<'a> = crate::status::StatusInputs<'a>;
+}
+
+pub(crate) mod in_thresholds {
+    /// The former name of [`ThresholdValue`](crate::thresholds::ThresholdValue).
+    #[deprecated(note = "renamed to `ThresholdValue`")]
+    pub use crate::thresholds::ThresholdValue as Least;
+}
+
+pub(crate) mod in_volume {
+    /// The former name of [`VolumeLocation`](crate::volume::VolumeLocation).
+    #[deprecated(note = "renamed to `VolumeLocation`")]
+    pub use crate::volume::VolumeLocation as Place;
+
+    /// The former name of [`VolumeLocations`](crate::volume::VolumeLocations).
+    #[deprecated(note = "renamed to `VolumeLocations`")]
+    pub type Places = crate::volume::VolumeLocations;
+}
+
+impl crate::machine::Machine {
+    /// The former name of [`Self::detect`].
+    #[deprecated(note = "renamed to `detect`")]
+    #[must_use]
+    pub fn look(settings: &crate::Settings, runtime: &str) -> Self {
+        Self::detect(settings, runtime)
+    }
+}
+
+impl crate::pressure::Free {
+    /// The former name of [`Self::detect`].
+    #[deprecated(note = "renamed to `detect`")]
+    #[must_use]
+    pub fn look(root: &std::path::Path) -> Self {
+        Self::detect(root)
+    }
+}

@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{EnvVarSource, Pod, Service};
 pub use services::variables as of_services;
 
+use crate::downward_api;
 use crate::expand::expand;
-use crate::fields;
-use crate::memory::Failure;
 use crate::pod::{Member, PodExt};
 use crate::references::Values;
 use crate::resources::List;
+use crate::worker_state::Failure;
 
 /// What variables are made from, besides the pod.
 #[derive(Clone, Copy, Debug)]
@@ -89,7 +89,7 @@ fn one(
     sources: &Sources<'_>,
 ) -> Result<Option<String>, Failure> {
     if let Some(field) = &source.field_ref {
-        let value = fields::field(pod, &field.field_path, sources.ips, sources.host_ips);
+        let value = downward_api::field(pod, &field.field_path, sources.ips, sources.host_ips);
         return value
             .map(Some)
             .ok_or_else(|| fail(format!("unsupported fieldPath: {}", field.field_path)));
@@ -103,7 +103,7 @@ fn one(
         let container = other
             .as_ref()
             .map_or(&member.container, |other| &other.container);
-        return fields::resource(selector, container, sources.allocatable)
+        return downward_api::resource(selector, container, sources.allocatable)
             .map(Some)
             .map_err(fail);
     }

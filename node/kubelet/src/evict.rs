@@ -1,4 +1,4 @@
-//! When the node is short of something: images that nobody uses go first, then one pod after the other.
+//! The eviction manager: under node pressure it garbage collects unused images first, then evicts pods one at a time.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/eviction` and `pkg/kubelet/images/image_gc_manager.go`.
 
@@ -13,18 +13,18 @@ use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 use reconcile::events::EventType;
 
-use crate::memory::Failure;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::pressure::{Free, Kind};
 use crate::sandbox::UID;
 use crate::shared::Shared;
+use crate::worker_state::Failure;
 use crate::workers::Workers;
 use images::Images;
 
-/// How often the machine is looked at.
+/// The interval between checks for node pressure.
 const PERIOD: Duration = Duration::from_secs(10);
-/// How often the room that images take is looked at.
+/// The interval between image garbage collections.
 const IMAGES: Duration = Duration::from_secs(300);
 
 /// Keeps the node from running out of things, for as long as it is polled.
@@ -32,7 +32,7 @@ pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
     let mut images = Images::default();
     let mut last = Instant::now();
     loop {
-        let free = Free::look(&shared.settings.root_dir);
+        let free = Free::detect(&shared.settings.root_dir);
         let least = &shared.settings.eviction_hard;
         let short = free.short(least);
         shared.pressures.note(&short, Timestamp::now());
@@ -45,7 +45,7 @@ pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
         }
         // Removed images may have been enough.
         let disk = disk
-            && Free::look(&shared.settings.root_dir)
+            && Free::detect(&shared.settings.root_dir)
                 .short(least)
                 .contains(&Kind::Disk);
         if short.contains(&Kind::Memory) || disk {
@@ -55,7 +55,7 @@ pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
     }
 }
 
-/// Ends the pod that takes most beyond what it asked for.
+/// Evicts the pod that exceeds its requests the most.
 async fn evict(shared: &Shared, workers: &Workers, free: &Free, disk: bool) {
     let used = match usage(shared, disk).await {
         Ok(used) => used,

@@ -1,4 +1,4 @@
-//! Images: is it there, may it be pulled, with whose name, and how long after the last failure.
+//! The image manager: pulls images according to `imagePullPolicy`, with pull secrets and backoff (`ImagePullBackOff`).
 //!
 //! Source of rules and texts: Kubernetes, `pkg/kubelet/images`.
 
@@ -18,23 +18,23 @@ use tonic::Status;
 use crate::back_off::BackOffs;
 use crate::cri::{Cri, image};
 use crate::events::Recorder;
-use crate::memory::Failure;
 use crate::pod::{Member, PodExt};
 use crate::security::ImageUser;
+use crate::worker_state::Failure;
 
-/// The longest pause between two tries.
-const LONGEST: Duration = Duration::from_secs(300);
+/// The maximum image pull backoff.
+const MAX_BACKOFF: Duration = Duration::from_secs(300);
 
 /// Images of this node.
 #[derive(Debug)]
 pub(crate) struct Images {
     cri: Cri,
     events: Recorder,
-    pauses: Mutex<Pauses>,
+    pauses: Mutex<PullBackoffs>,
 }
 
 #[derive(Debug)]
-struct Pauses {
+struct PullBackoffs {
     back_offs: BackOffs,
     /// Why the last pull failed.
     causes: HashMap<String, String>,
@@ -42,26 +42,26 @@ struct Pauses {
 
 /// An image that a container can be made of.
 #[derive(Clone, Debug)]
-pub(crate) struct Present {
+pub(crate) struct PulledImage {
     /// What the runtime calls it.
     pub(crate) id: String,
     /// Whom it runs as.
     pub(crate) user: ImageUser,
 }
 
-/// Why there is none, and when it is worth to ask again.
+/// Why an image is unavailable, and when to retry.
 #[derive(Clone, Debug)]
-pub(crate) struct Missing {
-    /// What the container's status says.
+pub(crate) struct ImageError {
+    /// The waiting reason and message for the container's status.
     pub(crate) failure: Failure,
-    /// Not before.
+    /// The earliest time for a retry.
     pub(crate) retry: Option<Timestamp>,
 }
 
-/// What asks for an image.
+/// The pod and container that need an image.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Need<'a> {
-    /// Whose it is.
+pub(crate) struct ImageRequest<'a> {
+    /// The pod that needs the image.
     pub(crate) pod: &'a Pod,
     /// The container, if it is for one.
     pub(crate) member: Option<&'a Member<'a>>,
@@ -82,8 +82,8 @@ impl Images {
         Self {
             cri,
             events,
-            pauses: Mutex::new(Pauses {
-                back_offs: BackOffs::new(LONGEST),
+            pauses: Mutex::new(PullBackoffs {
+                back_offs: BackOffs::new(MAX_BACKOFF),
                 causes: HashMap::new(),
             }),
         }
@@ -94,19 +94,19 @@ impl Images {
     /// # Errors
     ///
     /// Why there is none.
-    pub(crate) async fn ensure(&self, need: &Need<'_>) -> Result<Present, Missing> {
+    pub(crate) async fn ensure(&self, need: &ImageRequest<'_>) -> Result<PulledImage, ImageError> {
         let full = name::with_tag(need.image).map_err(|error| {
             let message = format!(
                 "Failed to apply default image tag {:?}: {error}",
                 need.image
             );
-            self.tell(need, EventType::Warning, "InspectFailed", &message);
+            self.record_event(need, EventType::Warning, "InspectFailed", &message);
             missing("InvalidImageName", message)
         })?;
         let there = self.cri.image(&full).await.map_err(|error| {
             let text = text(&error);
             let message = format!("Failed to inspect image {:?}: {text}", need.image);
-            self.tell(need, EventType::Warning, "InspectFailed", &message);
+            self.record_event(need, EventType::Warning, "InspectFailed", &message);
             missing("ImageInspectError", message)
         })?;
         let default = if full.ends_with(":latest") {
@@ -121,7 +121,7 @@ impl Images {
                     "Container image {:?} already present on machine and can be accessed by the pod",
                     need.image
                 );
-                self.tell(need, EventType::Normal, "Pulled", &message);
+                self.record_event(need, EventType::Normal, "Pulled", &message);
                 Ok(present(&there))
             }
             None if policy == "Never" => {
@@ -129,25 +129,25 @@ impl Images {
                     "Container image {:?} is not present with pull policy of Never",
                     need.image
                 );
-                self.tell(need, EventType::Warning, "ErrImageNeverPull", &message);
+                self.record_event(need, EventType::Warning, "ErrImageNeverPull", &message);
                 Err(missing("ErrImageNeverPull", message))
             }
             _ => self.pull(need, &full).await,
         }
     }
 
-    async fn pull(&self, need: &Need<'_>, full: &str) -> Result<Present, Missing> {
+    async fn pull(&self, need: &ImageRequest<'_>, full: &str) -> Result<PulledImage, ImageError> {
         let key = format!("{}_{full}", need.pod.uid());
         if let Some((until, cause)) = self.pause(&key) {
             let message = format!("Back-off pulling image {:?}", need.image);
-            self.tell(need, EventType::Normal, "BackOff", &message);
-            return Err(Missing {
+            self.record_event(need, EventType::Normal, "BackOff", &message);
+            return Err(ImageError {
                 failure: Failure::new("ImagePullBackOff", format!("{message}: {cause}")),
                 retry: Some(until),
             });
         }
         let message = format!("Pulling image {:?}", need.image);
-        self.tell(need, EventType::Normal, "Pulling", &message);
+        self.record_event(need, EventType::Normal, "Pulling", &message);
         let began = Instant::now();
         match self.try_all(need, full).await {
             Ok(there) => {
@@ -159,13 +159,13 @@ impl Images {
                     "Successfully pulled image {:?} in {took:?} ({took:?} including waiting). Image size: {} bytes.",
                     need.image, there.size
                 );
-                self.tell(need, EventType::Normal, "Pulled", &message);
+                self.record_event(need, EventType::Normal, "Pulled", &message);
                 Ok(present(&there))
             }
             Err(error) => {
                 let text = text(&error);
                 let message = format!("Failed to pull image {:?}: {text}", need.image);
-                self.tell(need, EventType::Warning, "Failed", &message);
+                self.record_event(need, EventType::Warning, "Failed", &message);
                 self.count(&key, &text);
                 Err(missing("ErrImagePull", text))
             }
@@ -173,7 +173,7 @@ impl Images {
     }
 
     /// With each name and password that fits, then without any.
-    async fn try_all(&self, need: &Need<'_>, full: &str) -> Result<cri::Image, Status> {
+    async fn try_all(&self, need: &ImageRequest<'_>, full: &str) -> Result<cri::Image, Status> {
         let mut keys: Vec<Option<cri::AuthConfig>> = keyring::find(full, need.secrets)
             .into_iter()
             .map(Some)
@@ -222,22 +222,22 @@ impl Images {
         pauses.causes.remove(key);
     }
 
-    fn tell(&self, need: &Need<'_>, kind: EventType, reason: &str, message: &str) {
+    fn record_event(&self, need: &ImageRequest<'_>, kind: EventType, reason: &str, message: &str) {
         self.events
             .pod(need.pod, need.member, kind, reason, message);
     }
 }
 
-fn missing(reason: &str, message: String) -> Missing {
-    Missing {
+fn missing(reason: &str, message: String) -> ImageError {
+    ImageError {
         failure: Failure::new(reason, message),
         retry: None,
     }
 }
 
-fn present(image: &cri::Image) -> Present {
+fn present(image: &cri::Image) -> PulledImage {
     let uid = image.uid.as_ref().map(|uid| uid.value);
-    Present {
+    PulledImage {
         id: image.id.clone(),
         user: ImageUser {
             // An image that says nothing runs as root.

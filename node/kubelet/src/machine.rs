@@ -37,7 +37,7 @@ pub struct Machine {
 impl Machine {
     /// Detects this machine's resources. `runtime` is the container runtime's name and version.
     #[must_use]
-    pub fn look(settings: &Settings, runtime: &str) -> Self {
+    pub fn detect(settings: &Settings, runtime: &str) -> Self {
         let memory = memory();
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let mut capacity = BTreeMap::from([

@@ -27,7 +27,7 @@ const IMAGES: usize = 50;
 /// The maximum number of names reported per image.
 const NAMES: usize = 5;
 /// The status update interval while the node is not ready.
-const SOON: Duration = Duration::from_millis(500);
+const NOT_READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Makes the node's object, or brings its labels up to date, again and again until the server takes it.
 pub(crate) async fn register(shared: &Shared) {
@@ -39,7 +39,7 @@ pub(crate) async fn register(shared: &Shared) {
                 shared
                     .failures
                     .warn("register the node", name, Error::from(error));
-                tokio::time::sleep(SOON * 2).await;
+                tokio::time::sleep(NOT_READY_POLL_INTERVAL * 2).await;
             }
         }
     }
@@ -131,7 +131,7 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
         let pause = if is_ready && last.is_some() {
             pause
         } else {
-            pause.min(SOON)
+            pause.min(NOT_READY_POLL_INTERVAL)
         };
         tokio::time::sleep(pause).await;
     }

@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 /// How long a pod waits for an object's watch to sync.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// All objects of one kind that are followed.
 pub struct Objects<K> {
@@ -105,7 +105,7 @@ impl<K> Followed<K> {
     ///
     /// If the server does not say in time.
     pub async fn get(&self) -> Result<Option<Arc<K>>, Late> {
-        let synced = tokio::time::timeout(PATIENCE, self.store.synced()).await;
+        let synced = tokio::time::timeout(SYNC_TIMEOUT, self.store.synced()).await;
         synced.map_err(|_| Late)?;
         Ok(self.store.get(&self.key))
     }

@@ -5,25 +5,28 @@ use proto::cri::{
     ContainerState, ContainerStatus, NamespaceMode, PodSandboxState, PodSandboxStatus,
 };
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_observed::*;
+
 /// A pod's sandboxes and containers, as reported by the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Observed {
+pub struct RuntimePodStatus {
     /// The pod as the runtime has it; more than one after the first has died.
     pub sandboxes: Vec<PodSandboxStatus>,
     /// The pod's containers, including exited instances.
-    pub containers: Vec<Found>,
+    pub containers: Vec<RuntimeContainer>,
 }
 
 /// One container instance in the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Found {
+pub struct RuntimeContainer {
     /// The id of the sandbox that it is in.
     pub sandbox: String,
     /// The CRI status, with the termination message filled in.
     pub status: ContainerStatus,
 }
 
-impl Observed {
+impl RuntimePodStatus {
     /// Brings all in their order.
     pub fn sort(&mut self) {
         self.sandboxes
@@ -34,12 +37,12 @@ impl Observed {
 
     /// The newest container of a name.
     #[must_use]
-    pub fn latest(&self, name: &str) -> Option<&Found> {
+    pub fn latest(&self, name: &str) -> Option<&RuntimeContainer> {
         self.containers.iter().find(|found| found.name() == name)
     }
 
     /// All containers of a name.
-    pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Found> {
+    pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a RuntimeContainer> {
         self.containers
             .iter()
             .filter(move |found| found.name() == name)
@@ -47,7 +50,7 @@ impl Observed {
 
     /// The newest container of a name in the newest sandbox.
     #[must_use]
-    pub fn active(&self, name: &str) -> Option<&Found> {
+    pub fn active(&self, name: &str) -> Option<&RuntimeContainer> {
         let sandbox = &self.sandboxes.first()?.id;
         let mut all = self.containers.iter();
         all.find(|found| found.name() == name && found.sandbox == *sandbox)
@@ -65,11 +68,12 @@ impl Observed {
     /// Whether a sandbox is ready or a container is running.
     #[must_use]
     pub fn is_alive(&self) -> bool {
-        self.sandboxes.iter().any(is_ready) || self.containers.iter().any(Found::is_running)
+        self.sandboxes.iter().any(is_ready)
+            || self.containers.iter().any(RuntimeContainer::is_running)
     }
 }
 
-impl Found {
+impl RuntimeContainer {
     /// Its name in the pod.
     #[must_use]
     pub fn name(&self) -> &str {

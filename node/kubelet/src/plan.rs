@@ -18,9 +18,11 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 
-use crate::memory::Memory;
-use crate::observed::{Found, Observed, addresses, attempt, has_host_network, is_ready};
+use crate::observed::{
+    RuntimeContainer, RuntimePodStatus, addresses, attempt, has_host_network, is_ready,
+};
 use crate::pod::{Kind, Member, PodExt};
+use crate::worker_state::PodWorkerState;
 use crate::{resources, restart};
 
 /// What is to be done.
@@ -91,7 +93,12 @@ pub enum Cause {
 
 /// Decides. The pod is neither deleted nor ended.
 #[must_use]
-pub fn plan(pod: &Pod, observed: &Observed, memory: &Memory, now: Timestamp) -> Plan {
+pub fn plan(
+    pod: &Pod,
+    observed: &RuntimePodStatus,
+    memory: &PodWorkerState,
+    now: Timestamp,
+) -> Plan {
     let mut draft = Draft {
         pod,
         observed,
@@ -108,7 +115,7 @@ pub fn plan(pod: &Pod, observed: &Observed, memory: &Memory, now: Timestamp) -> 
 
 /// Whether a new sandbox is needed, and how many there were before it.
 #[must_use]
-pub fn needs_sandbox(pod: &Pod, observed: &Observed) -> Option<u32> {
+pub fn needs_sandbox(pod: &Pod, observed: &RuntimePodStatus) -> Option<u32> {
     let Some(latest) = observed.sandboxes.first() else {
         return Some(0);
     };
@@ -128,8 +135,8 @@ pub fn needs_sandbox(pod: &Pod, observed: &Observed) -> Option<u32> {
 /// A plan in the making.
 struct Draft<'a> {
     pod: &'a Pod,
-    observed: &'a Observed,
-    memory: &'a Memory,
+    observed: &'a RuntimePodStatus,
+    memory: &'a PodWorkerState,
     now: Timestamp,
     plan: Plan,
 }
@@ -151,7 +158,7 @@ impl Draft<'_> {
                 let own = member.container.restart_policy.as_deref();
                 let once = own.unwrap_or(policy) != "Always";
                 let latest = self.observed.latest(&member.container.name);
-                !(once && latest.is_some_and(Found::has_succeeded))
+                !(once && latest.is_some_and(RuntimeContainer::has_succeeded))
             })
             .collect();
         if due.is_empty() && has_regulars(self.pod, self.observed) {
@@ -201,7 +208,7 @@ impl Draft<'_> {
 
     /// Ends a running container that should not run as it does. None if it may go on, else whether it is
     /// started again.
-    fn verdict(&mut self, member: &Member<'_>, found: &Found) -> Option<bool> {
+    fn verdict(&mut self, member: &Member<'_>, found: &RuntimeContainer) -> Option<bool> {
         let name = &member.container.name;
         let what = match member.kind {
             Kind::Sidecar => "Init container",
@@ -251,7 +258,7 @@ impl Draft<'_> {
 
     /// Whether a container has to start again to get the resources that it should have now; none if it has
     /// them.
-    fn resized(&self, member: &Member<'_>, found: &Found) -> Option<bool> {
+    fn resized(&self, member: &Member<'_>, found: &RuntimeContainer) -> Option<bool> {
         let id = &found.status.id;
         let made = found.status.annotations.get(RESOURCES);
         let has = self.memory.resized.get(id).or(made)?;
@@ -297,7 +304,7 @@ impl Draft<'_> {
             });
         }
         let ended = self.observed.all(name).find(|found| found.has_exited());
-        let after = ended.map(Found::finished_at);
+        let after = ended.map(RuntimeContainer::finished_at);
         let key = back_off_key(member);
         let waits = after.and_then(|after| self.memory.back_offs.waits(&key, after, self.now));
         if let Some((pause, until)) = waits {
@@ -371,16 +378,16 @@ pub fn amounts(member: &Member<'_>) -> String {
         .join(" ")
 }
 
-fn has_changed(member: &Member<'_>, found: &Found) -> bool {
+fn has_changed(member: &Member<'_>, found: &RuntimeContainer) -> bool {
     let made = found.status.annotations.get(HASH);
     made.is_some_and(|made| *made != hash(member))
 }
 
-fn is_unknown(found: &Found) -> bool {
+fn is_unknown(found: &RuntimeContainer) -> bool {
     found.status.state() == proto::cri::ContainerState::ContainerUnknown
 }
 
 /// Whether the pod has come so far that containers beyond the init containers were made.
-fn has_regulars(pod: &Pod, observed: &Observed) -> bool {
+fn has_regulars(pod: &Pod, observed: &RuntimePodStatus) -> bool {
     (pod.regulars()).any(|member| observed.latest(&member.container.name).is_some())
 }

@@ -11,7 +11,7 @@ use std::path::Path;
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 
-use crate::thresholds::{Least, Thresholds};
+use crate::thresholds::{ThresholdValue, Thresholds};
 
 /// How long a pressure condition stays true after it was last observed, so that it does not flap.
 const LASTS: SignedDuration = SignedDuration::from_mins(5);
@@ -43,7 +43,7 @@ pub struct Free {
 impl Free {
     /// Measures this machine; `root` is a directory on the node's file system (`nodefs`).
     #[must_use]
-    pub fn look(root: &Path) -> Self {
+    pub fn detect(root: &Path) -> Self {
         let number = |text: &str| text.trim().parse::<i64>().unwrap_or(0);
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
         let memory = read("/proc/meminfo");
@@ -79,7 +79,8 @@ impl Free {
     #[must_use]
     pub fn short(&self, least: &Thresholds) -> Vec<Kind> {
         // Some file systems do not count files.
-        let below = |(free, all): (i64, i64), least: Least| all > 0 && free < least.of(all);
+        let below =
+            |(free, all): (i64, i64), least: ThresholdValue| all > 0 && free < least.of(all);
         let mut short = Vec::new();
         // Its bound is an amount always.
         if self.memory < least.memory.of(0) {

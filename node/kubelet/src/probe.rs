@@ -1,5 +1,5 @@
-//! Probes: one task for each container that has some. It asks whether the container has come up, and from
-//! then on whether it lives and can serve.
+//! The prober: startup, liveness and readiness probes, with one task per probed container. The startup probe runs first;
+//! liveness and readiness probes begin once it has succeeded.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/prober`.
 
@@ -13,20 +13,20 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, Probe};
 use parking_lot::Mutex;
 use reconcile::events::EventType;
-use tally::Tally;
+use tally::ResultCounter;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use crate::action::{self, Outcome};
 use crate::cri::Cri;
 use crate::events::Recorder;
-use crate::memory::Verdicts;
-use crate::observed::{Found, Observed, time};
+use crate::observed::{RuntimeContainer, RuntimePodStatus, time};
 use crate::pod::{Kind, Member, PodExt};
+use crate::worker_state::Verdicts;
 
-/// What a probe asks.
+/// The type of a probe. Its `Debug` output appears in event messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Question {
+enum ProbeKind {
     Startup,
     Liveness,
     Readiness,
@@ -50,7 +50,7 @@ impl Drop for Probes {
 }
 
 impl Probes {
-    /// None yet.
+    /// Creates a prober without probe tasks.
     #[must_use]
     pub(crate) fn new(cri: Cri, events: Recorder, wake: Arc<Notify>) -> Self {
         Self {
@@ -69,7 +69,7 @@ impl Probes {
     }
 
     /// Starts the probes of containers that run, and ends those of others.
-    pub(crate) fn follow(&mut self, pod: &Arc<Pod>, observed: &Observed, ip: &str) {
+    pub(crate) fn follow(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus, ip: &str) {
         let running = observed.containers.iter().filter(|one| one.is_running());
         let ids: BTreeSet<&str> = running.clone().map(|one| one.status.id.as_str()).collect();
         self.tasks.retain(|id, task| {
@@ -113,7 +113,7 @@ impl Probes {
     }
 }
 
-fn started(found: &Found) -> Timestamp {
+fn started(found: &RuntimeContainer) -> Timestamp {
     time(found.status.started_at).unwrap_or_else(Timestamp::now)
 }
 
@@ -156,25 +156,25 @@ impl Round {
         };
         let container = &member.container;
         if let Some(probe) = container.startup_probe.as_ref().filter(|_| !is_up)
-            && !self.repeat(&member, probe, Question::Startup).await
+            && !self.repeat(&member, probe, ProbeKind::Startup).await
         {
             return;
         }
         let liveness = async {
             if let Some(probe) = &container.liveness_probe {
-                self.repeat(&member, probe, Question::Liveness).await;
+                self.repeat(&member, probe, ProbeKind::Liveness).await;
             }
         };
         let readiness = async {
             if let Some(probe) = &container.readiness_probe {
-                self.repeat(&member, probe, Question::Readiness).await;
+                self.repeat(&member, probe, ProbeKind::Readiness).await;
             }
         };
         tokio::join!(liveness, readiness);
     }
 
-    /// Asks again and again, until it is settled: a container has come up, or has to be ended.
-    async fn repeat(&self, member: &Member<'_>, probe: &Probe, question: Question) -> bool {
+    /// Probes periodically until the result is final: the container has started, or must be killed.
+    async fn repeat(&self, member: &Member<'_>, probe: &Probe, probe_kind: ProbeKind) -> bool {
         let seconds = |value: Option<i32>, default: u64| {
             let value = value.and_then(|value| u64::try_from(value).ok());
             Duration::from_secs(value.unwrap_or(default))
@@ -186,12 +186,12 @@ impl Round {
         let period = seconds(probe.period_seconds, 10).max(Duration::from_secs(1));
         let mut ticks = tokio::time::interval(period);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut tally = Tally::default();
+        let mut tally = ResultCounter::default();
         loop {
             ticks.tick().await;
-            let outcome = self.ask(member, probe).await;
+            let outcome = self.run_probe(member, probe).await;
             if !outcome.good {
-                let text = format!("{question:?} probe failed: {}", outcome.text);
+                let text = format!("{probe_kind:?} probe failed: {}", outcome.text);
                 let events = &self.events;
                 events.pod(
                     &self.pod,
@@ -204,24 +204,24 @@ impl Round {
             let Some(verdict) = tally.count(outcome.good, probe) else {
                 continue;
             };
-            self.settle(question, verdict);
-            match question {
-                Question::Startup => return verdict,
-                Question::Liveness if !verdict => return false,
-                Question::Liveness | Question::Readiness => {}
+            self.settle(probe_kind, verdict);
+            match probe_kind {
+                ProbeKind::Startup => return verdict,
+                ProbeKind::Liveness if !verdict => return false,
+                ProbeKind::Liveness | ProbeKind::Readiness => {}
             }
         }
     }
 
-    fn settle(&self, question: Question, verdict: bool) {
+    fn settle(&self, probe_kind: ProbeKind, verdict: bool) {
         let mut all = self.verdicts.lock();
         let Some(verdicts) = all.get_mut(&self.id) else {
             return;
         };
-        let place = match question {
-            Question::Startup => &mut verdicts.startup,
-            Question::Liveness => &mut verdicts.liveness,
-            Question::Readiness => &mut verdicts.readiness,
+        let place = match probe_kind {
+            ProbeKind::Startup => &mut verdicts.startup,
+            ProbeKind::Liveness => &mut verdicts.liveness,
+            ProbeKind::Readiness => &mut verdicts.readiness,
         };
         if *place != Some(verdict) {
             *place = Some(verdict);
@@ -229,7 +229,7 @@ impl Round {
         }
     }
 
-    async fn ask(&self, member: &Member<'_>, probe: &Probe) -> Outcome {
+    async fn run_probe(&self, member: &Member<'_>, probe: &Probe) -> Outcome {
         let limit = probe.timeout_seconds.and_then(|it| u64::try_from(it).ok());
         let limit = Duration::from_secs(limit.unwrap_or(1).max(1));
         if let Some(exec) = &probe.exec {

@@ -1,5 +1,4 @@
-//! What containers ask for and may use: classes of service, and the numbers that the runtime and cgroups
-//! take.
+//! Resource requests and limits: QoS classes, and their conversion to CPU shares, quotas, memory limits and OOM scores.
 //!
 //! Source of the rules: Kubernetes, `pkg/apis/core/v1/helper/qos`, `pkg/kubelet/cm`, `pkg/kubelet/qos`.
 

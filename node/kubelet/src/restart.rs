@@ -4,7 +4,7 @@
 
 use k8s_openapi::api::core::v1::{Container, Pod};
 
-use crate::observed::{Found, Observed};
+use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::{Kind, Member, PodExt};
 
 /// Whether a container starts again that ended with `code`.
@@ -29,7 +29,7 @@ pub fn after_failure(container: &Container, pod_policy: &str) -> bool {
 
 /// Whether a container of a pod is to be started, given what there is of it.
 #[must_use]
-pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &Observed) -> bool {
+pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &RuntimePodStatus) -> bool {
     if pod.is_deleting() {
         return false;
     }
@@ -44,7 +44,7 @@ pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &Observed) -> bool {
     }
 }
 
-fn exited(pod: &Pod, member: &Member<'_>, found: &Found) -> bool {
+fn exited(pod: &Pod, member: &Member<'_>, found: &RuntimeContainer) -> bool {
     let code = found.status.exit_code;
     match member.kind {
         Kind::Init if code == 0 => false,

@@ -52,13 +52,13 @@ fn start(flags: &Flags, mut warnings: Warnings) -> Result<(), String> {
         .enable_all()
         .build()
         .map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(until_told(settings, kubeconfig));
+    let ended = runtime.block_on(wait_for_signal(settings, kubeconfig));
     // Whoever still looks up a name or writes a file has nobody to tell.
     runtime.shutdown_background();
     ended
 }
 
-async fn until_told(settings: Settings, kubeconfig: &Path) -> Result<(), String> {
+async fn wait_for_signal(settings: Settings, kubeconfig: &Path) -> Result<(), String> {
     let text = |error: &dyn std::fmt::Display| format!("{}: {error}", kubeconfig.display());
     let file = Kubeconfig::read_from(kubeconfig).map_err(|error| text(&error))?;
     let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;

@@ -9,8 +9,8 @@ use k8s_openapi::api::core::v1::{
 use proto::cri;
 use proto::cri::security_profile::ProfileType;
 
-use crate::memory::Failure;
 use crate::pod::{Member, PodExt};
+use crate::worker_state::Failure;
 
 /// What of the kernel's files a container does not see.
 const MASKED: [&str; 12] = [

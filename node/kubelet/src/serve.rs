@@ -1,4 +1,4 @@
-//! Puts the parts together.
+//! Kubelet startup: connects to the runtime, then runs the informers, pod workers, background loops and HTTP server.
 
 mod front;
 
@@ -24,15 +24,15 @@ use crate::pod::PodExt;
 use crate::pressure::Pressures;
 use crate::settings::Settings;
 use crate::shared::Shared;
-use crate::statics::{self, is_mirror};
+use crate::static_pods::{self, is_mirror};
 use crate::table::Table;
 use crate::workers::Workers;
-use crate::{changes, clean, dns, evict, node, report, rotate};
+use crate::{clean, dns, evict, node, pleg, rotate, status_manager};
 
-/// The pause between two questions to a runtime that is not there yet.
-const PATIENCE: Duration = Duration::from_millis(100);
-/// Every so many of them are told.
-const PATIENT: u32 = 50;
+/// The interval between attempts to reach the runtime at startup.
+const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// One in this many failed attempts is logged.
+const WARN_EVERY: u32 = 50;
 
 /// What keeps a kubelet from running.
 #[derive(Debug, thiserror::Error)]
@@ -50,15 +50,15 @@ pub enum Error {
     Listen {
         /// Address and port.
         place: std::net::SocketAddr,
-        /// Why not.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
     /// A folder cannot be made.
     #[error("failed to create directory {path}: {source}")]
     Folder {
-        /// Its path.
+        /// The directory's path.
         path: String,
-        /// Why.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
 }
@@ -89,7 +89,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
             source,
         })?;
     }
-    let doors = front::open(&mut settings).await?;
+    let listeners = front::open(&mut settings).await?;
     let endpoint = &settings.runtime_endpoint;
     let cri = Cri::new(endpoint).map_err(|source| Error::Endpoint {
         endpoint: endpoint.clone(),
@@ -112,7 +112,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
     let stop = CancellationToken::new();
     let _guard = stop.clone().drop_guard();
     let serving = async {
-        if let Err(error) = front::serve(&shared, doors, stop).await {
+        if let Err(error) = front::serve(&shared, listeners, stop).await {
             tracing::error!(%error, "failed to start kubelet server: logs and exec are unavailable");
         }
         std::future::pending().await
@@ -123,11 +123,11 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
         () = follow_node(&shared, nodes.clone()) => {}
         () = follow_services(&shared) => {}
         () = follow_pods(&shared, &workers, pods.clone(), &mirrors) => {}
-        () = statics::follow(&shared, &workers, &nodes, &pods, &mirrors) => {}
-        () = report::run(shared.client.clone(), &shared.table, &shared.reports) => {}
+        () = static_pods::follow(&shared, &workers, &nodes, &pods, &mirrors) => {}
+        () = status_manager::run(shared.client.clone(), &shared.table, &shared.reports) => {}
         () = evict::follow(&shared, &workers) => {}
         () = rotate::follow(&shared) => {}
-        () = changes::follow(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
+        () = pleg::follow(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
     }
     Ok(())
 }
@@ -138,14 +138,14 @@ async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
     loop {
         match cri.version().await {
             Ok(version) => return (version.runtime_name, version.runtime_version),
-            Err(error) if tries % PATIENT == PATIENT - 1 => {
+            Err(error) if tries % WARN_EVERY == WARN_EVERY - 1 => {
                 let error = error.message();
                 tracing::warn!(endpoint, error, "waiting for container runtime");
             }
             Err(_) => {}
         }
         tries += 1;
-        tokio::time::sleep(PATIENCE).await;
+        tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
     }
 }
 
@@ -153,7 +153,7 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
     let events = Recorder::start(client.clone(), &settings.node_name);
     let resolver = std::fs::read_to_string(&settings.resolv_conf);
     Shared {
-        machine: Machine::look(&settings, &format!("{runtime}://{version}")),
+        machine: Machine::detect(&settings, &format!("{runtime}://{version}")),
         pressures: Pressures::default(),
         resolver: dns::read(&resolver.unwrap_or_default()),
         images: Images::new(cri.clone(), events.clone()),
@@ -171,7 +171,7 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
     }
 }
 
-/// Follows the node's own object, and tells the runtime which addresses its pods get.
+/// Watches this Node, and passes its pod CIDR to the runtime.
 async fn follow_node(shared: &Shared, store: Store<Node>) {
     let api: Api<Node> = Api::all(shared.client.clone());
     let field = format!("metadata.name={}", shared.settings.node_name);

@@ -19,7 +19,7 @@ mod exec;
 mod files;
 mod forward;
 mod front;
-mod known;
+mod info;
 mod logs;
 mod reply;
 mod route;
@@ -78,7 +78,7 @@ struct Server {
     system_logs: PathBuf,
     root: PathBuf,
     config: serde_json::Value,
-    figures: stats::Figures,
+    figures: stats::StatsState,
 }
 
 /// Serves until `stop`. `runtime` is the CRI channel, and `client` calls the API server as this node.
@@ -105,7 +105,7 @@ pub async fn serve(
         system_logs: settings.system_logs,
         root: settings.root,
         config: settings.config,
-        figures: stats::Figures::default(),
+        figures: stats::StatsState::default(),
     });
     if let Some(health) = settings.health {
         tokio::spawn(front::health(health, stop.clone()));
@@ -129,9 +129,9 @@ impl Server {
         let answered = match Route::of(&parts.method, &path) {
             Err(refused) => Err(refused),
             Ok(Route::Healthz) => Ok(reply::text("ok")),
-            Ok(Route::Pods) => Ok(known::pods(self)),
-            Ok(Route::RunningPods) => known::running(self).await,
-            Ok(Route::Config) => Ok(known::config(self)),
+            Ok(Route::Pods) => Ok(info::pods(self)),
+            Ok(Route::RunningPods) => info::running(self).await,
+            Ok(Route::Config) => Ok(info::config(self)),
             Ok(Route::Files(path)) => files::answer(&self.system_logs, path).await,
             Ok(Route::Logs(target)) => logs::answer(self, &target, parts.uri.query()).await,
             Ok(Route::Exec(target)) => exec::exec(self, &target, &mut parts).await,

@@ -54,7 +54,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// Records a pod's status and queues it for the status manager.
-    pub(crate) fn tell(&self, uid: &str, status: PodStatus) {
+    pub(crate) fn update_status(&self, uid: &str, status: PodStatus) {
         if self.table.set(uid, status) {
             self.reports.add(uid.to_owned());
         }

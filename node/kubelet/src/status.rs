@@ -13,22 +13,25 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{HostIP, Pod, PodIP, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::memory::{Failure, Memory};
-use crate::observed::Observed;
+use crate::observed::RuntimePodStatus;
 use crate::pod::{Kind, PodExt, is_terminal_phase};
 use crate::resources;
+use crate::worker_state::{Failure, PodWorkerState};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_status::*;
 
 /// All that a status depends on.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct StatusInputs<'a> {
     /// The pod, with the status that the server has.
     pub pod: &'a Pod,
     /// The previously reported status.
     pub previous: &'a PodStatus,
     /// The runtime's status of the pod.
-    pub observed: &'a Observed,
+    pub observed: &'a RuntimePodStatus,
     /// The pod worker's state.
-    pub memory: &'a Memory,
+    pub memory: &'a PodWorkerState,
     /// The name of the runtime, which stands before ids.
     pub runtime: &'a str,
     /// The addresses of the node.
@@ -43,7 +46,7 @@ pub struct Facts<'a> {
 
 /// Computes the pod's status.
 #[must_use]
-pub fn status(facts: &Facts<'_>) -> PodStatus {
+pub fn status(facts: &StatusInputs<'_>) -> PodStatus {
     let (pod, previous) = (facts.pod, facts.previous);
     let generation = pod.generation();
     let some = |list: Vec<_>| (!list.is_empty()).then_some(list);
@@ -106,7 +109,7 @@ pub fn seconds(time: Timestamp) -> Timestamp {
 }
 
 /// No pod comes back from its last phase.
-fn settled(facts: &Facts<'_>, phase: &'static str) -> &'static str {
+fn settled(facts: &StatusInputs<'_>, phase: &'static str) -> &'static str {
     if facts.ended.is_some() {
         return "Failed";
     }
@@ -123,7 +126,7 @@ fn settled(facts: &Facts<'_>, phase: &'static str) -> &'static str {
 }
 
 /// The addresses of the pod; those of a dead one stay known.
-fn addresses(facts: &Facts<'_>) -> Vec<String> {
+fn addresses(facts: &StatusInputs<'_>) -> Vec<String> {
     if facts.pod.is_host_network() {
         return facts.host_ips.to_vec();
     }
@@ -140,7 +143,7 @@ fn some_ips<T>(ips: &[String], make: impl Fn(String) -> T) -> Option<Vec<T>> {
 }
 
 /// Whether a container of the pod has run in its sandbox.
-fn has_started(facts: &Facts<'_>) -> bool {
+fn has_started(facts: &StatusInputs<'_>) -> bool {
     facts.pod.regulars().any(|member| {
         let active = facts.observed.active(&member.container.name);
         active.is_some_and(|found| found.is_running() || found.has_exited())

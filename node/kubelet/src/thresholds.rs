@@ -2,16 +2,19 @@
 
 use std::collections::BTreeMap;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_thresholds::*;
+
 /// An eviction threshold: the minimum amount of a resource that must stay available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Least {
+pub enum ThresholdValue {
     /// An absolute quantity.
     Amount(i64),
     /// A percentage of capacity.
     Percent(i64),
 }
 
-impl Least {
+impl ThresholdValue {
     /// The threshold as a quantity, for a capacity of `all`.
     #[must_use]
     pub fn of(self, all: i64) -> i64 {
@@ -40,22 +43,22 @@ impl Least {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Thresholds {
     /// `memory.available`, in bytes.
-    pub memory: Least,
+    pub memory: ThresholdValue,
     /// `nodefs.available`, in bytes.
-    pub disk: Least,
+    pub disk: ThresholdValue,
     /// `nodefs.inodesFree`: files that can be made.
-    pub files: Least,
+    pub files: ThresholdValue,
     /// `pid.available`: processes that can be started.
-    pub processes: Least,
+    pub processes: ThresholdValue,
 }
 
 impl Default for Thresholds {
     fn default() -> Self {
         Self {
-            memory: Least::Amount(100 << 20),
-            disk: Least::Percent(10),
-            files: Least::Percent(5),
-            processes: Least::Percent(5),
+            memory: ThresholdValue::Amount(100 << 20),
+            disk: ThresholdValue::Percent(10),
+            files: ThresholdValue::Percent(5),
+            processes: ThresholdValue::Percent(5),
         }
     }
 }
@@ -68,7 +71,7 @@ impl Thresholds {
     ///
     /// A signal is none, or its bound.
     pub fn read(signals: &BTreeMap<String, String>) -> Result<Self, String> {
-        let none = Least::Amount(0);
+        let none = ThresholdValue::Amount(0);
         let mut read = Self {
             memory: none,
             disk: none,
@@ -86,8 +89,8 @@ impl Thresholds {
                 }
                 other => return Err(format!("unknown eviction signal {other:?}")),
             };
-            *place = Least::read(least)?;
-            if signal == "memory.available" && matches!(place, Least::Percent(_)) {
+            *place = ThresholdValue::read(least)?;
+            if signal == "memory.available" && matches!(place, ThresholdValue::Percent(_)) {
                 return Err(format!(
                     "{signal} takes a quantity such as 100Mi, not {least}"
                 ));
@@ -120,8 +123,11 @@ fn what_flags_say() {
         Ok(Thresholds::default())
     );
     let none = Thresholds::parse("").unwrap();
-    assert_eq!((none.disk, none.memory.of(1 << 30)), (Least::Amount(0), 0));
-    assert_eq!(Least::Percent(10).of(255), 25);
+    assert_eq!(
+        (none.disk, none.memory.of(1 << 30)),
+        (ThresholdValue::Amount(0), 0)
+    );
+    assert_eq!(ThresholdValue::Percent(10).of(255), 25);
     for wrong in [
         "memory.available",
         "moon.available<1",

@@ -66,7 +66,7 @@ impl Tokens {
             if known.is_some_and(|token| now < token.renew) {
                 continue;
             }
-            match ask(client, pod, &key, now).await {
+            match request_token(client, pod, &key, now).await {
                 Ok(token) => {
                     self.known.insert(key, token);
                 }
@@ -85,7 +85,7 @@ fn key(source: &ServiceAccountTokenProjection) -> Key {
     (audience, source.expiration_seconds.unwrap_or(SECONDS))
 }
 
-async fn ask(
+async fn request_token(
     client: &Client,
     pod: &Pod,
     (audience, seconds): &Key,

@@ -28,9 +28,12 @@ use crate::pod::PodExt;
 use crate::resources;
 use payload::{Payload, Sources};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_volume::*;
+
 /// Where a volume is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum VolumeLocation {
     /// A folder or a file of the node.
     Path(PathBuf),
     /// An image, which the runtime mounts.
@@ -38,7 +41,7 @@ pub enum Place {
 }
 
 /// The volumes of a pod by their names.
-pub type Places = BTreeMap<String, Place>;
+pub type VolumeLocations = BTreeMap<String, VolumeLocation>;
 
 /// Why a volume is not there: its name, and the story.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,8 +68,8 @@ pub fn prepare(
     sources: &Sources<'_>,
     claims: &BTreeMap<String, Result<PathBuf, String>>,
     now: Timestamp,
-) -> Result<Places, Unmounted> {
-    let mut places = Places::new();
+) -> Result<VolumeLocations, Unmounted> {
+    let mut places = VolumeLocations::new();
     for volume in sources.pod.spec().volumes.iter().flatten() {
         let place = one(folder, volume, sources, claims, now).map_err(|message| Unmounted {
             volume: volume.name.clone(),
@@ -86,16 +89,18 @@ fn one(
     sources: &Sources<'_>,
     claims: &BTreeMap<String, Result<PathBuf, String>>,
     now: Timestamp,
-) -> Result<Place, String> {
+) -> Result<VolumeLocation, String> {
     let context = sources.pod.spec().security_context.as_ref();
     let group = context.and_then(|context| context.fs_group);
     let group = group.and_then(|group| u32::try_from(group).ok());
     if let Some(source) = &volume.host_path {
         host_path(source)?;
-        return Ok(Place::Path(source.path.clone().into()));
+        return Ok(VolumeLocation::Path(source.path.clone().into()));
     }
     if let Some(source) = &volume.image {
-        return Ok(Place::Image(source.reference.clone().unwrap_or_default()));
+        return Ok(VolumeLocation::Image(
+            source.reference.clone().unwrap_or_default(),
+        ));
     }
     if let Some(claim) = claims.get(&volume.name) {
         let path = claim.clone()?;
@@ -105,7 +110,7 @@ fn one(
                 .is_none_or(|policy| policy != "OnRootMismatch");
             owner::give(&path, group, always).map_err(text)?;
         }
-        return Ok(Place::Path(path));
+        return Ok(VolumeLocation::Path(path));
     }
     let kind = kind(volume).ok_or("volume type is not supported")?;
     let path = folder.join("volumes").join(kind).join(&volume.name);
@@ -116,7 +121,7 @@ fn one(
         if let Some(group) = group.filter(|_| is_new) {
             owner::give(&path, group, true).map_err(text)?;
         }
-        return Ok(Place::Path(path));
+        return Ok(VolumeLocation::Path(path));
     }
     let files: Payload = payload::payload(volume, sources)?.unwrap_or_default();
     if kind != CONFIG_MAP {
@@ -125,7 +130,7 @@ fn one(
     }
     fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).map_err(text)?;
     writer::write(&path, &files, group, now).map_err(text)?;
-    Ok(Place::Path(path))
+    Ok(VolumeLocation::Path(path))
 }
 
 const CONFIG_MAP: &str = "kubernetes.io~configmap";

@@ -1,14 +1,14 @@
-//! One task for each pod: it looks at what there is, decides ([`crate::plan`]), does it, tells how the pod is
-//! ([`crate::status`]), and sleeps until something has changed.
+//! The pod worker: one task per pod that reads the runtime's status, computes actions ([`crate::plan`]), executes them,
+//! reports the pod's status ([`crate::status`]), and sleeps until something changes.
 //!
 //! ```text
-//! run ─▶ sync: look ─ plan ─ tell ─ do, again while there is something to do
-//!        finish: the pod has ended by itself, or by the kubelet; it waits to be deleted
-//!        end: it is deleted; nothing of it stays on the node
+//! run ─▶ sync: observe ─ plan ─ update status ─ execute, repeated while there are actions
+//!        finish: the pod is terminal, by itself or through the kubelet; it waits for deletion
+//!        end: the pod is deleted; everything of it is removed from the node
 //! ```
 
 mod end;
-mod look;
+mod observe;
 mod setup;
 mod start;
 
@@ -24,18 +24,18 @@ use reconcile::events::EventType;
 use tokio::sync::{Mutex, Notify, watch};
 use tonic::Status;
 
-use crate::memory::{Failure, Memory};
 use crate::objects::Followed;
-use crate::observed::Observed;
+use crate::observed::RuntimePodStatus;
 use crate::plan::{Plan, Step, plan};
 use crate::pod::PodExt;
 use crate::probe::Probes;
 use crate::shared::Shared;
-use crate::status::{self, Facts};
+use crate::status::{self, StatusInputs};
 use crate::tokens::Tokens;
+use crate::worker_state::{Failure, PodWorkerState};
 
-/// The pause after something went wrong that nobody will wake the pod for.
-const PAUSE: Duration = Duration::from_secs(10);
+/// The retry delay after a failure that no event will wake the worker for.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How a pod should be.
 #[derive(Clone, Debug)]
@@ -48,12 +48,12 @@ pub(crate) struct Desired {
     pub(crate) ended: Option<Failure>,
 }
 
-/// See the module.
+/// The task that syncs one pod.
 pub(crate) struct Worker {
     shared: Arc<Shared>,
     desired: watch::Receiver<Desired>,
     wake: Arc<Notify>,
-    memory: Memory,
+    memory: PodWorkerState,
     probes: Probes,
     tokens: Tokens,
     config_maps: BTreeMap<String, Arc<Followed<ConfigMap>>>,
@@ -73,7 +73,7 @@ pub(crate) struct Worker {
 /// What comes after a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Next {
-    /// Another one.
+    /// Sync again at once.
     Again,
     /// Another one when something happens, at the latest at this time.
     Wait(Option<Timestamp>),
@@ -82,8 +82,7 @@ enum Next {
 }
 
 impl Worker {
-    /// A worker for a pod. `wake` tells it to look at the runtime again. A pod that is not let in comes with the
-    /// reason for that.
+    /// Creates a pod's worker. `wake` triggers a sync. A pod that failed admission comes with the reason.
     #[must_use]
     pub(crate) fn new(
         shared: Arc<Shared>,
@@ -92,7 +91,7 @@ impl Worker {
         rejected: Option<Failure>,
     ) -> Self {
         Self {
-            memory: Memory::new(shared.settings.longest_back_off),
+            memory: PodWorkerState::new(shared.settings.longest_back_off),
             probes: Probes::new(shared.cri.clone(), shared.events.clone(), wake.clone()),
             shared,
             desired,
@@ -166,7 +165,7 @@ impl Worker {
             events.pod(pod, None, EventType::Normal, "DeadlineExceeded", message);
             return Next::Again;
         }
-        let observed = match self.look(pod).await {
+        let observed = match self.observe(pod).await {
             Ok(observed) => observed,
             Err(error) => return self.trouble(pod, &error),
         };
@@ -176,7 +175,7 @@ impl Worker {
             finished,
         } = plan(pod, &observed, &self.memory, now);
         self.note_waits(pod, &steps);
-        self.tell(pod, &observed, false);
+        self.update_status(pod, &observed, false);
         if finished {
             return self.finish(pod).await;
         }
@@ -184,7 +183,7 @@ impl Worker {
             .into_iter()
             .filter(|step| !matches!(step, Step::Wait { .. }))
             .collect();
-        let retry = match self.carry_out(pod, observed, &steps).await {
+        let retry = match self.execute(pod, observed, &steps).await {
             Ok(()) if steps.is_empty() => None,
             Ok(()) => return Next::Again,
             Err(retry) => Some(retry),
@@ -194,10 +193,10 @@ impl Worker {
     }
 
     /// Does the steps of a plan. The error is the time to try again what has failed.
-    async fn carry_out(
+    async fn execute(
         &mut self,
         pod: &Arc<Pod>,
-        mut observed: Observed,
+        mut observed: RuntimePodStatus,
         steps: &[Step],
     ) -> Result<(), Timestamp> {
         for step in steps {
@@ -245,14 +244,14 @@ impl Worker {
             return Ok(());
         };
         // What has failed is told at once.
-        if let Ok(observed) = self.look(pod).await {
-            self.tell(pod, &observed, false);
+        if let Ok(observed) = self.observe(pod).await {
+            self.update_status(pod, &observed, false);
         }
         Err(retry)
     }
 
-    /// Has the runtime make something, and carries that through even if the pod is deleted meanwhile: whoever looks
-    /// next waits for it, so that nothing is made for a pod that is no more.
+    /// Runs a creating CRI call to completion even if the pod is deleted meanwhile. The next sync waits for it, so that
+    /// nothing is left behind for a deleted pod.
     async fn make<T: Send + 'static>(
         &self,
         call: impl Future<Output = Result<T, Status>> + Send + 'static,
@@ -275,7 +274,7 @@ impl Worker {
         start.0.checked_add(SignedDuration::from_secs(seconds)).ok()
     }
 
-    /// Tells which containers wait before they start again.
+    /// Reports the containers that are in restart backoff.
     fn note_waits(&mut self, pod: &Pod, steps: &[Step]) {
         for step in steps {
             let Step::Wait { name, pause } = step else {
@@ -296,11 +295,11 @@ impl Worker {
         }
     }
 
-    /// Tells how the pod is.
-    fn tell(&self, pod: &Pod, observed: &Observed, is_over: bool) {
+    /// Computes and reports the pod's status.
+    fn update_status(&self, pod: &Pod, observed: &RuntimePodStatus, is_over: bool) {
         let known = self.shared.table.newest(pod.uid());
         let previous = known.as_ref().map_or(pod.status(), |(pod, _)| pod.status());
-        let status = status::status(&Facts {
+        let status = status::status(&StatusInputs {
             pod,
             previous,
             observed,
@@ -311,19 +310,19 @@ impl Worker {
             is_over,
             now: Timestamp::now(),
         });
-        self.shared.tell(pod.uid(), status);
+        self.shared.update_status(pod.uid(), status);
     }
 
-    /// The runtime does not answer as it should.
+    /// Handles a failed call to the runtime.
     fn trouble(&self, pod: &Pod, error: &Status) -> Next {
         self.shared
             .failures
             .warn("sync the pod", pod.full_name(), error);
-        Next::Wait(Some(after(PAUSE)))
+        Next::Wait(Some(after(RETRY_INTERVAL)))
     }
 }
 
-/// The time after a pause.
+/// The current time plus `pause`.
 fn after(pause: Duration) -> Timestamp {
     let pause = SignedDuration::try_from(pause).unwrap_or(SignedDuration::MAX);
     Timestamp::now()

@@ -1,4 +1,4 @@
-//! The workers of all pods of this node: started when a pod comes, told of its changes, and gone with it.
+//! The set of pod workers: starts one for each new pod, passes updates to it, and removes it with the pod.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use crate::admit::admit;
-use crate::memory::Failure;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::shared::Shared;
 use crate::status;
 use crate::worker::{Desired, Worker};
+use crate::worker_state::Failure;
 
-/// See the module.
+/// The workers of all pods on this node.
 pub(crate) struct Workers {
     shared: Arc<Shared>,
     /// The node's own object.
@@ -46,7 +46,7 @@ impl Drop for Workers {
 }
 
 impl Workers {
-    /// None yet.
+    /// Creates an empty set of workers.
     #[must_use]
     pub(crate) fn new(shared: Arc<Shared>, node: Store<Node>) -> Self {
         Self {
@@ -98,7 +98,7 @@ impl Workers {
         self.shared.table.put(pod);
         if let Some(why) = &rejected {
             let status = status::rejected(pod, why, jiff::Timestamp::now());
-            self.shared.tell(pod.uid(), status);
+            self.shared.update_status(pod.uid(), status);
         }
         let (desired, receiver) = watch::channel(desired);
         let wake = Arc::new(Notify::new());
@@ -124,7 +124,7 @@ impl Workers {
         }
     }
 
-    /// The node has no room for the pod any more.
+    /// Evicts a pod.
     pub(crate) fn end(&self, uid: &str, why: Failure) {
         if let Some(handle) = self.all.lock().get(uid) {
             handle
@@ -164,7 +164,7 @@ impl Workers {
     }
 }
 
-/// Whether there may be something to do or to tell that the worker does not know. What it told itself is not.
+/// Whether an update needs a sync. The worker's own status updates do not.
 fn differs(known: &Pod, now: &Pod) -> bool {
     let metadata = |pod: &Pod| {
         let metadata = &pod.metadata;

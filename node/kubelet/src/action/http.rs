@@ -49,7 +49,7 @@ fn judge(status: StatusCode, body: String) -> Outcome {
 async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String), String> {
     let mut uri: Uri = url.parse().map_err(|error| format!("{error}"))?;
     for _ in 0..REDIRECTS {
-        let answer = ask(action, &uri).await?;
+        let answer = fetch(action, &uri).await?;
         let place = answer.headers().get(http::header::LOCATION);
         let place = place.filter(|_| answer.status().is_redirection());
         let place = place.and_then(|place| place.to_str().ok());
@@ -78,7 +78,7 @@ fn relative(from: &Uri, place: &str) -> Option<Uri> {
     place.parse().ok()
 }
 
-async fn ask(action: &HTTPGetAction, uri: &Uri) -> Result<http::Response<Incoming>, String> {
+async fn fetch(action: &HTTPGetAction, uri: &Uri) -> Result<http::Response<Incoming>, String> {
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let secure = uri.scheme_str() == Some("https");
     let port = uri.port_u16().unwrap_or(if secure { 443 } else { 80 });

@@ -6,10 +6,10 @@ use k8s_openapi::api::core::v1::Service;
 use serde_json::{Value, json};
 
 use super::{Sources, Variables, variables};
-use crate::memory::Failure;
 use crate::plan::tests::pod;
 use crate::pod::PodExt as _;
 use crate::references::Values;
+use crate::worker_state::Failure;
 
 fn made(container: Value, services: &[Service]) -> Result<Variables, Failure> {
     let pod = pod(json!({ "containers": [container] }));

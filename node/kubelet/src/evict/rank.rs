@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 
 use crate::pod::PodExt;
 use crate::resources;
-use crate::statics::is_static;
+use crate::static_pods::is_static;
 
 /// The priority from which on pods belong to the system.
 const SYSTEM: i32 = 2_000_000_000;

@@ -15,7 +15,7 @@ use crate::shared::Shared;
 /// Where the leases of nodes are.
 const NAMESPACE: &str = "kube-node-lease";
 /// The delay before retrying a failed renewal.
-const SOON: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The time limit of one renewal, so that a dead connection is replaced well before the lease expires.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -35,7 +35,7 @@ pub(crate) async fn renew(shared: &Shared) {
                 known = Some(lease);
                 tokio::time::sleep(period).await;
             }
-            Err(_) => tokio::time::sleep(SOON).await,
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
 }

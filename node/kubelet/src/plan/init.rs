@@ -1,7 +1,7 @@
 //! Init container sequencing: each runs once, in order. Sidecar containers keep running and are restarted.
 
 use super::Draft;
-use crate::observed::Found;
+use crate::observed::RuntimeContainer;
 use crate::pod::{Kind, Member, PodExt};
 use crate::restart;
 
@@ -95,7 +95,7 @@ impl Draft<'_> {
         }
     }
 
-    fn sidecar(&mut self, member: &Member<'_>, found: &Found) -> Progress {
+    fn sidecar(&mut self, member: &Member<'_>, found: &RuntimeContainer) -> Progress {
         if !found.is_running() {
             return Progress::Start;
         }

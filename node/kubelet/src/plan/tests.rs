@@ -10,9 +10,9 @@ use proto::cri;
 use serde_json::{Value, json};
 
 use super::{Cause, Plan, Step, back_off_key, plan};
-use crate::memory::{Memory, Verdicts};
-use crate::observed::{Found, Observed};
+use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::PodExt as _;
+use crate::worker_state::{PodWorkerState, Verdicts};
 
 /// A pod with these fields in its specification.
 pub(crate) fn pod(spec: Value) -> Pod {
@@ -24,7 +24,7 @@ pub(crate) fn pod(spec: Value) -> Pod {
 }
 
 /// A live sandbox, and containers in it: the last ones are the newest.
-pub(crate) fn observed(containers: &[(&str, State)]) -> Observed {
+pub(crate) fn observed(containers: &[(&str, State)]) -> RuntimePodStatus {
     let sandbox = cri::PodSandboxStatus {
         id: "sandbox".to_owned(),
         metadata: Some(cri::PodSandboxMetadata::default()),
@@ -61,12 +61,12 @@ pub(crate) fn observed(containers: &[(&str, State)]) -> Observed {
                 status.finished_at = 10_000_000_000;
             }
         }
-        Found {
+        RuntimeContainer {
             sandbox: "sandbox".to_owned(),
             status,
         }
     };
-    let mut observed = Observed {
+    let mut observed = RuntimePodStatus {
         sandboxes: vec![sandbox],
         containers: containers.iter().enumerate().map(found).collect(),
     };
@@ -89,8 +89,8 @@ pub(crate) fn at(seconds: i64) -> Timestamp {
     Timestamp::from_second(seconds).unwrap()
 }
 
-fn memory() -> Memory {
-    Memory::new(Duration::from_secs(300))
+fn memory() -> PodWorkerState {
+    PodWorkerState::new(Duration::from_secs(300))
 }
 
 /// The steps in short.
@@ -121,14 +121,14 @@ fn check(spec: Value, containers: &[(&str, State)], expected: &str) {
 #[test]
 fn a_new_pod_gets_a_sandbox_and_all_containers() {
     let spec = json!({ "containers": [{ "name": "a" }, { "name": "b" }] });
-    let plan = plan(&pod(spec), &Observed::default(), &memory(), at(1));
+    let plan = plan(&pod(spec), &RuntimePodStatus::default(), &memory(), at(1));
     assert_eq!(steps(&plan), "sandbox:0 start:a:0 start:b:0");
 }
 
 #[test]
 fn a_new_pod_starts_with_its_first_init_container() {
     let spec = json!({ "initContainers": [{ "name": "i" }, { "name": "j" }], "containers": [{ "name": "a" }] });
-    let plan = plan(&pod(spec), &Observed::default(), &memory(), at(1));
+    let plan = plan(&pod(spec), &RuntimePodStatus::default(), &memory(), at(1));
     assert_eq!(steps(&plan), "sandbox:0 start:i:0");
 }
 

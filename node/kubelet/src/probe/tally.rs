@@ -7,12 +7,12 @@ use k8s_openapi::api::core::v1::Probe;
 
 /// How often the same has come out in a row.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct ResultCounter {
     last: Option<bool>,
     run: i32,
 }
 
-impl Tally {
+impl ResultCounter {
     /// Counts an outcome; the verdict, once there are as many in a row as the probe wants.
     pub(super) fn count(&mut self, good: bool, probe: &Probe) -> Option<bool> {
         if self.last == Some(good) {

@@ -18,18 +18,18 @@ use crate::shared::Shared;
 /// Years that a certificate holds which is made here.
 const YEARS: u64 = 1;
 /// How long to wait for a port that is in use.
-const PATIENCE: Duration = Duration::from_secs(5);
+const BIND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts to bind.
-const PAUSE: Duration = Duration::from_millis(100);
+const BIND_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Where requests come in.
-pub(super) struct Doors {
+pub(super) struct Listeners {
     main: TcpListener,
     health: Option<TcpListener>,
 }
 
 /// Binds the ports, and writes a kernel-chosen port back to `settings`.
-pub(super) async fn open(settings: &mut Settings) -> Result<Doors, Error> {
+pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
     let main = bind(settings.address, settings.port).await?;
     if let Ok(address) = main.local_addr() {
         settings.port = address.port();
@@ -38,7 +38,7 @@ pub(super) async fn open(settings: &mut Settings) -> Result<Doors, Error> {
         0 => None,
         port => Some(bind(Ipv4Addr::LOCALHOST.into(), port).await?),
     };
-    Ok(Doors { main, health })
+    Ok(Listeners { main, health })
 }
 
 /// Listens; a kubelet that is about to end may still have the port.
@@ -48,9 +48,9 @@ async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
         match TcpListener::bind((address, port)).await {
             Ok(listener) => return Ok(listener),
             Err(error)
-                if error.kind() == io::ErrorKind::AddrInUse && began.elapsed() < PATIENCE =>
+                if error.kind() == io::ErrorKind::AddrInUse && began.elapsed() < BIND_TIMEOUT =>
             {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(BIND_RETRY_INTERVAL).await;
             }
             Err(source) => {
                 let place = SocketAddr::new(address, port);
@@ -63,7 +63,7 @@ async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
 /// Serves until `stop`.
 pub(super) async fn serve(
     shared: &Shared,
-    doors: Doors,
+    listeners: Listeners,
     stop: CancellationToken,
 ) -> io::Result<()> {
     let settings = &shared.settings;
@@ -85,8 +85,8 @@ pub(super) async fn serve(
     let authorities = authorities.map(fs::read_to_string).transpose()?;
     let own = server::Settings {
         node: settings.node_name.clone(),
-        listener: doors.main,
-        health: doors.health,
+        listener: listeners.main,
+        health: listeners.health,
         tls,
         client_authorities: authorities.unwrap_or_default(),
         anonymous: settings.anonymous,

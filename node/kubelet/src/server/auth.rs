@@ -26,11 +26,11 @@ use cache::Cache;
 use certificate::Authorities;
 
 /// How long a TokenReview result is cached.
-const TOKEN: Duration = Duration::from_secs(120);
+const TOKEN_TTL: Duration = Duration::from_secs(120);
 /// How long a leave holds.
-const ALLOWED: Duration = Duration::from_secs(300);
+const ALLOWED_TTL: Duration = Duration::from_secs(300);
 /// How long a refusal holds.
-const REFUSED: Duration = Duration::from_secs(30);
+const DENIED_TTL: Duration = Duration::from_secs(30);
 
 /// An authenticated user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -43,7 +43,7 @@ pub(super) struct User {
 
 /// The user and action to authorize.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Wish {
+struct AccessRequest {
     user: User,
     verb: &'static str,
     subresource: &'static str,
@@ -56,7 +56,7 @@ pub(super) struct Auth {
     authorities: Option<Authorities>,
     anonymous: bool,
     tokens: Cache<String, Option<User>>,
-    leaves: Cache<Wish, bool>,
+    leaves: Cache<AccessRequest, bool>,
 }
 
 impl Auth {
@@ -92,12 +92,12 @@ impl Auth {
         let verb = verb(&parts.method);
         let subresources = subresources(parts.uri.path());
         for subresource in &subresources {
-            let wish = Wish {
+            let access = AccessRequest {
                 user: user.clone(),
                 verb,
                 subresource,
             };
-            if self.may(wish).await? {
+            if self.may(access).await? {
                 return Ok(());
             }
         }
@@ -162,20 +162,21 @@ impl Auth {
             extra: user.extra.unwrap_or_default(),
         });
         let now = Instant::now();
-        self.tokens.put(token.to_owned(), user.clone(), now, TOKEN);
+        self.tokens
+            .put(token.to_owned(), user.clone(), now, TOKEN_TTL);
         user
     }
 
     /// Whether the request is authorized for this node.
-    async fn may(&self, wish: Wish) -> Result<bool, Reply> {
-        if let Some(known) = self.leaves.get(&wish, Instant::now()) {
+    async fn may(&self, access: AccessRequest) -> Result<bool, Reply> {
+        if let Some(known) = self.leaves.get(&access, Instant::now()) {
             return Ok(known);
         }
-        let Wish {
+        let AccessRequest {
             user,
             verb,
             subresource,
-        } = wish.clone();
+        } = access.clone();
         let name = user.name.clone();
         let review = SubjectAccessReview {
             spec: SubjectAccessReviewSpec {
@@ -205,8 +206,13 @@ impl Auth {
                 )));
             }
         };
-        let holds = if status.allowed { ALLOWED } else { REFUSED };
-        self.leaves.put(wish, status.allowed, Instant::now(), holds);
+        let holds = if status.allowed {
+            ALLOWED_TTL
+        } else {
+            DENIED_TTL
+        };
+        self.leaves
+            .put(access, status.allowed, Instant::now(), holds);
         Ok(status.allowed)
     }
 }

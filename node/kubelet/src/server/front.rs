@@ -18,9 +18,9 @@ use tokio_util::sync::CancellationToken;
 use super::Server;
 
 /// How long an accept that failed (no files left) waits for better times.
-const PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a client may take to send a request's headers.
-const HEADERS_WITHIN: Duration = Duration::from_secs(32);
+const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 
 /// Accepts until `stop`, and hands every connection to `take`.
 async fn accept<F: Future<Output = ()> + Send + 'static>(
@@ -47,7 +47,7 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to accept connection");
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_INTERVAL).await;
             }
         }
     }
@@ -79,7 +79,7 @@ pub(super) async fn serve(
             builder
                 .http1()
                 .timer(TokioTimer::new())
-                .header_read_timeout(HEADERS_WITHIN);
+                .header_read_timeout(HEADER_READ_TIMEOUT);
             let io = TokioIo::new(stream);
             if let Err(error) = builder.serve_connection_with_upgrades(io, service).await {
                 tracing::debug!(%error, "failed to serve connection");
@@ -103,7 +103,7 @@ pub(super) async fn health(listener: TcpListener, stop: CancellationToken) {
         let mut builder = http1::Builder::new();
         builder
             .timer(TokioTimer::new())
-            .header_read_timeout(HEADERS_WITHIN);
+            .header_read_timeout(HEADER_READ_TIMEOUT);
         // Whoever asked is gone.
         let _ = builder
             .serve_connection(TokioIo::new(socket), service)

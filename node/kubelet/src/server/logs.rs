@@ -7,13 +7,13 @@
 //!          ▲ watch: inotify reports new data, or that the runtime has closed the file
 //! ```
 
-mod choice;
+mod filter;
+mod instance;
 mod line;
 mod options;
 mod read;
 mod tail;
 mod watch;
-mod which;
 
 use std::path::PathBuf;
 
@@ -46,7 +46,7 @@ pub(super) async fn answer(
         return Err(Reply::missing(text));
     }
     let status = statuses(&found).find(|status| status.name == *container);
-    let id = which::container(pod, container, status, options.previous).map_err(Reply::bad)?;
+    let id = instance::container(pod, container, status, options.previous).map_err(Reply::bad)?;
     let request = ContainerStatusRequest {
         container_id: bare(&id).to_owned(),
         verbose: false,

@@ -47,12 +47,12 @@ impl Reply {
             tonic::Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(code, told(why))
+        Self::new(code, go_error_text(why))
     }
 }
 
 /// An error of a call, as Go prints it.
-pub(super) fn told(why: &tonic::Status) -> String {
+pub(super) fn go_error_text(why: &tonic::Status) -> String {
     // Go writes this one in its own way.
     let code = match why.code() {
         tonic::Code::Cancelled => "Canceled".to_owned(),

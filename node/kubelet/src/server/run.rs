@@ -26,7 +26,7 @@ pub(super) async fn answer(
         timeout: 0,
     };
     let answer = server.runtime.clone().exec_sync(request).await;
-    let answer = answer.map_err(|why| Reply::internal(super::reply::told(&why)))?;
+    let answer = answer.map_err(|why| Reply::internal(super::reply::go_error_text(&why)))?;
     let answer = answer.into_inner();
     if answer.exit_code != 0 {
         return Err(Reply::internal(format!(

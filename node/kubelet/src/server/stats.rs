@@ -8,8 +8,8 @@
 //! ```
 
 mod cadvisor;
+mod kubelet;
 mod node;
-mod own;
 mod pods;
 mod resource;
 mod summary;
@@ -27,13 +27,13 @@ use node::Node;
 
 /// What has to be remembered between two looks.
 #[derive(Debug)]
-pub(super) struct Figures {
+pub(super) struct StatsState {
     started: Timestamp,
     /// The previous CPU sample: its time, and the cumulative usage in nanoseconds.
     last: Mutex<Option<(Instant, u64)>>,
 }
 
-impl Default for Figures {
+impl Default for StatsState {
     fn default() -> Self {
         Self {
             started: Timestamp::now(),
@@ -42,7 +42,7 @@ impl Default for Figures {
     }
 }
 
-impl Figures {
+impl StatsState {
     /// What the processors do now, in nanoseconds per second, from what they had done in all; nothing at the
     /// first look.
     fn rate(&self, total: u64) -> Option<u64> {
@@ -104,12 +104,12 @@ pub(super) async fn cadvisor(server: &Server) -> Response {
 /// The kubelet's own metrics.
 pub(super) fn own(server: &Server) -> Response {
     let pods = server.pods.all();
-    metrics(own::write(&server.node, &pods, server.figures.started))
+    metrics(kubelet::write(&server.node, &pods, server.figures.started))
 }
 
 /// Handles `/metrics/probes`.
 pub(super) fn probes(server: &Server) -> Response {
-    metrics(own::started(server.figures.started))
+    metrics(kubelet::started(server.figures.started))
 }
 
 #[cfg(test)]

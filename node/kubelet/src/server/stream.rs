@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use super::reply::{Reply, Response, full};
 
 /// How long the runtime may take to accept a connection.
-const WITHIN: Duration = Duration::from_secs(30);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Most that is read of a refusal, in bytes.
 const REFUSAL_MAX: usize = 64 * 1024;
 
@@ -34,7 +34,7 @@ pub(super) async fn dial(url: &Uri) -> Result<TcpStream, Reply> {
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let connecting = TcpStream::connect((host, url.port_u16().unwrap_or(80)));
     let failed = |why: String| Reply::internal(format!("error dialing backend: {why}"));
-    let connected = tokio::time::timeout(WITHIN, connecting).await;
+    let connected = tokio::time::timeout(DIAL_TIMEOUT, connecting).await;
     let socket = connected.map_err(|_| failed("i/o timeout".to_owned()))?;
     let socket = socket.map_err(|why| failed(why.to_string()))?;
     // Only a hint: without it what is typed waits.

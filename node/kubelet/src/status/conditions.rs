@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::{ContainerStatus, PodCondition, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{Facts, has_started, seconds};
+use super::{StatusInputs, has_started, seconds};
 use crate::plan::needs_sandbox;
 use crate::pod::{Kind, PodExt};
 
@@ -18,13 +18,13 @@ pub const OWN: [&str; 5] = [
 
 /// The status, reason and message of a condition.
 #[derive(Clone, Default)]
-struct Said {
+struct ConditionValue {
     holds: bool,
     reason: &'static str,
     message: String,
 }
 
-impl Said {
+impl ConditionValue {
     fn yes(reason: &'static str) -> Self {
         Self {
             holds: true,
@@ -43,16 +43,16 @@ impl Said {
 }
 
 /// All conditions: those of others as they are, then the kubelet's.
-pub(super) fn conditions(facts: &Facts<'_>, status: &PodStatus) -> Vec<PodCondition> {
+pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<PodCondition> {
     let current = facts.pod.status().conditions.iter().flatten();
     let others: Vec<PodCondition> = current
         .filter(|condition| !OWN.contains(&condition.type_.as_str()))
         .cloned()
         .collect();
     let sandbox = if needs_sandbox(facts.pod, facts.observed).is_none() {
-        Said::yes("")
+        ConditionValue::yes("")
     } else {
-        Said::no("", "")
+        ConditionValue::no("", "")
     };
     let containers = containers_ready(facts, status);
     let ready = ready(facts, &containers, &others);
@@ -61,7 +61,7 @@ pub(super) fn conditions(facts: &Facts<'_>, status: &PodStatus) -> Vec<PodCondit
         initialized(facts, status),
         ready,
         containers,
-        Said::yes(""),
+        ConditionValue::yes(""),
     ];
     let own = OWN
         .iter()
@@ -70,7 +70,7 @@ pub(super) fn conditions(facts: &Facts<'_>, status: &PodStatus) -> Vec<PodCondit
     others.iter().cloned().chain(own).collect()
 }
 
-fn condition(facts: &Facts<'_>, kind: &str, said: Said) -> PodCondition {
+fn condition(facts: &StatusInputs<'_>, kind: &str, said: ConditionValue) -> PodCondition {
     let value = if said.holds { "True" } else { "False" };
     let told = [&facts.previous.conditions, &facts.pod.status().conditions];
     let before = told.into_iter().flatten().flatten();
@@ -89,7 +89,7 @@ fn condition(facts: &Facts<'_>, kind: &str, said: Said) -> PodCondition {
     }
 }
 
-fn initialized(facts: &Facts<'_>, status: &PodStatus) -> Said {
+fn initialized(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
     let inits = status
         .init_container_statuses
         .as_deref()
@@ -102,19 +102,19 @@ fn initialized(facts: &Facts<'_>, status: &PodStatus) -> Said {
         .map(|(_, status)| status.name.as_str())
         .collect();
     if status.phase.as_deref() == Some("Succeeded") {
-        return Said::yes("PodCompleted");
+        return ConditionValue::yes("PodCompleted");
     }
     if incomplete.is_empty() || has_started(facts) {
-        return Said::yes("");
+        return ConditionValue::yes("");
     }
     let message = format!("containers with incomplete status: {}", list(&incomplete));
-    Said::no("ContainersNotInitialized", message)
+    ConditionValue::no("ContainersNotInitialized", message)
 }
 
-fn containers_ready(facts: &Facts<'_>, status: &PodStatus) -> Said {
+fn containers_ready(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
     match status.phase.as_deref() {
-        Some("Succeeded") => return Said::no("PodCompleted", ""),
-        Some("Failed") => return Said::no("PodFailed", ""),
+        Some("Succeeded") => return ConditionValue::no("PodCompleted", ""),
+        Some("Failed") => return ConditionValue::no("PodFailed", ""),
         _ => {}
     }
     let inits = status
@@ -131,13 +131,17 @@ fn containers_ready(facts: &Facts<'_>, status: &PodStatus) -> Said {
         .map(|status| status.name.as_str())
         .collect();
     if unready.is_empty() {
-        return Said::yes("");
+        return ConditionValue::yes("");
     }
     let message = format!("containers with unready status: {}", list(&unready));
-    Said::no("ContainersNotReady", message)
+    ConditionValue::no("ContainersNotReady", message)
 }
 
-fn ready(facts: &Facts<'_>, containers: &Said, others: &[PodCondition]) -> Said {
+fn ready(
+    facts: &StatusInputs<'_>,
+    containers: &ConditionValue,
+    others: &[PodCondition],
+) -> ConditionValue {
     if !containers.holds {
         return containers.clone();
     }
@@ -157,9 +161,9 @@ fn ready(facts: &Facts<'_>, containers: &Said, others: &[PodCondition]) -> Said 
     });
     let closed: Vec<String> = closed.collect();
     if closed.is_empty() {
-        Said::yes("")
+        ConditionValue::yes("")
     } else {
-        Said::no("ReadinessGatesNotReady", closed.join(", "))
+        ConditionValue::no("ReadinessGatesNotReady", closed.join(", "))
     }
 }
 

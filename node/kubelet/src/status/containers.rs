@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use proto::cri;
 
-use super::{Facts, seconds};
-use crate::observed::{Found, time};
+use super::{StatusInputs, seconds};
+use crate::observed::{RuntimeContainer, time};
 use crate::pod::{Kind, Member, PodExt};
 use crate::restart;
 
@@ -18,13 +18,13 @@ const UNKNOWN: i32 = 137;
 
 /// The statuses of some containers of a pod, in the order of the specification.
 pub(super) fn statuses<'a>(
-    facts: &Facts<'_>,
+    facts: &StatusInputs<'_>,
     members: impl Iterator<Item = Member<'a>>,
 ) -> Vec<ContainerStatus> {
     members.map(|member| one(facts, &member)).collect()
 }
 
-fn one(facts: &Facts<'_>, member: &Member<'_>) -> ContainerStatus {
+fn one(facts: &StatusInputs<'_>, member: &Member<'_>) -> ContainerStatus {
     let name = &member.container.name;
     let lists = match member.kind {
         Kind::Init | Kind::Sidecar => &facts.previous.init_container_statuses,
@@ -52,7 +52,11 @@ fn one(facts: &Facts<'_>, member: &Member<'_>) -> ContainerStatus {
 }
 
 /// A container that the runtime knows.
-fn known(facts: &Facts<'_>, member: &Member<'_>, found: &Found) -> ContainerStatus {
+fn known(
+    facts: &StatusInputs<'_>,
+    member: &Member<'_>,
+    found: &RuntimeContainer,
+) -> ContainerStatus {
     let status = &found.status;
     let container = &member.container;
     let image = status.image.as_ref().map(|image| image.image.clone());
@@ -76,7 +80,7 @@ fn known(facts: &Facts<'_>, member: &Member<'_>, found: &Found) -> ContainerStat
 
 /// A container that the runtime does not know: not made yet, or lost.
 fn unknown(
-    facts: &Facts<'_>,
+    facts: &StatusInputs<'_>,
     member: &Member<'_>,
     previous: Option<&ContainerStatus>,
 ) -> ContainerStatus {
@@ -151,12 +155,12 @@ pub(super) fn close(status: &mut ContainerStatus) {
 
 /// What is to start and cannot says why.
 fn waiting(
-    facts: &Facts<'_>,
+    facts: &StatusInputs<'_>,
     member: &Member<'_>,
-    latest: Option<&Found>,
+    latest: Option<&RuntimeContainer>,
     status: &mut ContainerStatus,
 ) {
-    let ended_well = latest.is_some_and(Found::has_succeeded);
+    let ended_well = latest.is_some_and(RuntimeContainer::has_succeeded);
     if facts.is_over
         || (member.kind == Kind::Init && ended_well)
         || !restart::is_due(facts.pod, member, facts.observed)
@@ -177,9 +181,9 @@ fn waiting(
 }
 
 fn readiness(
-    facts: &Facts<'_>,
+    facts: &StatusInputs<'_>,
     member: &Member<'_>,
-    latest: Option<&Found>,
+    latest: Option<&RuntimeContainer>,
     status: &mut ContainerStatus,
 ) {
     let running = status
@@ -193,7 +197,7 @@ fn readiness(
     let started = running && (container.startup_probe.is_none() || verdicts.startup == Some(true));
     status.started = Some(started);
     status.ready = match member.kind {
-        Kind::Init => latest.is_some_and(Found::has_succeeded) || ended_well(status),
+        Kind::Init => latest.is_some_and(RuntimeContainer::has_succeeded) || ended_well(status),
         Kind::Ephemeral => false,
         Kind::Regular | Kind::Sidecar => {
             started && (container.readiness_probe.is_none() || verdicts.readiness == Some(true))
@@ -218,7 +222,7 @@ fn earlier_state(previous: &ContainerStatus, now: &ContainerStatus) -> Option<Co
     ended(&previous.last_state)
 }
 
-fn state(facts: &Facts<'_>, found: &Found) -> ContainerState {
+fn state(facts: &StatusInputs<'_>, found: &RuntimeContainer) -> ContainerState {
     let status = &found.status;
     let at = |nanoseconds| time(nanoseconds).map(|time| Time(seconds(time)));
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
@@ -259,7 +263,7 @@ fn wait(reason: &str, message: &str) -> ContainerState {
     }
 }
 
-fn id(facts: &Facts<'_>, found: &Found) -> String {
+fn id(facts: &StatusInputs<'_>, found: &RuntimeContainer) -> String {
     format!("{}://{}", facts.runtime, found.status.id)
 }
 

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus};
 
-use super::{Facts, has_started, is_once};
+use super::{StatusInputs, has_started, is_once};
 use crate::pod::{Kind, PodExt};
 use crate::restart;
 
@@ -18,7 +18,7 @@ struct Count {
 }
 
 pub(super) fn phase(
-    facts: &Facts<'_>,
+    facts: &StatusInputs<'_>,
     inits: &[ContainerStatus],
     regulars: &[ContainerStatus],
 ) -> &'static str {
@@ -68,7 +68,7 @@ pub(super) fn phase(
 }
 
 /// Whether all init containers have done what they are for.
-pub(super) fn is_initialized(facts: &Facts<'_>, inits: &[ContainerStatus]) -> bool {
+pub(super) fn is_initialized(facts: &StatusInputs<'_>, inits: &[ContainerStatus]) -> bool {
     let mut once = facts
         .pod
         .inits()

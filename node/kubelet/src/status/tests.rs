@@ -7,15 +7,20 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use serde_json::{Value, json};
 
-use super::{Facts, status};
-use crate::memory::{Failure, Memory, Verdicts};
-use crate::observed::Observed;
+use super::{StatusInputs, status};
+use crate::observed::RuntimePodStatus;
 use crate::plan::tests::State::{self, Exited, Running};
 use crate::plan::tests::{at, observed, pod};
+use crate::worker_state::{Failure, PodWorkerState, Verdicts};
 
 /// What is told, given what was told before.
-fn told(pod: &Pod, observed: &Observed, memory: &Memory, is_over: bool) -> PodStatus {
-    status(&Facts {
+fn told(
+    pod: &Pod,
+    observed: &RuntimePodStatus,
+    memory: &PodWorkerState,
+    is_over: bool,
+) -> PodStatus {
+    status(&StatusInputs {
         pod,
         previous: pod.status.as_ref().unwrap_or(&PodStatus::default()),
         observed,
@@ -28,8 +33,8 @@ fn told(pod: &Pod, observed: &Observed, memory: &Memory, is_over: bool) -> PodSt
     })
 }
 
-fn memory() -> Memory {
-    Memory::new(Duration::from_secs(300))
+fn memory() -> PodWorkerState {
+    PodWorkerState::new(Duration::from_secs(300))
 }
 
 /// A condition in short: `True`, or `False` with reason and message.
@@ -76,7 +81,7 @@ fn a_running_pod() {
 #[test]
 fn a_pod_that_comes_up() {
     let plain = pod(json!({ "containers": [{ "name": "a", "image": "nginx" }] }));
-    let status = told(&plain, &Observed::default(), &memory(), false);
+    let status = told(&plain, &RuntimePodStatus::default(), &memory(), false);
     assert_eq!(status.phase.as_deref(), Some("Pending"));
     assert_eq!(condition(&status, "PodReadyToStartContainers"), "False");
     let text = "False ContainersNotReady containers with unready status: [a]";
@@ -230,7 +235,7 @@ fn times_of_conditions_change_with_their_status_only() {
         let found = all.iter().find(|one| one.type_ == kind).unwrap();
         found.last_transition_time.clone().unwrap().0
     };
-    let later = status(&Facts {
+    let later = status(&StatusInputs {
         pod: &pod,
         previous: &first,
         observed: &observed(&[("a", Running)]),

@@ -7,11 +7,11 @@ use std::path::{Component, Path, PathBuf};
 use k8s_openapi::api::core::v1::{Pod, VolumeMount};
 use proto::cri;
 
-use super::{Place, Places, mount};
+use super::{VolumeLocation, VolumeLocations, mount};
 use crate::env::Variables;
 use crate::expand::expand;
-use crate::memory::Failure;
 use crate::pod::{Member, PodExt};
+use crate::worker_state::Failure;
 
 /// The file of names, which every pod has of its own.
 const HOSTS: &str = "/etc/hosts";
@@ -26,7 +26,7 @@ pub fn mounts(
     folder: &Path,
     pod: &Pod,
     member: &Member<'_>,
-    places: &Places,
+    places: &VolumeLocations,
     variables: &Variables,
     hosts: &str,
 ) -> Result<Vec<cri::Mount>, Failure> {
@@ -93,7 +93,7 @@ fn plain(host: &Path, container: &str) -> cri::Mount {
 /// `part` is where a part of the volume is shown to the runtime.
 fn one(
     mount: &VolumeMount,
-    place: &Place,
+    place: &VolumeLocation,
     part: &Path,
     variables: &Variables,
 ) -> Result<cri::Mount, String> {
@@ -104,7 +104,7 @@ fn one(
         format!("/{}", mount.mount_path)
     };
     let path = match place {
-        Place::Image(reference) => {
+        VolumeLocation::Image(reference) => {
             return Ok(cri::Mount {
                 container_path: container,
                 readonly: true,
@@ -113,8 +113,8 @@ fn one(
                 ..cri::Mount::default()
             });
         }
-        Place::Path(path) if sub_path.is_empty() => path.clone(),
-        Place::Path(path) => {
+        VolumeLocation::Path(path) if sub_path.is_empty() => path.clone(),
+        VolumeLocation::Path(path) => {
             within(path, &sub_path, part)?;
             part.to_owned()
         }

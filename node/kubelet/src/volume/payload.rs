@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, DownwardAPIVolumeFile, KeyToPath, Pod, ProjectedVolumeSource, Secret, Volume,
 };
 
-use crate::fields;
+use crate::downward_api;
 use crate::pod::PodExt;
 use crate::references::Values;
 use crate::resources::List;
@@ -117,13 +117,13 @@ impl Sources<'_> {
     fn downward(&self, item: &DownwardAPIVolumeFile, mode: i32) -> Result<File, String> {
         let text = if let Some(field) = &item.field_ref {
             let path = &field.field_path;
-            fields::field(self.pod, path, self.ips, self.host_ips)
+            downward_api::field(self.pod, path, self.ips, self.host_ips)
                 .ok_or_else(|| format!("unsupported fieldPath: {path}"))?
         } else if let Some(selector) = &item.resource_field_ref {
             let name = selector.container_name.as_deref().unwrap_or_default();
             let member = self.pod.member(name);
             let member = member.ok_or_else(|| format!("container {name} not found"))?;
-            fields::resource(selector, &member.container, self.allocatable)?
+            downward_api::resource(selector, &member.container, self.allocatable)?
         } else {
             String::new()
         };

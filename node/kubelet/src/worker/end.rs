@@ -1,4 +1,4 @@
-//! Ending containers and pods.
+//! Pod termination: stops containers gracefully, cleans up, and deletes the Pod object.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,15 +12,15 @@ use reconcile::events::EventType;
 use serde_json::json;
 use tonic::Status;
 
-use super::{Desired, Next, PAUSE, Worker, after};
-use crate::observed::{Found, Observed};
+use super::{Desired, Next, RETRY_INTERVAL, Worker, after};
+use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::plan::Cause;
 use crate::pod::{Kind as Part, PodExt};
 use crate::{cgroup, hook, sandbox, volume};
 
 /// The least time that a container has to end, in seconds.
 const LEAST: i64 = 2;
-/// What pods have that do not say, in seconds.
+/// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
 
 impl Worker {
@@ -29,7 +29,7 @@ impl Worker {
         if self.is_closed {
             return Next::Wait(None);
         }
-        let observed = match self.look(pod).await {
+        let observed = match self.observe(pod).await {
             Ok(observed) => observed,
             Err(error) => return self.trouble(pod, &error),
         };
@@ -43,19 +43,19 @@ impl Worker {
         let is_told = known.is_some_and(|(known, _)| known.is_terminal());
         // Of a pod that was not let in there is nothing to add.
         if !is_told || !observed.containers.is_empty() {
-            self.tell(pod, &observed, true);
+            self.update_status(pod, &observed, true);
         }
         if let Err(error) = self.clear(pod, false) {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
-            return Next::Wait(Some(after(PAUSE)));
+            return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
         self.is_closed = true;
         Next::Wait(None)
     }
 
-    /// The pod is deleted: nothing stays, and the server is told so.
+    /// Handles pod deletion: removes everything from the node, then finishes the deletion on the API server.
     pub(super) async fn end(&mut self, pod: &Arc<Pod>, is_gone: bool) -> Next {
-        let observed = match self.look(pod).await {
+        let observed = match self.observe(pod).await {
             Ok(observed) => observed,
             Err(error) => return self.trouble(pod, &error),
         };
@@ -74,14 +74,14 @@ impl Worker {
             };
         }
         if !is_gone && !self.is_closed {
-            self.tell(pod, &observed, true);
+            self.update_status(pod, &observed, true);
         }
         if let Err(error) = self.clear(pod, true) {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
-            return Next::Wait(Some(after(PAUSE)));
+            return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
-        if !is_gone && !self.take_leave(pod).await {
-            return Next::Wait(Some(after(PAUSE)));
+        if !is_gone && !self.delete_pod_object(pod).await {
+            return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
         for sandbox in &observed.sandboxes {
             if let Err(error) = self.shared.cri.remove_sandbox(&sandbox.id).await {
@@ -93,8 +93,8 @@ impl Worker {
         Next::Gone
     }
 
-    /// Tells the last status and lets the server remove the pod. False if it has to be tried again.
-    async fn take_leave(&mut self, pod: &Pod) -> bool {
+    /// Flushes the final status and deletes the Pod object. Returns false if it must be retried.
+    async fn delete_pod_object(&mut self, pod: &Pod) -> bool {
         let uid = pod.uid();
         let mut desired = self.desired.clone();
         let gone = desired.wait_for(|desired: &Desired| desired.is_gone);
@@ -123,7 +123,7 @@ impl Worker {
         }
     }
 
-    /// Takes down volumes and cgroups. What containers left to say stays until the pod is deleted.
+    /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted.
     fn clear(&self, pod: &Pod, is_deleted: bool) -> std::io::Result<()> {
         let settings = &self.shared.settings;
         let folder = volume::pod_folder(&settings.root_dir, pod.uid());
@@ -150,7 +150,7 @@ impl Worker {
     pub(super) async fn stop_all(
         &self,
         pod: &Pod,
-        observed: &Observed,
+        observed: &RuntimePodStatus,
         grace: Option<i64>,
     ) -> Result<(), Status> {
         let began = Instant::now();
@@ -160,11 +160,12 @@ impl Worker {
             .containers
             .iter()
             .filter(|found| found.is_running());
-        let is_sidecar = |found: &&Found| {
+        let is_sidecar = |found: &&RuntimeContainer| {
             pod.member(found.name())
                 .is_some_and(|member| member.kind == Part::Sidecar)
         };
-        let (sidecars, others): (Vec<&Found>, Vec<&Found>) = running.partition(is_sidecar);
+        let (sidecars, others): (Vec<&RuntimeContainer>, Vec<&RuntimeContainer>) =
+            running.partition(is_sidecar);
         let stops = others
             .into_iter()
             .map(|found| self.stop(pod, found, left()));
@@ -184,15 +185,14 @@ impl Worker {
         Ok(())
     }
 
-    async fn stop(&self, pod: &Pod, found: &Found, grace: i64) -> Result<(), Status> {
+    async fn stop(&self, pod: &Pod, found: &RuntimeContainer, grace: i64) -> Result<(), Status> {
         let name = found.name();
         let message = format!("Stopping container {name}");
         self.stop_one(pod, &found.status.id, name, &message, grace)
             .await
     }
 
-    /// Ends one container while its pod goes on.
-    /// The error is the time to try again.
+    /// Stops one container while its pod keeps running. The error is the time to retry.
     pub(super) async fn kill(
         &self,
         pod: &Pod,
@@ -213,7 +213,7 @@ impl Worker {
         let stopped = self.stop_one(pod, id, name, message, grace).await;
         stopped.map_err(|error| {
             tracing::warn!(pod = pod.full_name(), name, %error, "failed to stop container");
-            after(PAUSE)
+            after(RETRY_INTERVAL)
         })
     }
 

@@ -1,4 +1,4 @@
-//! What has to be there before containers start: objects that the pod names, its cgroup, its volumes.
+//! Pod setup before containers start: referenced objects, the pod cgroup and volumes.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,21 +11,21 @@ use kube::api::Api;
 use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 
-use super::{PAUSE, Worker, after};
+use super::{RETRY_INTERVAL, Worker, after};
 use crate::cgroup;
-use crate::observed::Observed;
+use crate::observed::RuntimePodStatus;
 use crate::pod::PodExt;
 use crate::references::{self, Values};
-use crate::volume::{self, Places, payload};
+use crate::volume::{self, VolumeLocations, payload};
 
-/// The first pause before a volume is tried again, which may be there at any moment.
-const SOON: Duration = Duration::from_secs(2);
+/// The initial backoff for volume setup; the volume may become available at any moment.
+const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
 
-/// See the module.
+/// The results of pod setup that starting containers needs.
 #[derive(Debug)]
 pub(super) struct Setup {
     pub(super) values: Values,
-    pub(super) places: Places,
+    pub(super) places: VolumeLocations,
     pub(super) folder: PathBuf,
 }
 
@@ -34,23 +34,23 @@ impl Worker {
     pub(super) async fn set_up(
         &mut self,
         pod: &Arc<Pod>,
-        observed: &Observed,
+        observed: &RuntimePodStatus,
     ) -> Result<Setup, Timestamp> {
         let now = Timestamp::now();
         let values = self.values(pod).await.map_err(|error| {
             self.fail(pod, "FailedMount", &error.to_string());
-            after(SOON)
+            after(INITIAL_BACKOFF)
         })?;
         if let Err(error) = cgroup::prepare(&self.shared.settings, pod) {
             let message = format!("error determining status: {error}");
             self.fail(pod, "FailedCreatePodContainer", &message);
-            return Err(after(PAUSE));
+            return Err(after(RETRY_INTERVAL));
         }
         let client = &self.shared.client;
         if let Err(error) = self.tokens.fetch(client, pod, now).await {
             let message = format!("failed to fetch token: {error}");
             self.fail(pod, "FailedMount", &message);
-            return Err(after(SOON));
+            return Err(after(INITIAL_BACKOFF));
         }
         let claims = self.claims(pod).await;
         let folder = volume::pod_folder(&self.shared.settings.root_dir, pod.uid());
@@ -71,7 +71,7 @@ impl Worker {
             }),
             Err(unmounted) => {
                 self.fail(pod, "FailedMount", &unmounted.message);
-                Err(after(PAUSE))
+                Err(after(RETRY_INTERVAL))
             }
         }
     }

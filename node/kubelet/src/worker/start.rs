@@ -1,4 +1,4 @@
-//! Starting sandboxes and containers.
+//! Creates and starts pod sandboxes and containers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,28 +11,28 @@ use proto::cri;
 use reconcile::events::EventType;
 
 use super::setup::Setup;
-use super::{PAUSE, Worker, after};
+use super::{RETRY_INTERVAL, Worker, after};
 use crate::container::{self, Parts};
 use crate::env::{self, Sources};
-use crate::image::{Missing, Need};
-use crate::memory::Failure;
-use crate::observed::{Observed, attempt};
+use crate::image::{ImageError, ImageRequest};
+use crate::observed::{RuntimePodStatus, attempt};
 use crate::plan::{Cause, amounts, back_off_key};
 use crate::pod::{Member, PodExt};
 use crate::volume::mounts;
+use crate::worker_state::Failure;
 use crate::{hook, hosts, resources, sandbox, security};
 
-/// The first pause after a pull has failed: what follows then is told as waiting.
-const SOON: Duration = Duration::from_secs(2);
+/// The initial delay after a failed pull, after which the container is reported as waiting.
+const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
 /// Hooks after the start have no limit of their own.
-const LONG: Duration = Duration::from_secs(24 * 60 * 60);
+const POST_START_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl Worker {
     /// Makes a new sandbox in the place of what is left of the old ones.
     pub(super) async fn renew(
         &mut self,
         pod: &Arc<Pod>,
-        observed: &mut Observed,
+        observed: &mut RuntimePodStatus,
         attempt: u32,
     ) -> Result<(), Timestamp> {
         let events = self.shared.events.clone();
@@ -41,7 +41,7 @@ impl Worker {
             events.pod(pod, None, EventType::Normal, "SandboxChanged", message);
             if let Err(error) = self.stop_all(pod, observed, None).await {
                 tracing::warn!(pod = pod.full_name(), %error, "failed to stop old sandbox");
-                return Err(after(PAUSE));
+                return Err(after(RETRY_INTERVAL));
             }
             self.forget_inits(pod, observed).await;
             // The last one is kept for what its containers left.
@@ -61,7 +61,7 @@ impl Worker {
                 "FailedCreatePodSandBox",
                 message,
             );
-            after(PAUSE)
+            after(RETRY_INTERVAL)
         };
         let folder = std::path::PathBuf::from(&config.log_directory);
         if let Err(error) = std::fs::create_dir_all(&folder) {
@@ -88,11 +88,11 @@ impl Worker {
         let status = status.into_inner().status.unwrap_or_default();
         observed.sandboxes.insert(0, status);
         // Containers may take long to pull; the address is known now.
-        self.tell(pod, observed, false);
+        self.update_status(pod, observed, false);
         Ok(())
     }
 
-    /// Which of the runtime's ways to run pods this one asks for.
+    /// Resolves the pod's RuntimeClass to a runtime handler.
     async fn handler(&self, pod: &Pod) -> Result<String, String> {
         let class = pod.spec().runtime_class_name.as_deref().unwrap_or_default();
         if class.is_empty() {
@@ -110,7 +110,7 @@ impl Worker {
     }
 
     /// Init containers run again in a new sandbox.
-    async fn forget_inits(&self, pod: &Pod, observed: &mut Observed) {
+    async fn forget_inits(&self, pod: &Pod, observed: &mut RuntimePodStatus) {
         for member in pod.inits() {
             for found in observed.all(&member.container.name) {
                 if let Err(error) = self.shared.cri.remove_container(&found.status.id).await {
@@ -122,11 +122,11 @@ impl Worker {
         observed.containers.retain(|found| !is_init(found.name()));
     }
 
-    /// Starts a container. What goes wrong is remembered, and told by events.
+    /// Starts a container. Failures are recorded in the worker's state and as events.
     pub(super) async fn start(
         &mut self,
         pod: &Arc<Pod>,
-        observed: &Observed,
+        observed: &RuntimePodStatus,
         setup: &Setup,
         name: &str,
         attempt: u32,
@@ -145,7 +145,7 @@ impl Worker {
                 self.prune(observed, name).await;
                 Ok(())
             }
-            Err(Missing { failure, retry }) => {
+            Err(ImageError { failure, retry }) => {
                 let reason = &failure.reason;
                 let text = match reason.as_str() {
                     "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
@@ -158,9 +158,9 @@ impl Worker {
                     self.container_event(pod, &member, EventType::Warning, "Failed", &text);
                 }
                 let pause = if reason == "ErrImagePull" {
-                    SOON
+                    INITIAL_BACKOFF
                 } else {
-                    PAUSE
+                    RETRY_INTERVAL
                 };
                 self.memory.failures.insert(name.to_owned(), failure);
                 Err(retry.unwrap_or_else(|| after(pause)))
@@ -172,11 +172,11 @@ impl Worker {
         &self,
         pod: &Arc<Pod>,
         member: &Member<'_>,
-        observed: &Observed,
+        observed: &RuntimePodStatus,
         setup: &Setup,
         number: u32,
-    ) -> Result<(), Missing> {
-        let fail = |failure: Failure| Missing {
+    ) -> Result<(), ImageError> {
+        let fail = |failure: Failure| ImageError {
             failure,
             retry: None,
         };
@@ -190,7 +190,7 @@ impl Worker {
         let secrets: Vec<_> = pulls
             .filter_map(|secret| setup.values.secrets.get(&secret.name)?.as_deref())
             .collect();
-        let need = Need {
+        let need = ImageRequest {
             pod,
             member: Some(member),
             image: member.container.image.as_deref().unwrap_or_default(),
@@ -279,12 +279,20 @@ impl Worker {
         member: &Member<'_>,
         id: &str,
         ip: &str,
-    ) -> Result<(), Missing> {
+    ) -> Result<(), ImageError> {
         let lifecycle = member.container.lifecycle.as_ref();
         let Some(handler) = lifecycle.and_then(|lifecycle| lifecycle.post_start.as_ref()) else {
             return Ok(());
         };
-        let outcome = hook::run(&self.shared.cri, id, ip, member, handler, LONG).await;
+        let outcome = hook::run(
+            &self.shared.cri,
+            id,
+            ip,
+            member,
+            handler,
+            POST_START_TIMEOUT,
+        )
+        .await;
         if outcome.good {
             return Ok(());
         }
@@ -298,7 +306,7 @@ impl Worker {
         let name = &member.container.name;
         let killed = self.kill(pod, id, name, "FailedPostStartHook", Cause::Other);
         let retry = killed.await.err();
-        Err(Missing {
+        Err(ImageError {
             failure: Failure::new("PostStartHookError", outcome.text),
             retry: retry.or_else(|| Some(Timestamp::now())),
         })
@@ -319,13 +327,13 @@ impl Worker {
         if let Err(error) = self.shared.cri.update_container(id, resources).await {
             let text = format!("Error: {}", error.message());
             self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
-            return Err(after(PAUSE));
+            return Err(after(RETRY_INTERVAL));
         }
         self.memory.resized.insert(id.to_owned(), amounts(&member));
         Ok(())
     }
 
-    fn ips(&self, pod: &Pod, observed: &Observed) -> Vec<String> {
+    fn ips(&self, pod: &Pod, observed: &RuntimePodStatus) -> Vec<String> {
         if pod.is_host_network() {
             self.shared.machine.ips.clone()
         } else {
@@ -363,7 +371,7 @@ impl Worker {
     }
 
     /// Of the earlier runs of a container only the last one is kept.
-    async fn prune(&self, observed: &Observed, name: &str) {
+    async fn prune(&self, observed: &RuntimePodStatus, name: &str) {
         for found in observed
             .all(name)
             .filter(|found| !found.is_running())

@@ -1,6 +1,6 @@
 use k8s_openapi::api::core::v1::Probe;
 
-use super::Tally;
+use super::ResultCounter;
 
 #[test]
 fn a_verdict_takes_as_many_in_a_row_as_the_probe_says() {
@@ -9,7 +9,7 @@ fn a_verdict_takes_as_many_in_a_row_as_the_probe_says() {
         failure_threshold: Some(3),
         ..Probe::default()
     };
-    let mut tally = Tally::default();
+    let mut tally = ResultCounter::default();
     let outcomes = [true, true, false, false, true, false, false, false, false];
     let verdicts = outcomes.map(|good| tally.count(good, &probe));
     let expected = [

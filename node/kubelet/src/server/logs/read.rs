@@ -10,7 +10,7 @@ use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncSeekExt as _, BufReader};
 use tokio::sync::mpsc::Sender;
 
-use super::choice::Choice;
+use super::filter::LineFilter;
 use super::line::Line;
 use super::options::Options;
 use super::tail;
@@ -22,8 +22,8 @@ const PIECE: usize = 32 * 1024;
 const LINE_MAX: u64 = 1024 * 1024;
 /// A runtime closes a log before it reports the container's exit. Its status is polled with exponential backoff from
 /// this delay, until it reports the exit or writes again.
-const ASK_AGAIN: Duration = Duration::from_millis(20);
-const ASK_AGAIN_MAX: Duration = Duration::from_secs(5);
+const POLL_BACKOFF: Duration = Duration::from_millis(20);
+const POLL_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// Streams a log. Errors are appended to the body, since the response has already started.
 pub(super) async fn show<F: Future<Output = bool> + Send>(
@@ -34,7 +34,7 @@ pub(super) async fn show<F: Future<Output = bool> + Send>(
     is_running: impl Fn() -> F + Send + Sync,
 ) {
     let mut reading = Reading {
-        choice: Choice::new(&options, now),
+        choice: LineFilter::new(&options, now),
         lines: options.tail.filter(|_| !options.follow).unwrap_or(u64::MAX),
         to: to.clone(),
     };
@@ -102,11 +102,11 @@ async fn read<F: Future<Output = bool> + Send>(
 
 /// A runtime has closed a log. Whether there may be more, since its container runs on.
 async fn closed<F: Future<Output = bool>>(watch: &Watch, is_running: impl Fn() -> F) -> bool {
-    let mut pause = ASK_AGAIN;
+    let mut pause = POLL_BACKOFF;
     while is_running().await {
         tokio::select! {
             _ = watch.next() => return true,
-            () = tokio::time::sleep(pause) => pause = (pause * 2).min(ASK_AGAIN_MAX),
+            () = tokio::time::sleep(pause) => pause = (pause * 2).min(POLL_BACKOFF_MAX),
         }
     }
     false
@@ -114,7 +114,7 @@ async fn closed<F: Future<Output = bool>>(watch: &Watch, is_running: impl Fn() -
 
 /// A log that is being shown.
 struct Reading {
-    choice: Choice,
+    choice: LineFilter,
     /// Lines that may still be shown.
     lines: u64,
     to: Sender<Bytes>,

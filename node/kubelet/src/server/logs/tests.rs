@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::ContainerStatus;
 use tokio::sync::mpsc;
 
 use super::options::{Options, Since};
-use super::{read, which};
+use super::{instance, read};
 
 const LOG: &str = "\
 2026-01-02T03:04:05.1Z stdout F one
@@ -158,7 +158,7 @@ fn the_container_is_that_which_runs_or_the_last_that_has() {
             .extend(value.as_object().unwrap().clone());
         serde_json::from_value(all).unwrap()
     };
-    let which = |value, previous| which::container("p", "c", Some(&status(value)), previous);
+    let which = |value, previous| instance::container("p", "c", Some(&status(value)), previous);
     let ended = serde_json::json!({"terminated": {"exitCode": 1, "containerID": "x://old"}});
     let running =
         serde_json::json!({"state": {"running": {}}, "containerID": "x://new", "lastState": ended});

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 
 use super::super::Server;
 use super::super::container::{bare, statuses};
-use super::super::reply::told;
+use super::super::reply::go_error_text;
 use super::node::Disk;
 
 /// The stats of a pod.
@@ -49,7 +49,7 @@ pub(super) fn number(value: &Option<UInt64Value>) -> Option<u64> {
 }
 
 /// Fetches the CRI stats of all running pods.
-async fn ask(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
+async fn fetch_stats(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
     let mut runtime = server.runtime.clone();
     let all = ListPodSandboxStatsRequest::default();
     match runtime.list_pod_sandbox_stats(all).await {
@@ -81,7 +81,9 @@ async fn ask(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
 
 /// Returns the stats of all running pods.
 pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, String> {
-    let stats = ask(server).await.map_err(|why| told(&why))?;
+    let stats = fetch_stats(server)
+        .await
+        .map_err(|why| go_error_text(&why))?;
     let mut pods = Vec::new();
     for stats in stats {
         let attributes = stats.attributes.unwrap_or_default();

@@ -30,7 +30,7 @@ pub(super) async fn running(server: &Server) -> Result<Response, Reply> {
         }),
     };
     let found = server.runtime.clone().list_containers(request).await;
-    let found = found.map_err(|why| Reply::internal(super::reply::told(&why)))?;
+    let found = found.map_err(|why| Reply::internal(super::reply::go_error_text(&why)))?;
     let mut pods = BTreeMap::<_, Pod>::new();
     for container in found.into_inner().containers {
         let label = |name: &str| container.labels.get(name).cloned();

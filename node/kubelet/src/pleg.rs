@@ -11,7 +11,7 @@ use crate::cri::Cri;
 use crate::sandbox::UID;
 
 /// The relist interval for runtimes without container events.
-const PERIOD: Duration = Duration::from_secs(1);
+const RELIST_PERIOD: Duration = Duration::from_secs(1);
 
 /// Calls `wake` with the UID of each pod that has changed, for as long as it is polled. Does not relist while there are
 /// no pods.
@@ -21,24 +21,24 @@ pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -
     let failures = reconcile::FailureLog::default();
     loop {
         let started = tokio::time::Instant::now();
-        let ended = hear(cri, &wake).await;
+        let ended = watch_events(cri, &wake).await;
         if ended.code() == Code::Unimplemented {
             break;
         }
-        if started.elapsed() > PERIOD {
+        if started.elapsed() > RELIST_PERIOD {
             failures.clear(ACTION, RUNTIME);
         }
         failures.transient(ACTION, RUNTIME, ended);
-        tokio::time::sleep(PERIOD).await;
+        tokio::time::sleep(RELIST_PERIOD).await;
     }
     tracing::debug!("container runtime does not support events, falling back to relisting");
     let mut known = HashMap::new();
     loop {
-        tokio::time::sleep(PERIOD).await;
+        tokio::time::sleep(RELIST_PERIOD).await;
         if !has_pods() {
             continue;
         }
-        match look(cri).await {
+        match relist(cri).await {
             Ok(now) => {
                 let changed = now
                     .iter()
@@ -53,7 +53,7 @@ pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -
     }
 }
 
-async fn hear(cri: &Cri, wake: &impl Fn(&str)) -> Status {
+async fn watch_events(cri: &Cri, wake: &impl Fn(&str)) -> Status {
     let request = cri::GetEventsRequest {};
     let mut events = match cri.runtime().get_container_events(request).await {
         Ok(answer) => answer.into_inner(),
@@ -74,7 +74,7 @@ async fn hear(cri: &Cri, wake: &impl Fn(&str)) -> Status {
 }
 
 /// The states of all sandboxes and containers, with the pods that they belong to.
-async fn look(cri: &Cri) -> Result<HashMap<String, (i32, String)>, Status> {
+async fn relist(cri: &Cri) -> Result<HashMap<String, (i32, String)>, Status> {
     let mut runtime = cri.runtime();
     let uid = |labels: &HashMap<String, String>| labels.get(UID).cloned().unwrap_or_default();
     let sandboxes = runtime.list_pod_sandbox(cri::ListPodSandboxRequest::default());

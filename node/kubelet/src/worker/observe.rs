@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 
 use super::Worker;
 use crate::container::{MESSAGE_PATH, MESSAGE_POLICY};
-use crate::observed::{Found, Observed};
+use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::PodExt;
 use crate::sandbox::UID;
 
@@ -25,7 +25,7 @@ const LINES: usize = 80;
 
 impl Worker {
     /// What there is of a pod. Its probes follow that.
-    pub(super) async fn look(&mut self, pod: &Arc<Pod>) -> Result<Observed, Status> {
+    pub(super) async fn observe(&mut self, pod: &Arc<Pod>) -> Result<RuntimePodStatus, Status> {
         drop(self.making.lock().await);
         let label = HashMap::from([(UID.to_owned(), pod.uid().to_owned())]);
         let mut runtime = self.shared.cri.runtime();
@@ -36,7 +36,7 @@ impl Worker {
             }),
         };
         let sandboxes = runtime.list_pod_sandbox(request).await?.into_inner().items;
-        let mut observed = Observed::default();
+        let mut observed = RuntimePodStatus::default();
         for sandbox in sandboxes {
             let request = cri::PodSandboxStatusRequest {
                 pod_sandbox_id: sandbox.id,
@@ -63,7 +63,7 @@ impl Worker {
         self.exits.retain(|id, _| ids.contains(id));
         for container in containers {
             if let Some(status) = self.container(&container.id).await? {
-                observed.containers.push(Found {
+                observed.containers.push(RuntimeContainer {
                     sandbox: container.pod_sandbox_id,
                     status,
                 });
@@ -75,7 +75,7 @@ impl Worker {
     }
 
     /// Updates the probes, and clears the start failures of containers that are now running.
-    fn follow(&mut self, pod: &Arc<Pod>, observed: &Observed) {
+    fn follow(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus) {
         let ips = if pod.is_host_network() {
             self.shared.machine.ips.clone()
         } else {

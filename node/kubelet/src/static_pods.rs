@@ -59,7 +59,7 @@ pub(crate) async fn follow(
             mirror(shared, nodes, known, &running).await;
         }
         tokio::select! {
-            () = heard(watch.as_ref()) => {}
+            () = wait_for_inotify(watch.as_ref()) => {}
             () = changed.notified() => {}
             () = tokio::time::sleep(PERIOD) => {}
         }
@@ -183,7 +183,7 @@ fn watch(folder: &Path) -> Option<AsyncFd<OwnedFd>> {
     }
 }
 
-async fn heard(watch: Option<&AsyncFd<OwnedFd>>) {
+async fn wait_for_inotify(watch: Option<&AsyncFd<OwnedFd>>) {
     let Some(watch) = watch else {
         return std::future::pending().await;
     };

@@ -12,7 +12,7 @@ use reconcile::{Error, FailureLog};
 use serde_json::{Map, Value, json};
 
 use crate::pod::PodExt;
-use crate::statics::is_static;
+use crate::static_pods::is_static;
 use crate::status::OWN;
 use crate::table::Table;
 

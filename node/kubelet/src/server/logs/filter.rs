@@ -7,7 +7,7 @@ use super::line::Line;
 use super::options::Options;
 
 /// Filters and formats log lines according to the request's options.
-pub(super) struct Choice {
+pub(super) struct LineFilter {
     since: Timestamp,
     stream: Option<&'static str>,
     timestamps: bool,
@@ -17,7 +17,7 @@ pub(super) struct Choice {
     is_new: bool,
 }
 
-impl Choice {
+impl LineFilter {
     pub(super) fn new(options: &Options, now: Timestamp) -> Self {
         Self {
             since: options.since.at(now),

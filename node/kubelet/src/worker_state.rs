@@ -8,7 +8,7 @@ use crate::back_off::BackOffs;
 
 /// The state that a pod worker keeps between syncs.
 #[derive(Clone, Debug)]
-pub struct Memory {
+pub struct PodWorkerState {
     /// The restart backoffs of containers.
     pub back_offs: BackOffs,
     /// Why containers could not be started, by name.
@@ -19,7 +19,7 @@ pub struct Memory {
     pub resized: BTreeMap<String, String>,
 }
 
-impl Memory {
+impl PodWorkerState {
     /// Creates an empty state with this maximum backoff.
     #[must_use]
     pub fn new(longest: Duration) -> Self {
