@@ -1,4 +1,4 @@
-//! Networks as `10.0.0.0/8`.
+//! CIDR prefixes, such as `10.0.0.0/8`, for nftables rules and routes.
 
 use std::fmt;
 use std::net::IpAddr;
