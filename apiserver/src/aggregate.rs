@@ -11,15 +11,15 @@
 //!
 //! `registration`, `autoregister`, `resolver`, `available` and `trust::combined` are pure.
 
-mod answer;
+mod autoregister;
 mod available;
-mod check;
-mod follow;
+mod controller;
+mod handler;
 mod inner;
-mod own;
-mod place;
+mod probe;
 mod registration;
 mod remote;
+mod resolver;
 mod trust;
 
 #[cfg(test)]
@@ -32,21 +32,21 @@ use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::watch;
 
-pub(crate) use answer::answer;
-use available::Verdict;
-pub use inner::{Answerer, Asked, Inner};
+use available::Availability;
+pub(crate) use handler::answer;
+pub use inner::{Inner, ReadHandler, ReadRequest};
 pub use remote::Remote;
 pub use trust::Trust;
 
 use crate::flags::Flags;
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 use crate::server::{Gvr, Server};
 use crate::verb::deletion::time;
 
 /// The group of APIServices.
 const GROUP: &str = "apiregistration.k8s.io";
 /// The storage key prefix of APIServices.
-const FOLDER: &str = "apiregistration.k8s.io/apiservices";
+const STORAGE_PREFIX: &str = "apiregistration.k8s.io/apiservices";
 /// How requests name them: group, version, resource.
 const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
 
@@ -116,20 +116,20 @@ impl Aggregation {
 
 /// Whether an endpoint is that of APIServices.
 #[must_use]
-pub fn is_registration(endpoint: &Endpoint) -> bool {
+pub fn is_registration(endpoint: &ServedResource) -> bool {
     (&*endpoint.group, &*endpoint.plural) == (GROUP, "apiservices")
 }
 
 /// What this server serves itself is available from the beginning.
 pub fn prepare_create(object: &mut Value, now: Timestamp) {
     if object["spec"]["service"].is_null() {
-        available::set(object, &Verdict::local(), &time(now));
+        available::set(object, &Availability::local(), &time(now));
     }
 }
 
 /// Follows the APIServices, and publishes by what extension API servers know this one, until `stop` turns true.
 pub async fn run(server: Arc<Server>, trust: Trust, mut stop: watch::Receiver<bool>) {
-    let both = async { tokio::join!(follow::follow(&server), trust::keep(&server, &trust)) };
+    let both = async { tokio::join!(controller::follow(&server), trust::keep(&server, &trust)) };
     tokio::select! {
         _ = both => {}
         _ = stop.wait_for(|stopped| *stopped) => {}

@@ -12,11 +12,11 @@ use http::{HeaderValue, Response, StatusCode};
 use serde_json::Value;
 
 use crate::cache::Entry;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::body;
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::fault::{Result, Status};
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 use crate::serve::Body;
 use crate::storage::encoding::seal;
 use crate::verb::list::Listed;
@@ -94,14 +94,14 @@ fn json_of(code: u16, value: &Value) -> Response<Body> {
 ///
 /// # Errors
 /// It has no such form.
-pub fn object(call: &Call, code: u16, object: &Value) -> Result<Response<Body>> {
-    let Accepted { encoding, form, .. } = call.accepted;
+pub fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Response<Body>> {
+    let Accepted { encoding, form, .. } = ctx.accepted;
     Ok(match form {
         Form::Plain => encoded(code, encoding, object),
         Form::Metadata(version) => encoded(code, encoding, &partial(object, version)),
         Form::Table(version) => {
             let table = table(
-                call,
+                ctx,
                 std::slice::from_ref(object),
                 version,
                 &object["metadata"],
@@ -116,34 +116,34 @@ pub fn object(call: &Call, code: u16, object: &Value) -> Result<Response<Body>> 
 ///
 /// # Errors
 /// It cannot be decoded, or has no such form.
-pub fn entry(call: &Call, entry: &Entry) -> Result<Response<Body>> {
-    check(call, entry)?;
-    let is_plain = (call.accepted.encoding, call.accepted.form) == (Encoding::Json, Form::Plain);
-    if is_plain && call.endpoint.shows_bytes() {
-        let mut out = Vec::with_capacity(call.endpoint.head.len() + 1024);
+pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
+    check(ctx, entry)?;
+    let is_plain = (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Json, Form::Plain);
+    if is_plain && ctx.endpoint.shows_bytes() {
+        let mut out = Vec::with_capacity(ctx.endpoint.head.len() + 1024);
         entry
-            .shown(&call.endpoint.head, &mut out)
+            .shown(&ctx.endpoint.head, &mut out)
             .map_err(Status::internal)?;
         out.push(b'\n');
         return Ok(bytes(200, "application/json", out));
     }
-    object(call, 200, &tree(&call.endpoint, entry)?)
+    object(ctx, 200, &tree(&ctx.endpoint, entry)?)
 }
 
 /// An object of the cache as a tree with what its endpoint calls it.
 ///
 /// # Errors
 /// It cannot be decoded.
-pub fn tree(endpoint: &Endpoint, entry: &Entry) -> Result<Value> {
+pub fn tree(endpoint: &ServedResource, entry: &Entry) -> Result<Value> {
     let mut object = entry.tree().map_err(Status::internal)?;
     endpoint.present(&mut object);
     Ok(object)
 }
 
 /// Checks that an object of the cache can be shown in the version and form that a request asks for.
-pub(crate) fn check(call: &Call, entry: &Entry) -> Result<()> {
+pub(crate) fn check(ctx: &RequestContext, entry: &Entry) -> Result<()> {
     entry.bare.as_ref().map_err(Status::internal)?;
-    match (&call.endpoint.custom, call.accepted.form) {
+    match (&ctx.endpoint.custom, ctx.accepted.form) {
         // Metadata is the same in every version.
         (None, _) | (_, Form::Metadata(_)) => Ok(()),
         (Some(custom), _) => custom
@@ -156,8 +156,8 @@ pub(crate) fn check(call: &Call, entry: &Entry) -> Result<()> {
 ///
 /// # Errors
 /// An object cannot be decoded, or has no such form.
-pub fn list(call: &Call, listed: &Listed) -> Result<Response<Body>> {
-    list::respond(call, listed)
+pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
+    list::respond(ctx, listed)
 }
 
 /// The metadata of an object alone.
@@ -171,25 +171,25 @@ pub fn partial(object: &Value, version: &str) -> Value {
 /// # Errors
 /// The query asks for what a row cannot have (`includeObject`).
 pub fn table(
-    call: &Call,
+    ctx: &RequestContext,
     objects: &[Value],
     version: &str,
     metadata: &Value,
     headers: bool,
 ) -> Result<Value> {
-    let options = table_options(call, version, headers)?;
-    Ok(call.endpoint.printer.table(objects, metadata, options))
+    let options = table_options(ctx, version, headers)?;
+    Ok(ctx.endpoint.printer.table(objects, metadata, options))
 }
 
-fn table_options(call: &Call, version: &str, headers: bool) -> Result<columns::Options> {
-    let include = call.query.text("includeObject");
+fn table_options(ctx: &RequestContext, version: &str, headers: bool) -> Result<columns::Options> {
+    let include = ctx.query.text("includeObject");
     Ok(columns::Options {
         include: Include::parse(include).ok_or_else(|| {
             Status::bad_request(format!("unrecognized includeObject value: {include:?}"))
         })?,
         headers,
         beta: version == "v1beta1",
-        list: call.info.name.is_empty(),
-        now: call.now,
+        list: ctx.info.name.is_empty(),
+        now: ctx.now,
     })
 }

@@ -23,7 +23,7 @@ pub(crate) use chain::common;
 pub use chain::{Authenticated, Authenticators, Credentials, bearer, websocket_token};
 pub use error::AuthnError;
 pub(crate) use front_proxy::strip_identity;
-pub use front_proxy::{FrontProxy, tell};
+pub use front_proxy::{FrontProxy, set_identity_headers};
 pub use token_file::TokenFile;
 pub use x509::{ClientRoots, user_of};
 

@@ -13,9 +13,9 @@
 
 mod bucket;
 mod entry;
-mod feed;
 mod fresh;
-mod look;
+mod reflector;
+mod shape;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,9 +26,9 @@ use tokio::sync::watch;
 
 pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, Snapshot, TAKEN_BYTES};
 pub use entry::{Entry, set_revision};
-pub use feed::run;
 pub use fresh::NotFresh;
-pub use look::Look;
+pub use reflector::run;
+pub use shape::ObjectShape;
 
 use crate::storage::{Leases, Store, StoreError};
 
@@ -48,7 +48,7 @@ pub struct Cache {
     /// How long events last, in seconds.
     events_last: i64,
     /// What objects look like, by the folders they lie in.
-    looks: look::Looks,
+    shapes: shape::ShapeTable,
 }
 
 impl Cache {
@@ -64,7 +64,7 @@ impl Cache {
             fresh: fresh::Fresh::default(),
             leases: Leases::default(),
             events_last,
-            looks: look::Looks::default(),
+            shapes: shape::ShapeTable::default(),
         }
     }
 
@@ -92,9 +92,9 @@ impl Cache {
     }
 
     /// Says what the objects of a folder look like; those that are there already are made so.
-    pub fn set_look(&self, folder: &str, look: Look) {
+    pub fn set_shape(&self, folder: &str, shape: ObjectShape) {
         let bucket = self.bucket(folder);
-        self.looks.set(folder, look, |look| bucket.remake(look));
+        self.shapes.set(folder, shape, |shape| bucket.remake(shape));
     }
 
     /// The lease of new objects of a resource; 0 for those that stay.

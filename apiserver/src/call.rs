@@ -15,13 +15,13 @@ use crate::chain::info::Info;
 use crate::chain::media::Accepted;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 use crate::shared::Shared;
 use crate::storage::Store;
 
 /// What a verb gets.
 #[derive(Debug)]
-pub struct Call {
+pub struct RequestContext {
     /// What the path says.
     pub info: Info,
     /// What the query says.
@@ -29,7 +29,7 @@ pub struct Call {
     /// The authenticated user making the request.
     pub user: User,
     /// The resource that the request addresses.
-    pub endpoint: Arc<Endpoint>,
+    pub endpoint: Arc<ServedResource>,
     /// Which part of it, if not the whole.
     pub part: Option<Subresource>,
     /// In what form the answer is wanted.
@@ -55,10 +55,10 @@ pub enum FieldValidation {
     Strict,
 }
 
-impl Call {
+impl RequestContext {
     /// A call of the server's own for one object, made on the way of this one.
     #[must_use]
-    pub fn of_own(&self, endpoint: Arc<Endpoint>, namespace: &str, name: &str) -> Self {
+    pub fn of_own(&self, endpoint: Arc<ServedResource>, namespace: &str, name: &str) -> Self {
         let info = Info {
             is_resource: true,
             group: endpoint.group.to_string(),

@@ -12,8 +12,8 @@ mod container;
 pub(crate) mod dial;
 pub(crate) mod forward;
 pub(crate) mod headers;
+mod location;
 pub(crate) mod pass;
-mod place;
 mod query;
 mod redirect;
 mod stream;
@@ -25,7 +25,7 @@ use http::Response;
 use http::request::Parts;
 
 pub use dial::Kubelets;
-use place::Place;
+use location::Location;
 
 use crate::cache::Cache;
 use crate::chain::info::Info;
@@ -85,7 +85,7 @@ where
         return Err(Status::method_not_allowed());
     }
     freshen(cache, Version::Latest).await?;
-    let place = Place::of(cache, kubelets, info, query)?;
+    let place = Location::of(cache, kubelets, info, query)?;
     match (&*info.subresource, place) {
         // A pod without a node has said nothing yet.
         ("log", None) => Ok(crate::answer::bytes(200, "text/plain", Bytes::new())),

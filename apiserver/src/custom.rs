@@ -11,31 +11,31 @@
 
 mod checks;
 mod cleanup;
+mod controller;
 mod conversion;
-mod follow;
 mod scale;
 mod shapes;
 mod version;
 
-pub use checks::{check, check_definition};
+pub use checks::{check, validate_crd};
 pub use cleanup::marked;
+pub use controller::run;
 pub(crate) use conversion::check_write_conversion;
-pub use follow::run;
 pub use scale::{scale_of, set_scale};
 pub use shapes::Shapes;
 pub use version::Custom;
 
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 
 /// The group of definitions.
 pub const GROUP: &str = "apiextensions.k8s.io";
 /// Their name in paths.
 pub const PLURAL: &str = "customresourcedefinitions";
 /// The storage key prefix of CRDs.
-pub const FOLDER: &str = "apiextensions.k8s.io/customresourcedefinitions";
+pub const STORAGE_PREFIX: &str = "apiextensions.k8s.io/customresourcedefinitions";
 
 /// Whether an endpoint is that of the definitions.
 #[must_use]
-pub fn is_definition(endpoint: &Endpoint) -> bool {
+pub fn is_crd(endpoint: &ServedResource) -> bool {
     (&*endpoint.group, &*endpoint.plural) == (GROUP, PLURAL)
 }

@@ -55,7 +55,7 @@ const NODES: [(&str, &str, &str); 5] = [
 const BATCH: usize = 256;
 
 /// The configured authenticators and authorizers.
-pub struct Gate {
+pub struct AuthChain {
     /// The authenticator chain.
     pub authenticators: Authenticators,
     /// The authorizers, in order.
@@ -72,12 +72,12 @@ pub struct Gate {
 }
 
 /// The roles, whose lock is held already, and the other authorisers.
-struct Beside<'a> {
+struct WithLockedRules<'a> {
     rules: &'a Rules,
     others: &'a Union,
 }
 
-impl Authorizer for Beside<'_> {
+impl Authorizer for WithLockedRules<'_> {
     fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
         match self.others.authorize(attributes) {
             Decision::NoOpinion(_) => self.rules.authorize(attributes),
@@ -118,7 +118,7 @@ fn read(path: &Path) -> std::result::Result<String, Failure> {
     fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()).into())
 }
 
-impl Gate {
+impl AuthChain {
     /// As the flags ask.
     ///
     /// # Errors
@@ -193,7 +193,7 @@ impl Gate {
     ///
     /// # Errors
     /// What they show is not good, or they show nothing and that is not let in.
-    pub fn who(&self, peer: &Peer, headers: &HeaderMap, path: &str) -> Result<User> {
+    pub fn authenticate(&self, peer: &Peer, headers: &HeaderMap, path: &str) -> Result<User> {
         let credentials = Credentials {
             headers,
             chain: &peer.certificates,
@@ -212,7 +212,7 @@ impl Gate {
 
     /// Authorizes a request.
     #[must_use]
-    pub fn may(&self, what: &Attributes<'_>) -> Decision {
+    pub fn authorize(&self, what: &Attributes<'_>) -> Decision {
         self.authorizer.authorize(what)
     }
 
@@ -237,7 +237,7 @@ impl Gate {
         }
         let rules = self.rules.read();
         // Asked beside the lock that is held, not through it.
-        let asked = Beside {
+        let asked = WithLockedRules {
             rules: &rules,
             others: &self.authorizer_without_rules,
         };
@@ -261,7 +261,7 @@ impl Gate {
         cache.filled().await;
         let mut following = tokio::task::JoinSet::new();
         for (resource, kind) in RBAC {
-            let folder = keys::folder("rbac.authorization.k8s.io", resource);
+            let folder = keys::resource_prefix("rbac.authorization.k8s.io", resource);
             let rules = self.rules.clone();
             following.spawn(follow_kind(
                 cache.clone(),
@@ -277,7 +277,7 @@ impl Gate {
         }
         if let Some(nodes) = &self.nodes {
             for (group, resource, kind) in NODES {
-                let folder = keys::folder(group, resource);
+                let folder = keys::resource_prefix(group, resource);
                 let nodes = nodes.clone();
                 following.spawn(follow_kind(
                     cache.clone(),
@@ -298,7 +298,11 @@ impl Gate {
 }
 
 /// Calls `on_change` for each object of a resource: with its current state, and again when it changes or is deleted.
-async fn follow_kind(cache: Arc<Cache>, folder: String, tell: impl Fn(&str, &str, Option<Value>)) {
+async fn follow_kind(
+    cache: Arc<Cache>,
+    folder: String,
+    on_change: impl Fn(&str, &str, Option<Value>),
+) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
     // What has been told of, so that what goes while nobody looks is told of, too.
     let mut told: HashSet<Box<str>> = HashSet::new();
@@ -308,13 +312,13 @@ async fn follow_kind(cache: Arc<Cache>, folder: String, tell: impl Fn(&str, &str
             let is_there = snapshot.get(key).is_some();
             if !is_there {
                 let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-                tell(namespace, name, None);
+                on_change(namespace, name, None);
             }
             is_there
         });
         for entry in snapshot.from("", "") {
             told.insert(entry.key.clone());
-            tell(entry.namespace(), entry.name(), entry.tree().ok());
+            on_change(entry.namespace(), entry.name(), entry.tree().ok());
         }
         let mut cursor = bucket.follow_on(&snapshot);
         // A cursor that was left behind begins anew.
@@ -335,7 +339,7 @@ async fn follow_kind(cache: Arc<Cache>, folder: String, tell: impl Fn(&str, &str
                         entry.tree().ok()
                     }
                 };
-                tell(entry.namespace(), entry.name(), object);
+                on_change(entry.namespace(), entry.name(), object);
             }
         }
     }

@@ -16,7 +16,7 @@ use crate::serve::Body;
 use crate::server::Server;
 
 /// How long the store may take to answer.
-const STORE_WITHIN: Duration = Duration::from_secs(2);
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const TEXT: &str = "text/plain; charset=utf-8";
 
@@ -151,7 +151,7 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
         Check::Store => {
             let key = format!("{}health", server.cache.prefix());
             let asked = server.cache.store().get(key.as_bytes());
-            match tokio::time::timeout(STORE_WITHIN, asked).await {
+            match tokio::time::timeout(STORE_TIMEOUT, asked).await {
                 Ok(Ok(_)) => Ok(()),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(_) => Err("context deadline exceeded".to_owned()),

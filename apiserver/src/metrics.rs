@@ -12,7 +12,7 @@ use std::sync::Arc;
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts, Registry, TextEncoder};
 
-pub use request::{Asked, Requests, Running};
+pub use request::{RequestLabels, Requests, Running};
 pub use store::{Operation, Timings};
 
 use crate::documents::VERSION;
@@ -93,7 +93,7 @@ impl Metrics {
         self.process.refresh();
         self.objects.reset();
         self.resources.reset();
-        for (folder, endpoint) in server.served().folders() {
+        for (folder, endpoint) in server.served().resource_prefixes() {
             let count = i64::try_from(server.cache.bucket(folder).len()).unwrap_or(i64::MAX);
             let (group, plural) = (&*endpoint.group, &*endpoint.plural);
             let whole = match group {

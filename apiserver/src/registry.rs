@@ -15,7 +15,7 @@ use api::wire::DecodeError;
 use serde_json::Value;
 
 use crate::aggregate::Route;
-use crate::cache::Look;
+use crate::cache::ObjectShape;
 use crate::custom::Custom;
 use crate::openapi::Documents;
 use crate::storage::keys;
@@ -23,7 +23,7 @@ use crate::verb::decode;
 
 /// A resource in one of its versions.
 #[derive(Debug)]
-pub struct Endpoint {
+pub struct ServedResource {
     /// The resource's group, version, names and verbs.
     pub resource: Arc<Resource>,
     /// Where its objects are stored.
@@ -40,7 +40,7 @@ pub struct Endpoint {
     pub kept_as: Option<&'static str>,
 }
 
-impl Deref for Endpoint {
+impl Deref for ServedResource {
     type Target = Resource;
 
     fn deref(&self) -> &Resource {
@@ -48,13 +48,13 @@ impl Deref for Endpoint {
     }
 }
 
-impl Endpoint {
+impl ServedResource {
     /// Of a built-in resource.
     #[must_use]
     pub fn builtin(resource: Arc<Resource>) -> Self {
         let kind = Gvk::new(&resource.group, &resource.version, &resource.kind);
         Self {
-            folder: keys::folder(&resource.group, &resource.plural),
+            folder: keys::resource_prefix(&resource.group, &resource.plural),
             head: head(&kind),
             selectable: Arc::new(Selectable::builtin(&resource.group, &resource.kind)),
             printer: Printer::builtin(&resource.group, &resource.kind),
@@ -118,8 +118,8 @@ impl Endpoint {
 
     /// What its objects look like.
     #[must_use]
-    pub fn look(&self) -> Look {
-        Look {
+    pub fn object_shape(&self) -> ObjectShape {
+        ObjectShape {
             selectable: self.selectable.clone(),
             is_custom: self.custom.is_some(),
             shapes: self.custom.as_ref().map(|custom| custom.shapes.clone()),
@@ -188,7 +188,7 @@ pub struct Served {
     pub is_whole: bool,
     /// What others answer for; they come before the resources here.
     pub routes: Vec<Arc<Route>>,
-    endpoints: Arc<HashMap<Box<str>, Vec<Arc<Endpoint>>>>,
+    endpoints: Arc<HashMap<Box<str>, Vec<Arc<ServedResource>>>>,
 }
 
 impl Served {
@@ -196,9 +196,9 @@ impl Served {
     #[must_use]
     pub fn builtin() -> Self {
         let registry = Registry::builtin();
-        let mut endpoints: HashMap<Box<str>, Vec<Arc<Endpoint>>> = HashMap::new();
+        let mut endpoints: HashMap<Box<str>, Vec<Arc<ServedResource>>> = HashMap::new();
         for resource in registry.resources() {
-            let endpoint = Arc::new(Endpoint::builtin(resource.clone()));
+            let endpoint = Arc::new(ServedResource::builtin(resource.clone()));
             endpoints
                 .entry(resource.plural.clone())
                 .or_default()
@@ -216,10 +216,11 @@ impl Served {
 
     /// The built-in resources and these. What is built in cannot be defined again.
     #[must_use]
-    pub fn with(custom: impl Iterator<Item = Arc<Endpoint>>) -> Self {
+    pub fn with(custom: impl Iterator<Item = Arc<ServedResource>>) -> Self {
         let mut made = Self::builtin();
-        let is_free = |it: &Arc<Endpoint>| made.registry.version(&it.group, &it.version).is_none();
-        let custom: Vec<Arc<Endpoint>> = custom.filter(is_free).collect();
+        let is_free =
+            |it: &Arc<ServedResource>| made.registry.version(&it.group, &it.version).is_none();
+        let custom: Vec<Arc<ServedResource>> = custom.filter(is_free).collect();
         let resources = custom.iter().map(|endpoint| endpoint.resource.clone());
         made.registry = Registry::of(made.registry.resources().cloned().chain(resources));
         let endpoints = Arc::make_mut(&mut made.endpoints);
@@ -267,16 +268,17 @@ impl Served {
     }
 
     /// The folders of all resources that are kept, each with one of the endpoints that show it.
-    pub fn folders(&self) -> impl Iterator<Item = (&str, &Endpoint)> {
+    pub fn resource_prefixes(&self) -> impl Iterator<Item = (&str, &ServedResource)> {
         let all = self.endpoints.values().flatten();
         let kept = all.filter(|it| it.resource.verbs.has(Verb::Get) && it.kept_as.is_none());
-        let by_folder: BTreeMap<&str, &Endpoint> = kept.map(|it| (&*it.folder, &**it)).collect();
+        let by_folder: BTreeMap<&str, &ServedResource> =
+            kept.map(|it| (&*it.folder, &**it)).collect();
         by_folder.into_iter()
     }
 
     /// The resource of this path.
     #[must_use]
-    pub fn find(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Endpoint>> {
+    pub fn find(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<ServedResource>> {
         let named = self.endpoints.get(plural)?;
         named
             .iter()

@@ -19,7 +19,7 @@ use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
 use crate::documents::VERSION;
 use crate::flags::{Flags, Options, ignored};
-use crate::gate::Gate;
+use crate::gate::AuthChain;
 use crate::kind::service::{self, Ranges};
 use crate::metrics::Metrics;
 use crate::serve;
@@ -69,7 +69,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .enable_all()
         .build();
     let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(until_told(options)),
+        Ok(runtime) => runtime.block_on(serve_until_signal(options)),
         Err(error) => Err(error.into()),
     };
     match outcome {
@@ -98,7 +98,7 @@ pub fn log(v: u8) {
 }
 
 /// Serves until a signal comes.
-async fn until_told(options: Options) -> Result<(), Failure> {
+async fn serve_until_signal(options: Options) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (stop, stopped) = watch::channel(false);
@@ -145,7 +145,7 @@ pub async fn serve_on(
     let events_last = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
     let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, events_last));
-    let gate = Arc::new(Gate::new(&flags, &cache)?);
+    let gate = Arc::new(AuthChain::new(&flags, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let admission = Chain::new(
         &flags.enable_admission_plugins,

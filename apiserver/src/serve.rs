@@ -26,11 +26,11 @@ use tokio::task::JoinSet;
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// How long an accept that failed (no files left) waits for better times.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// How long a client may take to send a request's headers.
-const HEADERS_WITHIN: Duration = Duration::from_secs(32);
+const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 /// How long requests in flight may take after shutdown begins.
-const STOP_WITHIN: Duration = Duration::from_secs(3);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Streams of one connection (upstream's `--http2-max-streams-per-connection`, its default).
 const STREAMS_MAX: u32 = 1000;
 /// What a client may send on one stream, and on a connection, before it was read.
@@ -47,7 +47,7 @@ pub struct Peer {
 }
 
 /// Answers requests. The request has a [`Peer`] among its extensions.
-pub trait Answer: Send + Sync + 'static {
+pub trait Handler: Send + Sync + 'static {
     /// Handles one request.
     fn answer(
         self: Arc<Self>,
@@ -56,7 +56,7 @@ pub trait Answer: Send + Sync + 'static {
 }
 
 /// Serves on a listener until `stop` becomes true, then waits a few seconds at most for requests in flight.
-pub async fn serve<A: Answer>(
+pub async fn serve<A: Handler>(
     listener: TcpListener,
     tls: Option<tls::Server>,
     answer: Arc<A>,
@@ -76,18 +76,18 @@ pub async fn serve<A: Answer>(
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(STOP_WITHIN, ended).await.is_err() {
+    if tokio::time::timeout(SHUTDOWN_TIMEOUT, ended).await.is_err() {
         tracing::info!("shutdown timeout expired, closing connections with requests in flight");
     }
 }
 
-async fn connection<A: Answer>(
+async fn connection<A: Handler>(
     socket: TcpStream,
     address: SocketAddr,
     tls: Option<tls::Server>,
@@ -125,14 +125,14 @@ async fn http<A, I>(
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>
 where
-    A: Answer,
+    A: Handler,
     I: hyper::rt::Read + hyper::rt::Write + Unpin + Send + 'static,
 {
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder
         .http1()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEADERS_WITHIN);
+        .header_read_timeout(HEADER_READ_TIMEOUT);
     builder
         .http2()
         .timer(TokioTimer::new())

@@ -23,7 +23,7 @@ use crate::authn::User;
 use crate::authn::impersonate::impersonation;
 use crate::authz::{Attributes, Decision, FieldRequirement};
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::body;
 use crate::chain::budget::Budget;
 use crate::chain::info::Info;
@@ -32,8 +32,8 @@ use crate::chain::media::{self, Accepted, Form};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::local::Own;
-use crate::registry::{Endpoint, Served};
-use crate::serve::{Answer, Body, Peer};
+use crate::registry::{Served, ServedResource};
+use crate::serve::{Body, Handler, Peer};
 use crate::shared::Shared;
 use crate::verb::frames::Frames;
 use crate::verb::list::Selector;
@@ -46,7 +46,7 @@ pub use own::Gvr;
 use request::{error_encoding, info, is_apply, is_in_place, is_long};
 
 /// The default request timeout (`--request-timeout`).
-const LONGEST: Duration = Duration::from_secs(60);
+const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The API server's request handler.
 pub struct Server {
@@ -75,7 +75,7 @@ impl Server {
             cache,
             shared,
             watch_min,
-            longest: LONGEST,
+            longest: DEFAULT_REQUEST_TIMEOUT,
             bodies: Budget::default(),
             stop,
         }
@@ -116,7 +116,7 @@ impl Server {
         let mut warnings = Vec::new();
         let query = Query::read(parts.uri.query().unwrap_or_default());
         let info = info(&parts, &query);
-        let asked = self.asked(&parts, &query, &info);
+        let asked = self.request_labels(&parts, &query, &info);
         let since = Instant::now();
         let requests = &self.shared.metrics.requests;
         let running = requests.begun(&parts.method);
@@ -158,13 +158,15 @@ impl Server {
     }
 
     /// What a request is, for the metrics.
-    fn asked(&self, parts: &Parts, query: &Query, info: &Info) -> metrics::Asked {
+    fn request_labels(&self, parts: &Parts, query: &Query, info: &Info) -> metrics::RequestLabels {
         let served = self.served();
         match served.find(&info.group, &info.version, &info.resource) {
-            Some(_) => {
-                metrics::Asked::resource(info, is_apply(parts), query.get("dryRun").is_some())
-            }
-            None => metrics::Asked::path(info),
+            Some(_) => metrics::RequestLabels::resource(
+                info,
+                is_apply(parts),
+                query.get("dryRun").is_some(),
+            ),
+            None => metrics::RequestLabels::path(info),
         }
     }
 
@@ -205,7 +207,7 @@ impl Server {
         let peer = parts.extensions.get::<Peer>().cloned().unwrap_or_default();
         let user = match parts.extensions.get::<Own>() {
             Some(Own(user)) => user.clone(),
-            None => self.who(&peer, &parts).await?,
+            None => self.authenticate(&peer, &parts).await?,
         };
         let user = self.impersonated(user, &parts.headers)?;
         // audit and fair queues: not yet.
@@ -265,7 +267,7 @@ impl Server {
             };
             return connect::answer(&self.cache, &self.shared.kubelets, asked, body).await;
         }
-        let call = Arc::new(call(
+        let ctx = Arc::new(request_context(
             info,
             query,
             user,
@@ -273,20 +275,20 @@ impl Server {
             parts,
             self.shared.clone(),
         )?);
-        let outcome = self.verb(&call, body).await;
-        warnings.append(&mut call.warnings.lock());
+        let outcome = self.verb(&ctx, body).await;
+        warnings.append(&mut ctx.warnings.lock());
         outcome
     }
 
     /// Who makes a request.
-    async fn who(&self, peer: &Peer, parts: &Parts) -> Result<User> {
+    async fn authenticate(&self, peer: &Peer, parts: &Parts) -> Result<User> {
         let gate = &self.shared.gate;
-        let who = || gate.who(peer, &parts.headers, parts.uri.path());
-        match who() {
+        let authenticate = || gate.authenticate(peer, &parts.headers, parts.uri.path());
+        match authenticate() {
             Err(refused) if parts.headers.contains_key(AUTHORIZATION) => {
                 // What a token is bound to may be newer than what the cache has.
                 self.cache.catch_up().await.map_err(|_| refused)?;
-                who()
+                authenticate()
             }
             known => known,
         }
@@ -300,7 +302,7 @@ impl Server {
         };
         for check in &wanted.checks {
             let what = check.attributes(&user);
-            match self.shared.gate.may(&what) {
+            match self.shared.gate.authorize(&what) {
                 Decision::Allow(_) => {}
                 Decision::Deny(reason) | Decision::NoOpinion(reason) => {
                     return Err(chain::forbidden(&what, &reason));
@@ -337,7 +339,7 @@ impl Server {
             path: &info.path,
             fields: &fields,
         };
-        match self.shared.gate.may(&what) {
+        match self.shared.gate.authorize(&what) {
             Decision::Allow(_) => Ok(()),
             Decision::Deny(reason) | Decision::NoOpinion(reason) => {
                 Err(chain::forbidden(&what, &reason))
@@ -345,76 +347,76 @@ impl Server {
         }
     }
 
-    async fn verb<B>(&self, call: &Arc<Call>, body: B) -> Result<Response<Body>>
+    async fn verb<B>(&self, ctx: &Arc<RequestContext>, body: B) -> Result<Response<Body>>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
-        if !call.info.subresource.is_empty() && call.part.is_none() {
+        if !ctx.info.subresource.is_empty() && ctx.part.is_none() {
             return Err(Status::no_such_resource());
         }
-        let verbs = call
+        let verbs = ctx
             .part
             .as_ref()
-            .map_or(call.endpoint.verbs, |part| part.verbs);
+            .map_or(ctx.endpoint.verbs, |part| part.verbs);
         // Finalizers can be taken from objects of a definition that goes, though it does not say so.
-        let is_custom = call.endpoint.custom.is_some();
+        let is_custom = ctx.endpoint.custom.is_some();
         let has =
             |verb| verbs.has(verb) || (is_custom && matches!(verb, Verb::Update | Verb::Patch));
-        write_options::validate(call)?;
+        write_options::validate(ctx)?;
         let cache = &*self.cache;
-        crate::custom::check_write_conversion(cache, call)?;
-        let is_create = call.info.verb == "create" && has(Verb::Create);
+        crate::custom::check_write_conversion(cache, ctx)?;
+        let is_create = ctx.info.verb == "create" && has(Verb::Create);
         // To the end of the request.
         let mut held = self.bodies.held();
-        match call.part.as_ref().map_or("", |part| &part.name) {
-            "" if is_create && review::is_review(&call.info.group, &call.info.resource) => {
-                return review::answer(call, &body::read(body, &mut held).await?);
+        match ctx.part.as_ref().map_or("", |part| &part.name) {
+            "" if is_create && review::is_review(&ctx.info.group, &ctx.info.resource) => {
+                return review::answer(ctx, &body::read(body, &mut held).await?);
             }
-            "" if is_create && &*call.endpoint.plural == "bindings" => {
-                return bind::bind(cache, call, &body::read(body, &mut held).await?).await;
+            "" if is_create && &*ctx.endpoint.plural == "bindings" => {
+                return bind::bind(cache, ctx, &body::read(body, &mut held).await?).await;
             }
             // Written as the whole is; the rules tell them apart.
             "" | "status" | "finalize" | "approval" | "ephemeralcontainers" | "resize" => {}
             "token" if is_create => {
-                return review::token(cache, call, &body::read(body, &mut held).await?).await;
+                return review::token(cache, ctx, &body::read(body, &mut held).await?).await;
             }
             "binding" if is_create => {
-                return bind::bind(cache, call, &body::read(body, &mut held).await?).await;
+                return bind::bind(cache, ctx, &body::read(body, &mut held).await?).await;
             }
             "eviction" if is_create => {
-                return bind::evict(cache, call, &body::read(body, &mut held).await?).await;
+                return bind::evict(cache, ctx, &body::read(body, &mut held).await?).await;
             }
             "scale" => {
-                return scale::answer(cache, call, &body::read(body, &mut held).await?).await;
+                return scale::answer(cache, ctx, &body::read(body, &mut held).await?).await;
             }
             // Parts that others answer do not come here.
             _ => return Err(Status::no_such_resource()),
         }
-        match call.info.verb {
-            "get" if has(Verb::Get) => get::get(cache, call).await,
+        match ctx.info.verb {
+            "get" if has(Verb::Get) => get::get(cache, ctx).await,
             "list" if has(Verb::List) => {
-                let options = ListOptions::read(&call.query, false)?;
-                let selector = Selector::of(call, &options)?;
-                answer::list(call, &list::list(cache, call, &options, &selector).await?)
+                let options = ListOptions::read(&ctx.query, false)?;
+                let selector = Selector::of(ctx, &options)?;
+                answer::list(ctx, &list::list(cache, ctx, &options, &selector).await?)
             }
-            "watch" if has(Verb::Watch) => self.watch(call).await,
+            "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => {
-                create::create(cache, call, &body::read(body, &mut held).await?).await
+                create::create(cache, ctx, &body::read(body, &mut held).await?).await
             }
             "update" if has(Verb::Update) => {
-                update::update(cache, call, &body::read(body, &mut held).await?).await
+                update::update(cache, ctx, &body::read(body, &mut held).await?).await
             }
             "patch" if has(Verb::Patch) => {
-                patch::patch(cache, call, &body::read(body, &mut held).await?).await
+                patch::patch(cache, ctx, &body::read(body, &mut held).await?).await
             }
             "delete" if has(Verb::Delete) => {
-                delete::delete(cache, call, &body::read(body, &mut held).await?).await
+                delete::delete(cache, ctx, &body::read(body, &mut held).await?).await
             }
             "deletecollection" if has(Verb::DeleteCollection) => {
-                delete::delete_collection(cache, call, &body::read(body, &mut held).await?).await
+                delete::delete_collection(cache, ctx, &body::read(body, &mut held).await?).await
             }
-            "create" if call.endpoint.custom.is_some() => Err(Status::failure(
+            "create" if ctx.endpoint.custom.is_some() => Err(Status::failure(
                 Reason::MethodNotAllowed,
                 "create not allowed while custom resource definition is terminating",
             )),
@@ -422,44 +424,44 @@ impl Server {
         }
     }
 
-    async fn watch(&self, call: &Arc<Call>) -> Result<Response<Body>> {
-        let options = ListOptions::read(&call.query, true)?;
-        let selector = Selector::of(call, &options)?;
+    async fn watch(&self, ctx: &Arc<RequestContext>) -> Result<Response<Body>> {
+        let options = ListOptions::read(&ctx.query, true)?;
+        let selector = Selector::of(ctx, &options)?;
         let lasts = match options.timeout {
             Some(seconds) if seconds > 0 => Duration::from_secs(seconds),
             // So that not all come again at once.
             _ => self.watch_min.mul_f64(1.0 + rand::rng().random::<f64>()),
         };
-        let frames = Frames::new(call.clone());
+        let frames = Frames::new(ctx.clone());
         let stop = self.stop.clone();
         let requests = &self.shared.metrics.requests;
-        let running = requests.running(&metrics::Asked::resource(&call.info, false, false));
+        let running = requests.running(&metrics::RequestLabels::resource(&ctx.info, false, false));
         let stream =
-            watching::watch(&self.cache, call, &options, selector, frames, lasts, stop).await?;
+            watching::watch(&self.cache, ctx, &options, selector, frames, lasts, stop).await?;
         let stream = stream.map(move |piece| {
             // It runs for as long as its pieces are made.
             let _ = &running;
             piece
         });
-        Ok(answer::stream(call.accepted.encoding, body::stream(stream)))
+        Ok(answer::stream(ctx.accepted.encoding, body::stream(stream)))
     }
 }
 
-impl Answer for Server {
+impl Handler for Server {
     async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Body> {
         let (parts, body) = request.into_parts();
         self.handle(parts, body).await
     }
 }
 
-fn call(
+fn request_context(
     info: Info,
     query: Query,
     user: User,
-    endpoint: Arc<Endpoint>,
+    endpoint: Arc<ServedResource>,
     parts: Parts,
     shared: Arc<Shared>,
-) -> Result<Call> {
+) -> Result<RequestContext> {
     let part = endpoint.subresource(&info.subresource).cloned();
     let header = chain::joined(&parts.headers, ACCEPT);
     let protobuf = endpoint.has_protobuf();
@@ -473,7 +475,7 @@ fn call(
         },
         ..accepted
     };
-    Ok(Call {
+    Ok(RequestContext {
         info,
         query,
         user,

@@ -10,7 +10,7 @@ use crate::authn::User;
 use crate::chain::budget::Budget;
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
-use crate::gate::Gate;
+use crate::gate::AuthChain;
 use crate::health::Made;
 use crate::kind::service::Ranges;
 use crate::metrics::Metrics;
@@ -19,7 +19,7 @@ use crate::registry::Served;
 /// The state and settings that all requests share.
 pub struct Shared {
     /// Who asks, and may they.
-    pub gate: Arc<Gate>,
+    pub gate: Arc<AuthChain>,
     /// What is done to objects, and what is refused.
     pub admission: Chain,
     /// What services are given.
@@ -49,7 +49,7 @@ impl Shared {
     /// With what is built in.
     #[must_use]
     pub fn new(
-        gate: Arc<Gate>,
+        gate: Arc<AuthChain>,
         admission: Chain,
         ranges: Ranges,
         kubelets: Kubelets,

@@ -17,7 +17,7 @@ use crate::server::{Gvr, Server};
 const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
 /// How long it waits when the store does not take something.
-const RESTS: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Makes what is missing; again and again until it is all there.
 pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
@@ -33,7 +33,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             .await
             {
                 failures.warn("create a namespace", name, error);
-                tokio::time::sleep(RESTS).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
         let made = &server.shared().made;
@@ -48,7 +48,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
             {
                 let name = object::name(&wanted);
                 failures.warn("create a PriorityClass", name, error);
-                tokio::time::sleep(RESTS).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
         if server.shared().gate.has_rbac() {
@@ -56,7 +56,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
                 while let Err(error) = role(&server, &wanted).await {
                     let name = object::name(&wanted);
                     failures.warn("reconcile a bootstrap role", name, error);
-                    tokio::time::sleep(RESTS).await;
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
             }
         }

@@ -15,4 +15,4 @@ mod streams;
 
 pub use leases::Leases;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};
-pub use streams::{Change, Nudge, Told, Watching};
+pub use streams::{Change, ProgressRequester, WatchBatch, Watching};

@@ -5,7 +5,7 @@
 
 use apiserver::authn::impersonate::impersonation;
 use apiserver::authn::{bearer, websocket_token};
-use apiserver::chain::info::{Asked, Info};
+use apiserver::chain::info::{Info, ListQuery};
 use apiserver::chain::media::accept;
 use apiserver::chain::query::Query;
 use apiserver::chain::warning;
@@ -32,7 +32,7 @@ fn paths_are_read() {
     nearly(&seeds, |bytes| {
         let path = String::from_utf8_lossy(bytes);
         for method in [Method::GET, Method::POST, Method::DELETE, Method::OPTIONS] {
-            let asked = Asked {
+            let asked = ListQuery {
                 is_watch: bytes.len() % 2 == 0,
                 name: Some("x").filter(|_| bytes.len() % 3 == 0),
             };

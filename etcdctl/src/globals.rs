@@ -26,12 +26,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "",
         "CA bundle used to verify server certificates",
     ),
-    Flag::new(
-        "cert",
-        Kind::Text,
-        "",
-        "client certificate file for TLS",
-    ),
+    Flag::new("cert", Kind::Text, "", "client certificate file for TLS"),
     Flag::new(
         "command-timeout",
         Kind::Duration,
@@ -97,8 +92,14 @@ pub(crate) const FLAGS: &[Flag] = &[
         "timeout for the response to a keepalive ping",
     ),
     Flag::new("key", Kind::Text, "", "private key file of --cert"),
-    Flag::int("max-recv-bytes", "maximum response size in bytes (0 = 2 GiB)"),
-    Flag::int("max-request-bytes", "maximum request size in bytes (0 = 2 MiB)"),
+    Flag::int(
+        "max-recv-bytes",
+        "maximum response size in bytes (0 = 2 GiB)",
+    ),
+    Flag::int(
+        "max-request-bytes",
+        "maximum request size in bytes (0 = 2 MiB)",
+    ),
     Flag::new("password", Kind::Text, "", "password of --user"),
     Flag::new(
         "user",

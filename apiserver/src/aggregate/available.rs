@@ -3,18 +3,18 @@
 
 use serde_json::{Value, json};
 
-use super::place;
 use super::registration::Reference;
+use super::resolver;
 
 /// What the condition `Available` says.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct Availability {
     pub(super) is_available: bool,
     pub(super) reason: &'static str,
     pub(super) message: String,
 }
 
-impl Verdict {
+impl Availability {
     /// Of what this server serves itself.
     pub(super) fn local() -> Self {
         Self {
@@ -51,11 +51,11 @@ impl Verdict {
 }
 
 /// What speaks against asking the server, before it is asked.
-pub(super) fn look(
+pub(super) fn precheck(
     reference: &Reference,
     service: Option<&Value>,
     slices: &[Value],
-) -> Result<(), Verdict> {
+) -> Result<(), Availability> {
     let Reference {
         namespace,
         name,
@@ -65,7 +65,7 @@ pub(super) fn look(
     let of = format!("service/{name} in {namespace:?}");
     let Some(service) = service else {
         let message = format!("{of} is not present");
-        return Err(Verdict::not("ServiceNotFound", message));
+        return Err(Availability::not("ServiceNotFound", message));
     };
     if service["spec"]["type"] != "ClusterIP" {
         return Ok(());
@@ -74,16 +74,16 @@ pub(super) fn look(
     let mut ports = ports.into_iter().flatten();
     let Some(found) = ports.find(|it| it["port"] == *port) else {
         let message = format!("{of} is not listening on port {port}");
-        return Err(Verdict::not("ServicePortError", message));
+        return Err(Availability::not("ServicePortError", message));
     };
     if slices.is_empty() {
         let message = format!("cannot find endpointslices for {of}");
-        return Err(Verdict::not("EndpointsNotFound", message));
+        return Err(Availability::not("EndpointsNotFound", message));
     }
     let named = found["name"].as_str().unwrap_or_default();
-    if !place::has_endpoint(slices, named) {
+    if !resolver::has_endpoint(slices, named) {
         let message = format!("endpointslices for {of} have no addresses with port name {named:?}");
-        return Err(Verdict::not("MissingEndpoints", message));
+        return Err(Availability::not("MissingEndpoints", message));
     }
     Ok(())
 }
@@ -100,7 +100,7 @@ pub(super) fn is_available(object: &Value) -> bool {
 }
 
 /// Whether an APIService says this already.
-pub(super) fn says(object: &Value, verdict: &Verdict) -> bool {
+pub(super) fn says(object: &Value, verdict: &Availability) -> bool {
     let same = |it: &Value| {
         it["status"] == verdict.status()
             && it["reason"] == verdict.reason
@@ -110,7 +110,7 @@ pub(super) fn says(object: &Value, verdict: &Verdict) -> bool {
 }
 
 /// Has an APIService say this, which turned so at `now` if it was otherwise before.
-pub(super) fn set(object: &mut Value, verdict: &Verdict, now: &str) {
+pub(super) fn set(object: &mut Value, verdict: &Availability, now: &str) {
     let before = condition(object).filter(|it| it["status"] == verdict.status());
     let since = before.map_or_else(|| now.into(), |it| it["lastTransitionTime"].clone());
     let made = json!({

@@ -22,7 +22,7 @@ use crate::serve::Body;
 
 /// What is asked for: objects, to be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct ReadRequest {
     /// The resource, `pods` for example.
     pub resource: String,
     /// The namespace; empty for all.
@@ -36,7 +36,7 @@ pub struct Asked {
 }
 
 /// Finds an object, or a list.
-pub type Answerer = Arc<dyn Fn(Asked) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
+pub type ReadHandler = Arc<dyn Fn(ReadRequest) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// A read-only group version that is served in process.
 #[derive(Clone)]
@@ -44,7 +44,7 @@ pub struct Inner {
     /// The group version's discovery information.
     pub api: Extension,
     /// The function that handles reads.
-    pub answer: Answerer,
+    pub answer: ReadHandler,
 }
 
 impl fmt::Debug for Inner {
@@ -102,7 +102,7 @@ impl Inner {
         if !verbs.is_some_and(|verbs| verbs.iter().any(|verb| verb == info.verb)) {
             return Err(Status::method_not_allowed());
         }
-        let asked = Asked {
+        let asked = ReadRequest {
             resource: info.resource.clone(),
             namespace: info.namespace.clone(),
             name: name.to_owned(),

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tls::Trust;
 
 use super::registration::Reference;
-use super::{Aggregation, place};
+use super::{Aggregation, resolver};
 use crate::authn::{self, User};
 use crate::cache::Cache;
 use crate::connect::pass::{self, Way};
@@ -33,7 +33,7 @@ pub struct Remote {
 
 /// Why there is no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Unreached {
+pub(super) enum ProxyError {
     /// The connection cannot be set up: what the APIService says of it is wrong.
     Setup(String),
     /// The service leads nowhere.
@@ -42,7 +42,7 @@ pub(super) enum Unreached {
     Broken(String),
 }
 
-impl std::fmt::Display for Unreached {
+impl std::fmt::Display for ProxyError {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (Self::Setup(why) | Self::NoPlace(why) | Self::Broken(why)) = self;
         out.write_str(why)
@@ -79,26 +79,30 @@ impl Remote {
     }
 
     /// Host and port of the server.
-    pub(super) fn place(&self, cache: &Cache) -> Result<place::Place, Unreached> {
+    pub(super) fn place(&self, cache: &Cache) -> Result<resolver::HostPort, ProxyError> {
         let (service, slices) = self.objects(cache);
         let named = || format!("service {:?} not found", self.reference.name);
-        let service = service.ok_or_else(|| Unreached::NoPlace(named()))?;
+        let service = service.ok_or_else(|| ProxyError::NoPlace(named()))?;
         let port = self.reference.port;
         let found = match self.by_endpoint {
-            true => place::of_endpoint(&service, &slices, port),
-            false => place::of_service(&service, port),
+            true => resolver::of_endpoint(&service, &slices, port),
+            false => resolver::of_service(&service, port),
         };
-        found.map_err(Unreached::NoPlace)
+        found.map_err(ProxyError::NoPlace)
     }
 
-    async fn way(&self, (host, port): &place::Place, target: String) -> Result<Way, Unreached> {
+    async fn way(
+        &self,
+        (host, port): &resolver::HostPort,
+        target: String,
+    ) -> Result<Way, ProxyError> {
         let client = self.client.as_ref();
-        let client = client.map_err(|why| Unreached::Setup(why.clone()))?;
+        let client = client.map_err(|why| ProxyError::Setup(why.clone()))?;
         let socket = dial::socket(host, *port).await;
-        let socket = socket.map_err(Unreached::Broken)?;
+        let socket = socket.map_err(ProxyError::Broken)?;
         let io = dial::secured(client, &self.reference.host(), socket).await;
         Ok(Way {
-            io: io.map_err(Unreached::Broken)?,
+            io: io.map_err(ProxyError::Broken)?,
             authority: dial::authority(host, *port),
             target,
         })
@@ -114,14 +118,14 @@ impl Remote {
         user: &User,
         mut parts: Parts,
         body: B,
-    ) -> Result<Response<Body>, Unreached>
+    ) -> Result<Response<Body>, ProxyError>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
         let target = parts.uri.path_and_query().map_or("/", |it| it.as_str());
         let way = self.way(&self.place(cache)?, target.to_owned()).await?;
-        authn::tell(user, &mut parts.headers).map_err(Unreached::Broken)?;
+        authn::set_identity_headers(user, &mut parts.headers).map_err(ProxyError::Broken)?;
         let answer = match parts.extensions.remove::<OnUpgrade>() {
             Some(client) if headers::is_upgrade(&parts.headers) => {
                 pass::tunnel(way, parts, client).await
@@ -131,7 +135,7 @@ impl Remote {
                 forward::onward(way, ("", &path), parts, body).await
             }
         };
-        answer.map_err(Unreached::Broken)
+        answer.map_err(ProxyError::Broken)
     }
 
     /// Reads a document in this server's own name, who may everything: its code, and what it says.
@@ -140,9 +144,9 @@ impl Remote {
     /// There is no answer.
     pub(super) async fn get(
         &self,
-        place: &place::Place,
+        place: &resolver::HostPort,
         path: &str,
-    ) -> Result<(u16, Bytes), Unreached> {
+    ) -> Result<(u16, Bytes), ProxyError> {
         let way = self.way(place, path.to_owned()).await?;
         let user = User {
             name: "system:kube-aggregator".to_owned(),
@@ -153,14 +157,14 @@ impl Remote {
         parts
             .headers
             .insert(ACCEPT, HeaderValue::from_static("application/json"));
-        authn::tell(&user, &mut parts.headers).map_err(Unreached::Broken)?;
+        authn::set_identity_headers(&user, &mut parts.headers).map_err(ProxyError::Broken)?;
         let answer = pass::send(way, parts, Empty::<Bytes>::new()).await;
-        let answer = answer.map_err(Unreached::Broken)?;
+        let answer = answer.map_err(ProxyError::Broken)?;
         let code = answer.status().as_u16();
         let body = Limited::new(answer.into_body(), DOCUMENT_MAX)
             .collect()
             .await;
-        let body = body.map_err(|why| Unreached::Broken(why.to_string()))?;
+        let body = body.map_err(|why| ProxyError::Broken(why.to_string()))?;
         Ok((code, body.to_bytes()))
     }
 }

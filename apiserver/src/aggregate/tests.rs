@@ -6,10 +6,10 @@ use std::time::SystemTime;
 use api::resources::Registry;
 use serde_json::{Value, json};
 
-use super::available::{is_available, look, says, set};
-use super::own::{Kept, Step, Wanted, steps, wanted};
-use super::place::{of_endpoint, of_service};
+use super::autoregister::{Desired, Step, SyncPolicy, steps, wanted};
+use super::available::{is_available, precheck, says, set};
 use super::registration::{Reference, Registration};
+use super::resolver::{of_endpoint, of_service};
 use super::*;
 use crate::authn::{ClientRoots, FrontProxy};
 
@@ -34,19 +34,19 @@ fn built_in_groups_have_upstreams_priorities() {
     assert_eq!(find("v1.apps"), Some((17_800, 15)));
     assert_eq!(find("v2.autoscaling"), Some((17_500, 30)));
     assert_eq!(find("v1.apiregistration.k8s.io"), None);
-    assert!(all.iter().all(|it| it.kept == Kept::OnStart));
+    assert!(all.iter().all(|it| it.kept == SyncPolicy::OnStart));
 }
 
 #[test]
 fn own_apiservices_are_kept_and_others_left_alone() {
     let of = |name: &str, kept| {
         let (version, group) = name.split_once('.').unwrap();
-        Wanted::new(group, version, (100, 15), kept)
+        Desired::new(group, version, (100, 15), kept)
     };
     let wanted = [
-        of("v1.start", Kept::OnStart),
-        of("v1.always", Kept::Always),
-        of("v1.missing", Kept::Missing),
+        of("v1.start", SyncPolicy::OnStart),
+        of("v1.always", SyncPolicy::Always),
+        of("v1.missing", SyncPolicy::Missing),
     ];
     let created = |steps: Vec<Step>| -> Vec<String> {
         let name = |step| match step {
@@ -139,7 +139,7 @@ fn services_lead_somewhere() {
 fn what_speaks_against_asking_a_server() {
     let reference = reference();
     let told = |service: Option<&Value>, slices: &[Value]| {
-        let verdict = look(&reference, service, slices).unwrap_err();
+        let verdict = precheck(&reference, service, slices).unwrap_err();
         assert!(!verdict.is_available);
         (verdict.reason, verdict.message)
     };
@@ -173,11 +173,11 @@ fn what_speaks_against_asking_a_server() {
         )
     );
     assert_eq!(
-        look(&reference, Some(&own), &[slice(true, "https")]),
+        precheck(&reference, Some(&own), &[slice(true, "https")]),
         Ok(())
     );
     assert_eq!(
-        look(&reference, Some(&service("ExternalName")), &[]),
+        precheck(&reference, Some(&service("ExternalName")), &[]),
         Ok(())
     );
 }
@@ -186,12 +186,12 @@ fn what_speaks_against_asking_a_server() {
 fn a_condition_keeps_the_time_it_turned() {
     let mut object = json!({"spec": {}});
     let (gone, passed) = (
-        Verdict::not("ServiceNotFound", "a".to_owned()),
-        Verdict::passed(),
+        Availability::not("ServiceNotFound", "a".to_owned()),
+        Availability::passed(),
     );
     set(&mut object, &gone, "1");
     assert!(!is_available(&object) && says(&object, &gone));
-    let other = Verdict::not("MissingEndpoints", "b".to_owned());
+    let other = Availability::not("MissingEndpoints", "b".to_owned());
     assert!(!says(&object, &other));
     set(&mut object, &other, "2");
     let since = |object: &Value| object["status"]["conditions"][0]["lastTransitionTime"].clone();
@@ -251,7 +251,7 @@ fn several_servers_publish_whom_they_trust() {
 
 #[test]
 fn paths_lead_to_those_who_answer() {
-    let answer: Answerer = Arc::new(|_| Box::pin(std::future::ready(Ok(Value::Null))));
+    let answer: ReadHandler = Arc::new(|_| Box::pin(std::future::ready(Ok(Value::Null))));
     let api = Extension {
         group: "a.example".to_owned(),
         version: "v1".to_owned(),

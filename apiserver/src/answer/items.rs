@@ -7,15 +7,15 @@ use serde_json::{Map, Value, json};
 
 use super::{partial, table_options, tree};
 use crate::cache::Entry;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::media::Form;
 use crate::fault::Result;
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 use crate::verb::list::Listed;
 
 /// Makes the items of one list, one at a time.
 pub(super) struct Items {
-    pub(super) endpoint: Arc<Endpoint>,
+    pub(super) endpoint: Arc<ServedResource>,
     shape: Shape,
 }
 
@@ -29,13 +29,13 @@ enum Shape {
 }
 
 impl Items {
-    pub(super) fn new(call: &Call, listed: &Listed) -> Result<Self> {
-        let endpoint = call.endpoint.clone();
-        let shape = match call.accepted.form {
+    pub(super) fn new(ctx: &RequestContext, listed: &Listed) -> Result<Self> {
+        let endpoint = ctx.endpoint.clone();
+        let shape = match ctx.accepted.form {
             Form::Plain => Shape::Objects,
             Form::Metadata(version) => Shape::Metadata(version),
             Form::Table(version) => {
-                let options = table_options(call, version, true)?;
+                let options = table_options(ctx, version, true)?;
                 let objects = listed.items.iter().filter_map(|entry| entry.tree().ok());
                 let default = endpoint.printer.default_of(objects, options);
                 Shape::Rows { options, default }

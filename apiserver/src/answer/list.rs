@@ -17,7 +17,7 @@ use super::items::Items;
 use super::layout::{self, Around};
 use super::{bytes, check, with};
 use crate::cache::Entry;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::body;
 use crate::chain::budget::Held;
 use crate::chain::media::{Encoding, Form};
@@ -40,13 +40,13 @@ enum Format {
     Protobuf(TypeId),
 }
 
-pub(super) fn respond(call: &Call, listed: &Listed) -> Result<Response<Body>> {
+pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
     // Once the response has begun, its status cannot change.
     listed
         .items
         .iter()
-        .try_for_each(|entry| check(call, entry))?;
-    let items = Items::new(call, listed)?;
+        .try_for_each(|entry| check(ctx, entry))?;
+    let items = Items::new(ctx, listed)?;
     let (empty, key) = items.empty_list(metadata(listed));
     let mut pieces = Pieces {
         items,
@@ -54,13 +54,13 @@ pub(super) fn respond(call: &Call, listed: &Listed) -> Result<Response<Body>> {
         entries: listed.items.clone(),
         next: 0,
         ready: VecDeque::new(),
-        held: call.shared.lists.held(),
+        held: ctx.shared.lists.held(),
         after: Vec::new(),
     };
     let list_type = protobuf_type(&empty).ok();
-    let (encoding, format, around) = match (call.accepted.encoding, call.accepted.form, list_type) {
-        (Encoding::Json, Form::Plain, _) if call.endpoint.shows_bytes() => {
-            (Encoding::Json, Format::Cached, cached_around(call, &empty))
+    let (encoding, format, around) = match (ctx.accepted.encoding, ctx.accepted.form, list_type) {
+        (Encoding::Json, Form::Plain, _) if ctx.endpoint.shows_bytes() => {
+            (Encoding::Json, Format::Cached, cached_around(ctx, &empty))
         }
         (Encoding::Yaml, ..) => {
             let around = layout::yaml_around(&empty, key, !listed.items.is_empty());
@@ -106,8 +106,8 @@ fn metadata(listed: &Listed) -> Map<String, Value> {
 }
 
 /// A list of cached bytes has its fields in the order of Kubernetes' types.
-fn cached_around(call: &Call, empty: &Value) -> Around {
-    let endpoint = &call.endpoint;
+fn cached_around(ctx: &RequestContext, empty: &Value) -> Around {
+    let endpoint = &ctx.endpoint;
     let kind = Gvk::new(&endpoint.group, &endpoint.version, &endpoint.list_kind());
     let mut before = crate::registry::head(&kind);
     before.extend(format!("\"metadata\":{},\"items\":[", empty["metadata"]).bytes());

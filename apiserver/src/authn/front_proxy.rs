@@ -130,7 +130,7 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
 ///
 /// # Errors
 /// A name that no header can hold.
-pub fn tell(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
+pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
     strip_identity(headers);
     let mut add = |name: &str, value: &str| {
         let wrong = || format!("net/http: invalid header field value for {name:?}");

@@ -184,7 +184,7 @@ fn what_is_told_behind_this_server_is_believed_there() {
         extra: [("scopes/x%".to_owned(), vec!["s".into(), "t".into()])].into(),
     };
     let mut sent = headers(&[("X-Remote-User", "admin"), ("X-Remote-Extra-Y", "z")]);
-    tell(&user, &mut sent).unwrap();
+    set_identity_headers(&user, &mut sent).unwrap();
     let chain = der(&pki.front_proxy_client);
     assert_eq!(proxy.user(&chain, &sent, now()).unwrap(), Some(user));
     let odd = User {
@@ -192,7 +192,7 @@ fn what_is_told_behind_this_server_is_believed_there() {
         ..User::default()
     };
     assert_eq!(
-        tell(&odd, &mut sent).unwrap_err(),
+        set_identity_headers(&odd, &mut sent).unwrap_err(),
         "net/http: invalid header field value for \"X-Remote-User\""
     );
 }

@@ -9,15 +9,15 @@ use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 /// So many are remembered; then all are forgotten, and verified again when they are shown again.
-const MOST: usize = 1024;
+const MAX_ENTRIES: usize = 1024;
 
 /// A chain, by the digest of all that it holds.
-type Print = [u8; 32];
+type Fingerprint = [u8; 32];
 
 /// A cache of verified certificate chains. An entry is valid from the time of verification until the chain's first
 /// certificate expires.
 #[derive(Debug, Default)]
-pub(super) struct Verified(RwLock<HashMap<Print, Span>>);
+pub(super) struct Verified(RwLock<HashMap<Fingerprint, Span>>);
 
 /// Seconds since 1970, both ends included.
 #[derive(Clone, Copy, Debug)]
@@ -40,14 +40,14 @@ impl Verified {
         };
         let from = now.as_secs();
         let mut known = self.0.write();
-        if known.len() >= MOST {
+        if known.len() >= MAX_ENTRIES {
             known.clear();
         }
         known.insert(print(chain), Span { from, to });
     }
 }
 
-fn print(chain: &[CertificateDer<'_>]) -> Print {
+fn print(chain: &[CertificateDer<'_>]) -> Fingerprint {
     let mut digest = Sha256::new();
     for certificate in chain {
         digest.update((certificate.len() as u64).to_be_bytes());

@@ -2,7 +2,7 @@
 //!
 //! Each function takes the object as the client sent it and returns it with its status filled in.
 
-mod wrong;
+mod validation;
 
 use std::time::SystemTime;
 
@@ -12,7 +12,7 @@ use crate::authn::{Authenticators, User};
 
 use super::{Attributes, Authorizer, Decision, FieldRequirement};
 
-use wrong::{wrong_metadata, wrong_spec};
+use validation::{validate_metadata, validate_spec};
 
 /// A review cannot be answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,7 +22,7 @@ pub enum ReviewError {
     BadRequest(String),
     /// A 422 on the review, with all that is wrong.
     #[error("{}", shown(.0))]
-    Invalid(Vec<Wrong>),
+    Invalid(Vec<FieldError>),
     /// An internal error (HTTP 500).
     #[error("{0}")]
     Internal(String),
@@ -30,7 +30,7 @@ pub enum ReviewError {
 
 /// A field with a value that may not be (upstream's `field.Invalid`).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wrong {
+pub struct FieldError {
     /// The path of the invalid field.
     pub field: &'static str,
     /// The value that was found there.
@@ -39,7 +39,7 @@ pub struct Wrong {
     pub why: &'static str,
 }
 
-impl std::fmt::Display for Wrong {
+impl std::fmt::Display for FieldError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
@@ -49,8 +49,8 @@ impl std::fmt::Display for Wrong {
     }
 }
 
-fn shown(wrong: &[Wrong]) -> String {
-    super::joined(wrong.iter().map(Wrong::to_string))
+fn shown(wrong: &[FieldError]) -> String {
+    super::joined(wrong.iter().map(FieldError::to_string))
 }
 
 /// Answers a SubjectAccessReview: may the user that is named do what is named?
@@ -58,8 +58,8 @@ fn shown(wrong: &[Wrong]) -> String {
 /// # Errors
 /// [`ReviewError::Invalid`] if the review fails validation.
 pub fn subject_access(authorizer: &dyn Authorizer, review: &Value) -> Result<Value, ReviewError> {
-    let mut wrong = wrong_spec(review, true);
-    wrong.extend(wrong_metadata(review, false));
+    let mut wrong = validate_spec(review, true);
+    wrong.extend(validate_metadata(review, false));
     refuse(wrong)?;
     Ok(accessed(authorizer, review, &named_user(&review["spec"])))
 }
@@ -75,8 +75,8 @@ pub fn local_subject_access(
 ) -> Result<Value, ReviewError> {
     let spec = &review["spec"];
     let own = review["metadata"]["namespace"].as_str().unwrap_or_default();
-    let mut wrong = wrong_spec(review, true);
-    wrong.extend(wrong_metadata(review, true));
+    let mut wrong = validate_spec(review, true);
+    wrong.extend(validate_metadata(review, true));
     let asked = spec["resourceAttributes"].as_object();
     let asked = asked.map(|asked| {
         asked
@@ -85,14 +85,14 @@ pub fn local_subject_access(
             .unwrap_or_default()
     });
     if let Some(asked) = asked.filter(|asked| *asked != own) {
-        wrong.push(Wrong {
+        wrong.push(FieldError {
             field: "spec.resourceAttributes.namespace",
             value: asked.into(),
             why: "must match metadata.namespace",
         });
     }
     if !spec["nonResourceAttributes"].is_null() {
-        wrong.push(Wrong {
+        wrong.push(FieldError {
             field: "spec.nonResourceAttributes",
             value: spec["nonResourceAttributes"].clone(),
             why: "disallowed on this kind of request",
@@ -116,8 +116,8 @@ pub fn self_subject_access(
     user: &User,
     review: &Value,
 ) -> Result<Value, ReviewError> {
-    let mut wrong = wrong_spec(review, false);
-    wrong.extend(wrong_metadata(review, false));
+    let mut wrong = validate_spec(review, false);
+    wrong.extend(validate_metadata(review, false));
     refuse(wrong)?;
     Ok(accessed(authorizer, review, user))
 }
@@ -323,7 +323,7 @@ fn named_user(spec: &Value) -> User {
     }
 }
 
-fn refuse(wrong: Vec<Wrong>) -> Result<(), ReviewError> {
+fn refuse(wrong: Vec<FieldError>) -> Result<(), ReviewError> {
     match wrong.is_empty() {
         true => Ok(()),
         false => Err(ReviewError::Invalid(wrong)),

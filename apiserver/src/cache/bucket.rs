@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use rpds::RedBlackTreeMapSync;
 use tokio::sync::watch;
 
-use super::{Entry, Look};
+use super::{Entry, ObjectShape};
 
 /// Objects by `<namespace>/<name>`. A copy shares all that has not changed since.
 type Objects = RedBlackTreeMapSync<Box<str>, Arc<Entry>>;
@@ -176,7 +176,7 @@ impl Bucket {
             state.remove(key, revision);
         }
         drop(state);
-        self.tell();
+        self.notify_watchers();
     }
 
     /// Whether a list can follow from the state that the bucket had at revision `known`: each object that differs
@@ -202,13 +202,13 @@ impl Bucket {
             ..State::default()
         };
         drop(state);
-        self.tell();
+        self.notify_watchers();
     }
 
     /// Makes the objects that are there look otherwise. That is no event: nothing was written.
-    pub(super) fn remake(&self, look: &Look) {
+    pub(super) fn remake(&self, shape: &ObjectShape) {
         let mut state = self.state.lock();
-        let remade = state.objects.values().map(|entry| entry.remade(look));
+        let remade = state.objects.values().map(|entry| entry.remade(shape));
         let remade: Vec<Entry> = remade.collect();
         for entry in remade {
             state.objects.insert_mut(entry.key.clone(), Arc::new(entry));
@@ -218,16 +218,16 @@ impl Bucket {
     /// Takes in a write.
     pub(super) fn put(&self, entry: Entry) {
         self.state.lock().put(entry);
-        self.tell();
+        self.notify_watchers();
     }
 
     /// Takes in a deletion.
     pub(super) fn remove(&self, key: &str, revision: i64) {
         self.state.lock().remove(key, revision);
-        self.tell();
+        self.notify_watchers();
     }
 
-    fn tell(&self) {
+    fn notify_watchers(&self) {
         let state = self.state.lock();
         let count = state.gone + state.ring.len() as u64;
         drop(state);

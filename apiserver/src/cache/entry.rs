@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::Look;
+use super::ObjectShape;
 
 /// An object at one revision.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl Entry {
         revision: i64,
         lease: i64,
         object: Result<Value, String>,
-        look: &Look,
+        shape: &ObjectShape,
     ) -> Self {
         let mut made = Self {
             key: key.into(),
@@ -47,10 +47,10 @@ impl Entry {
         };
         match object {
             Ok(mut object) => {
-                if look.is_custom {
+                if shape.is_custom {
                     made.version = object["apiVersion"].as_str().unwrap_or_default().into();
                 }
-                if let Some(shapes) = &look.shapes {
+                if let Some(shapes) = &shape.shapes {
                     shapes.shape(&mut object);
                 }
                 set_revision(&mut object, revision);
@@ -59,7 +59,7 @@ impl Entry {
                     object.remove("kind");
                 }
                 made.labels = labels(&object);
-                let values = look.selectable.values(&object).into_iter();
+                let values = shape.selectable.values(&object).into_iter();
                 made.fields = values.map(String::into_boxed_str).collect();
                 made.bare = match serde_json::to_vec(&object) {
                     Ok(bytes) => Ok(bytes.into()),
@@ -121,12 +121,12 @@ impl Entry {
 
     /// Rebuilds the entry for another shape of its resource.
     #[must_use]
-    pub fn remade(&self, look: &Look) -> Self {
+    pub fn remade(&self, shape: &ObjectShape) -> Self {
         let object = self.tree().map(|mut object| {
             object["apiVersion"] = (*self.version).into();
             object
         });
-        Self::new(&self.key, self.revision, self.lease, object, look)
+        Self::new(&self.key, self.revision, self.lease, object, shape)
     }
 
     /// The object as a tree, without `apiVersion` and `kind`.

@@ -11,15 +11,15 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use super::Cache;
-use crate::storage::{Nudge, StoreError};
+use crate::storage::{ProgressRequester, StoreError};
 
 /// How long a read waits for a revision to be reached (upstream's `blockTimeout`).
-const WAITS: Duration = Duration::from_secs(3);
+const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the cache gets to hear of a revision by itself before it asks. Changes come by themselves;
 /// only what lies outside of the cache's keys has to be asked for.
-const BEFORE_ASKING: Duration = Duration::from_millis(1);
+const PROGRESS_REQUEST_DELAY: Duration = Duration::from_millis(1);
 /// How often it asks again.
-const ASKS_EVERY: Duration = Duration::from_millis(100);
+const PROGRESS_REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The question that is about to be put, and how to ask the stream of changes.
 #[derive(Debug, Default)]
@@ -27,11 +27,11 @@ pub(super) struct Fresh {
     next: Mutex<Option<Shared>>,
     /// One question at a time.
     asking: tokio::sync::Mutex<()>,
-    nudge: Mutex<Option<Nudge>>,
+    progress_requester: Mutex<Option<ProgressRequester>>,
 }
 
-type Answer = Option<Result<i64, StoreError>>;
-type Shared = Arc<watch::Sender<Answer>>;
+type RevisionResult = Option<Result<i64, StoreError>>;
+type Shared = Arc<watch::Sender<RevisionResult>>;
 
 /// The cache has not reached a revision in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -44,13 +44,13 @@ pub struct NotFresh {
 }
 
 impl Fresh {
-    pub(super) fn set_nudge(&self, nudge: Nudge) {
-        *self.nudge.lock() = Some(nudge);
+    pub(super) fn set_progress_requester(&self, progress_requester: ProgressRequester) {
+        *self.progress_requester.lock() = Some(progress_requester);
     }
 
-    fn ask(&self) {
-        if let Some(nudge) = &*self.nudge.lock() {
-            nudge.ask();
+    fn request_progress(&self) {
+        if let Some(progress_requester) = &*self.progress_requester.lock() {
+            progress_requester.request_progress();
         }
     }
 }
@@ -88,7 +88,7 @@ async fn store_revision(cache: &Cache) -> Result<i64, StoreError> {
         };
         return told.clone().unwrap_or(Ok(0));
     }
-    let _leave = Leave {
+    let _leave = InFlightGuard {
         cache,
         shared: &shared,
     };
@@ -101,12 +101,12 @@ async fn store_revision(cache: &Cache) -> Result<i64, StoreError> {
 }
 
 /// Closes an in-flight revision request to new joiners, even if the future that was to send it is dropped.
-struct Leave<'a> {
+struct InFlightGuard<'a> {
     cache: &'a Cache,
     shared: &'a Shared,
 }
 
-impl Drop for Leave<'_> {
+impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
         leave(self.cache, self.shared);
     }
@@ -124,8 +124,8 @@ pub(super) async fn reach(cache: &Cache, revision: i64) -> Result<(), NotFresh> 
     if *progress.borrow_and_update() >= revision {
         return Ok(());
     }
-    let end = Instant::now() + WAITS;
-    let mut until = Instant::now() + BEFORE_ASKING;
+    let end = Instant::now() + BLOCK_TIMEOUT;
+    let mut until = Instant::now() + PROGRESS_REQUEST_DELAY;
     loop {
         let waited = timeout_at(until.min(end), progress.wait_for(|now| *now >= revision)).await;
         if waited.is_ok() {
@@ -137,7 +137,7 @@ pub(super) async fn reach(cache: &Cache, revision: i64) -> Result<(), NotFresh> 
                 current: cache.revision(),
             });
         }
-        cache.fresh.ask();
-        until = Instant::now() + ASKS_EVERY;
+        cache.fresh.request_progress();
+        until = Instant::now() + PROGRESS_REQUEST_INTERVAL;
     }
 }

@@ -17,7 +17,7 @@ pub const BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// How much of an unneeded request body is drained (as Go does), and for how long.
 const DRAINED_MAX: usize = 256 * 1024;
-const DRAINED_WITHIN: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The whole of a request's body.
 ///
@@ -76,7 +76,7 @@ where
         }
     };
     // Whoever is slower is hung up on.
-    let _ = tokio::time::timeout(DRAINED_WITHIN, rest).await;
+    let _ = tokio::time::timeout(DRAIN_TIMEOUT, rest).await;
 }
 
 /// A body of these bytes.

@@ -32,7 +32,7 @@ pub struct Info {
 
 /// What a collection's query has to say of its verb.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Asked<'a> {
+pub struct ListQuery<'a> {
     /// Whether the query has `watch=true`.
     pub is_watch: bool,
     /// The name that a field selector asks for (`metadata.name=x`), if it does.
@@ -42,7 +42,7 @@ pub struct Asked<'a> {
 impl Info {
     /// Reads a path. `asked` is of the query.
     #[must_use]
-    pub fn read(method: &Method, path: &str, asked: Asked<'_>) -> Self {
+    pub fn read(method: &Method, path: &str, asked: ListQuery<'_>) -> Self {
         let plain = Self {
             path: path.to_owned(),
             verb: lower(method),

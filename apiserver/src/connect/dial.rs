@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::place::{Place, Secured};
+use super::location::{Location, Secured};
 use crate::flags::Flags;
 
 /// How long a connection may take.
-const WITHIN: Duration = Duration::from_secs(30);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How kubelets are reached.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl Kubelets {
     }
 
     /// Connects to a backend. Error messages match Go's.
-    pub(super) async fn dial(&self, place: &Place) -> Result<Box<dyn Io>, String> {
+    pub(super) async fn dial(&self, place: &Location) -> Result<Box<dyn Io>, String> {
         let socket = socket(&place.host, place.port).await?;
         let client = match place.secured {
             Secured::Plain => return Ok(Box::new(socket)),
@@ -79,7 +79,7 @@ pub(crate) fn authority(host: &str, port: u16) -> String {
 /// Opens a TCP connection. Error messages match Go's.
 pub(crate) async fn socket(host: &str, port: u16) -> Result<TcpStream, String> {
     let shown = format!("dial tcp {}", authority(host, port));
-    let socket = match tokio::time::timeout(WITHIN, TcpStream::connect((host, port))).await {
+    let socket = match tokio::time::timeout(DIAL_TIMEOUT, TcpStream::connect((host, port))).await {
         Ok(Ok(socket)) => socket,
         Ok(Err(why)) => return Err(format!("{shown}: connect: {}", dial::os_error(&why))),
         Err(_) => return Err(format!("{shown}: i/o timeout")),
@@ -95,7 +95,7 @@ pub(crate) async fn secured(
     name: &str,
     socket: TcpStream,
 ) -> Result<Box<dyn Io>, String> {
-    match tokio::time::timeout(WITHIN, client.connect_http1(name, socket)).await {
+    match tokio::time::timeout(DIAL_TIMEOUT, client.connect_http1(name, socket)).await {
         Ok(Ok(stream)) => Ok(Box::new(stream)),
         Ok(Err(why)) => Err(format!("tls: {why}")),
         Err(_) => Err("net/http: TLS handshake timeout".to_owned()),

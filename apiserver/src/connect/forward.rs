@@ -14,8 +14,8 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 
 use super::dial::Kubelets;
+use super::location::Location;
 use super::pass::{self, Way};
-use super::place::Place;
 use super::{broken, headers, redirect, stream};
 use crate::authn::strip_identity;
 use crate::chain::body;
@@ -32,7 +32,7 @@ const REFUSAL_MAX: usize = 10 * 1024;
 /// The kubelet cannot be reached, or refuses.
 pub(super) async fn log(
     kubelets: &Arc<Kubelets>,
-    place: &Place,
+    place: &Location,
     info: &Info,
 ) -> Result<Response<Body>> {
     let url = format!(
@@ -41,18 +41,18 @@ pub(super) async fn log(
         place.authority(),
         place.target()
     );
-    let told = |why: String| broken(format!("Get {url:?}: {why}"));
-    let io = kubelets.dial(place).await.map_err(told)?;
+    let request_error = |why: String| broken(format!("Get {url:?}: {why}"));
+    let io = kubelets.dial(place).await.map_err(request_error)?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(io))
         .await
-        .map_err(|why| told(why.to_string()))?;
+        .map_err(|why| request_error(why.to_string()))?;
     tokio::spawn(connection);
     let request = Request::get(place.target())
         .header(HOST, place.authority())
         .body(Empty::<Bytes>::new())
         .map_err(Status::internal)?;
     let answer = sender.send_request(request).await;
-    let answer = answer.map_err(|why| told(why.to_string()))?;
+    let answer = answer.map_err(|why| request_error(why.to_string()))?;
     let code = answer.status().as_u16();
     if !(200..=206).contains(&code) {
         let said = said(answer.into_body()).await;
@@ -73,7 +73,7 @@ pub(super) async fn log(
 /// It cannot be reached.
 pub(super) async fn proxy<B>(
     kubelets: &Arc<Kubelets>,
-    mut place: Place,
+    mut place: Location,
     info: &Info,
     mut parts: Parts,
     body: B,

@@ -36,15 +36,15 @@ impl Way {
     fn request<B>(&self, parts: Parts, body: B) -> Result<Request<B>, String> {
         let mut request = Request::new(body);
         *request.method_mut() = parts.method;
-        *request.uri_mut() = self.target.parse().map_err(told)?;
+        *request.uri_mut() = self.target.parse().map_err(error_text)?;
         *request.headers_mut() = parts.headers;
-        let host = HeaderValue::from_str(&self.authority).map_err(told)?;
+        let host = HeaderValue::from_str(&self.authority).map_err(error_text)?;
         request.headers_mut().insert(HOST, host);
         Ok(request)
     }
 }
 
-fn told(why: impl std::fmt::Display) -> String {
+fn error_text(why: impl std::fmt::Display) -> String {
     why.to_string()
 }
 
@@ -70,7 +70,7 @@ where
     };
     let request = way.request(parts, sent)?;
     let shaken = http1::handshake(TokioIo::new(way.io)).await;
-    let (mut sender, connection) = shaken.map_err(told)?;
+    let (mut sender, connection) = shaken.map_err(error_text)?;
     tokio::spawn(connection);
     let pumping = async {
         loop {
@@ -85,7 +85,7 @@ where
         pieces.close_channel();
     };
     let ((), answer) = futures::future::join(pumping, sender.send_request(request)).await;
-    answer.map_err(told)
+    answer.map_err(error_text)
 }
 
 /// Makes a tunnel between `client` and the server that takes the upgrade; else passes its answer on.
@@ -99,9 +99,9 @@ pub(crate) async fn tunnel(
 ) -> Result<Response<Body>, String> {
     let request = way.request(parts, Empty::<Bytes>::new())?;
     let shaken = http1::handshake(TokioIo::new(way.io)).await;
-    let (mut sender, connection) = shaken.map_err(told)?;
+    let (mut sender, connection) = shaken.map_err(error_text)?;
     tokio::spawn(connection.with_upgrades());
-    let mut answer = sender.send_request(request).await.map_err(told)?;
+    let mut answer = sender.send_request(request).await.map_err(error_text)?;
     if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         let (mut parts, body) = answer.into_parts();
         headers::strip_hop(&mut parts.headers);

@@ -7,8 +7,8 @@ use http::request::Parts;
 use hyper::upgrade::OnUpgrade;
 
 use super::dial::Kubelets;
+use super::location::Location;
 use super::pass::{self, Way};
-use super::place::Place;
 use super::{broken, headers};
 use crate::authn::strip_identity;
 use crate::fault::{Result, Status};
@@ -20,7 +20,7 @@ use crate::serve::Body;
 /// It is none; the kubelet cannot be reached.
 pub(super) async fn open(
     kubelets: &Arc<Kubelets>,
-    place: &Place,
+    place: &Location,
     parts: Parts,
 ) -> Result<Response<Body>> {
     if !headers::is_upgrade(&parts.headers) {
@@ -35,7 +35,7 @@ pub(super) async fn open(
 /// They cannot be reached.
 pub(super) async fn tunnel(
     kubelets: &Arc<Kubelets>,
-    place: &Place,
+    place: &Location,
     mut parts: Parts,
 ) -> Result<Response<Body>> {
     let Some(client) = parts.extensions.remove::<OnUpgrade>() else {

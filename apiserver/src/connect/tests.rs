@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::container::chosen;
 use super::forward::split;
-use super::place::is_allowed;
+use super::location::is_allowed;
 use super::query;
 use super::redirect::rewrite;
 use crate::chain::query::Query;

@@ -8,7 +8,7 @@ use super::Custom;
 
 /// What is wrong with a definition that is written.
 #[must_use]
-pub fn check_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
+pub fn validate_crd(new: &Value, old: Option<&Value>) -> Vec<Error> {
     crd::validate_definition(new, old)
 }
 

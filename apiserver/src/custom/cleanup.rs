@@ -15,7 +15,7 @@ use crate::server::{Gvr, Server};
 use crate::verb::deletion::time;
 
 /// How long it waits after the store has not taken something, or an object has not gone.
-const RESTS: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A definition that is about to be deleted, with what holds it until its objects are gone.
 #[must_use]
@@ -47,7 +47,7 @@ pub(super) async fn run(server: Arc<Server>, definition: Arc<Value>) {
             return;
         }
         failures.warn("delete the objects of a CRD", name, error);
-        tokio::time::sleep(RESTS).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -106,7 +106,7 @@ async fn empty(server: &Server, resource: Gvr<'_>) -> Result<()> {
         }
         tokio::select! {
             () = cursor.more() => {}
-            () = tokio::time::sleep(RESTS) => {}
+            () = tokio::time::sleep(RETRY_INTERVAL) => {}
         }
     }
 }

@@ -6,16 +6,16 @@ mod tests;
 use api::validate::pod::{prepare, qos_class};
 use serde_json::{Value, json};
 
-use crate::call::Call;
-use crate::registry::Endpoint;
+use crate::call::RequestContext;
+use crate::registry::ServedResource;
 use crate::verb::deletion::time;
 
 /// Makes of a new pod what is kept.
-pub fn prepare_create(call: &Call, pod: &mut Value) {
-    pod["status"] = first_status(pod, &time(call.now));
+pub fn prepare_create(ctx: &RequestContext, pod: &mut Value) {
+    pod["status"] = first_status(pod, &time(ctx.now));
     prepare::create(pod)
         .into_iter()
-        .for_each(|warning| call.warn(warning));
+        .for_each(|warning| ctx.warn(warning));
 }
 
 /// The status of a pod that has just been made.
@@ -45,7 +45,7 @@ pub(crate) fn template(group: &str, kind: &str) -> Option<&'static str> {
 }
 
 /// Takes what is not known here out of a template, unless it has been there before.
-pub fn close_template(endpoint: &Endpoint, object: &mut Value, old: &Value) {
+pub fn close_template(endpoint: &ServedResource, object: &mut Value, old: &Value) {
     let Some(at) = template(&endpoint.group, &endpoint.kind) else {
         return;
     };

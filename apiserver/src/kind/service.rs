@@ -27,11 +27,11 @@ pub use range::{Cidr, Ranges};
 use api::validate::tree::{items, text};
 use serde_json::Value;
 
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 
 /// Whether an endpoint is that of services.
 #[must_use]
-pub fn is_service(endpoint: &Endpoint) -> bool {
+pub fn is_service(endpoint: &ServedResource) -> bool {
     (&*endpoint.group, &*endpoint.plural) == ("", "services")
 }
 

@@ -47,7 +47,7 @@ pub struct Requests {
 
 /// The metric labels of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct RequestLabels {
     verb: &'static str,
     scope: &'static str,
     group: String,
@@ -59,7 +59,7 @@ pub struct Asked {
     is_long: bool,
 }
 
-impl Asked {
+impl RequestLabels {
     /// Of a request for a resource that is served.
     #[must_use]
     pub fn resource(info: &Info, is_apply: bool, is_dry: bool) -> Self {
@@ -226,7 +226,7 @@ impl Requests {
     }
 
     /// A request was answered with this code.
-    pub fn answered(&self, asked: &Asked, code: u16, since: Instant) {
+    pub fn answered(&self, asked: &RequestLabels, code: u16, since: Instant) {
         let labels = asked.labels();
         let text = code.to_string();
         let mut all = [""; 9];
@@ -242,7 +242,7 @@ impl Requests {
 
     /// Counts a long-running request for as long as the returned guard is held.
     #[must_use]
-    pub fn running(&self, asked: &Asked) -> Running {
+    pub fn running(&self, asked: &RequestLabels) -> Running {
         Running::new(self.long.with_label_values(&asked.long_labels()))
     }
 

@@ -5,8 +5,8 @@ use std::time::Instant;
 use http::Method;
 use prometheus::TextEncoder;
 
-use super::{Asked, Metrics, Operation};
-use crate::chain::info::{Asked as Hints, Info};
+use super::{Metrics, Operation, RequestLabels};
+use crate::chain::info::{Info, RequestLabels as Hints};
 
 fn shown(metrics: &Metrics) -> String {
     let mut text = String::new();
@@ -22,19 +22,19 @@ fn requests_have_upstreams_labels() {
     let metrics = Metrics::new().unwrap();
     let path = "/apis/apps/v1/namespaces/a/deployments";
     let info = Info::read(&Method::GET, path, Hints::default());
-    let asked = Asked::resource(&info, false, false);
+    let asked = RequestLabels::resource(&info, false, false);
     metrics.requests.answered(&asked, 200, Instant::now());
     let info = Info::read(
         &Method::PATCH,
         "/api/v1/namespaces/a/pods/p/status",
         Hints::default(),
     );
-    let asked = Asked::resource(&info, true, true);
+    let asked = RequestLabels::resource(&info, true, true);
     metrics.requests.answered(&asked, 409, Instant::now());
     let info = Info::read(&Method::GET, "/nowhere/at/all", Hints::default());
     metrics
         .requests
-        .answered(&Asked::path(&info), 404, Instant::now());
+        .answered(&RequestLabels::path(&info), 404, Instant::now());
     let text = shown(&metrics);
     for line in [
         "apiserver_request_total{code=\"200\",component=\"apiserver\",dry_run=\"\",group=\"apps\",resource=\"deployments\",scope=\"namespace\",subresource=\"\",verb=\"LIST\",version=\"v1\"} 1",

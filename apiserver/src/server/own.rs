@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::Server;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::info::Info;
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::chain::query::Query;
@@ -39,7 +39,7 @@ impl<'a> Gvr<'a> {
 
 impl Server {
     /// A call of the server's own.
-    fn own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<Call> {
+    fn own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<RequestContext> {
         let Gvr {
             group,
             version,
@@ -48,7 +48,7 @@ impl Server {
         let served = self.served();
         let endpoint = served.find(group, version, plural);
         let endpoint = endpoint.ok_or_else(Status::no_such_resource)?.clone();
-        Ok(Call {
+        Ok(RequestContext {
             info: Info {
                 is_resource: true,
                 group: group.to_owned(),
@@ -74,12 +74,12 @@ impl Server {
     }
 
     /// The canonical form of an object that was made here.
-    fn canonical(call: &Call, mut object: Value) -> Result<Value> {
-        let (schema, id) = call.schema()?;
+    fn canonical(ctx: &RequestContext, mut object: Value) -> Result<Value> {
+        let (schema, id) = ctx.schema()?;
         api::defaults::apply(id, &mut object);
         let made = api::wire::normalize(schema, id, &mut object);
         made.map_err(Status::internal)?;
-        decode::name(&mut object, &call.endpoint.gvk());
+        decode::name(&mut object, &ctx.endpoint.gvk());
         Ok(object)
     }
 
@@ -88,9 +88,9 @@ impl Server {
     /// # Errors
     /// It is refused, or there already.
     pub async fn create_own(&self, resource: Gvr<'_>, object: Value) -> Result<Value> {
-        let call = self.own(resource, object::namespace(&object), "")?;
-        let object = Self::canonical(&call, object)?;
-        create::insert(&self.cache, &call, object).await
+        let ctx = self.own(resource, object::namespace(&object), "")?;
+        let object = Self::canonical(&ctx, object)?;
+        create::insert(&self.cache, &ctx, object).await
     }
 
     /// Replaces an object in the server's own name.
@@ -99,12 +99,12 @@ impl Server {
     /// It is refused, has changed meanwhile, or is not there.
     pub async fn replace_own(&self, resource: Gvr<'_>, object: Value) -> Result<()> {
         let (namespace, name) = (object::namespace(&object), object::name(&object));
-        let call = self.own(resource, namespace, name)?;
-        let object = Self::canonical(&call, object)?;
-        let rest = call.rest();
-        let written = store::update(&self.cache, &call, &rest, |found| {
-            let found = found.ok_or_else(|| call.not_found())?;
-            update::change(&self.cache, &call, found, object.clone())
+        let ctx = self.own(resource, namespace, name)?;
+        let object = Self::canonical(&ctx, object)?;
+        let rest = ctx.rest();
+        let written = store::update(&self.cache, &ctx, &rest, |found| {
+            let found = found.ok_or_else(|| ctx.not_found())?;
+            update::change(&self.cache, &ctx, found, object.clone())
         });
         written.await.map(|_| ())
     }
@@ -122,14 +122,14 @@ impl Server {
         part: &str,
         mut change: impl FnMut(&mut Value),
     ) -> Result<()> {
-        let mut call = self.own(resource, namespace, name)?;
-        part.clone_into(&mut call.info.subresource);
-        let rest = call.rest();
-        let written = store::update(&self.cache, &call, &rest, |found| {
-            let found = found.ok_or_else(|| call.not_found())?;
+        let mut ctx = self.own(resource, namespace, name)?;
+        part.clone_into(&mut ctx.info.subresource);
+        let rest = ctx.rest();
+        let written = store::update(&self.cache, &ctx, &rest, |found| {
+            let found = found.ok_or_else(|| ctx.not_found())?;
             let mut object = found.object.clone();
             change(&mut object);
-            update::change(&self.cache, &call, found, object)
+            update::change(&self.cache, &ctx, found, object)
         });
         written.await.map(|_| ())
     }
@@ -139,9 +139,9 @@ impl Server {
     /// # Errors
     /// It is refused, or is not there.
     pub async fn delete_own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<()> {
-        let call = self.own(resource, namespace, name)?;
+        let ctx = self.own(resource, namespace, name)?;
         let options = Options::default();
-        delete::remove(&self.cache, &call, &call.rest(), name, &options)
+        delete::remove(&self.cache, &ctx, &ctx.rest(), name, &options)
             .await
             .map(|_| ())
     }

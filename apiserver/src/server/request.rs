@@ -3,16 +3,16 @@
 use http::header::ACCEPT;
 use http::request::Parts;
 
-use crate::chain::info::{Asked, Info};
+use crate::chain::info::{Info, ListQuery};
 use crate::chain::joined;
 use crate::chain::media::{self, Encoding};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 
 /// A path says a namespace just where the resource lies in one. What was authorised by it would otherwise be
 /// something else than what is done.
-pub(super) fn is_in_place(info: &Info, endpoint: &Endpoint) -> Result<()> {
+pub(super) fn is_in_place(info: &Info, endpoint: &ServedResource) -> Result<()> {
     let is_collection = matches!(info.verb, "list" | "watch" | "deletecollection");
     let is_itself = &*endpoint.plural == "namespaces" && info.namespace == info.name;
     let fits = match (endpoint.namespaced, info.namespace.is_empty()) {
@@ -37,7 +37,7 @@ pub(super) fn info(parts: &Parts, query: &Query) -> Info {
     let name = required
         .iter()
         .find(|(field, is_equal, _)| field == "metadata.name" && *is_equal);
-    let asked = Asked {
+    let asked = ListQuery {
         is_watch: query.flag("watch"),
         name: name
             .map(|(_, _, name)| name.as_str())

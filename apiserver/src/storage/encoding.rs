@@ -82,7 +82,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
     decode_with(bytes, |kind| stored::is_builtin(&kind.group, &kind.kind))
 }
 
-/// Decodes a stored value under a resource prefix (see [`keys::folder`]), which decides whether the object is of a
+/// Decodes a stored value under a resource prefix (see [`keys::resource_prefix`]), which decides whether the object is of a
 /// built-in kind.
 ///
 /// # Errors
@@ -96,7 +96,12 @@ pub fn decode_stored(folder: &str, stored: &Stored) -> Result<Value, String> {
 
 fn decode_in(folder: &str, bytes: &[u8]) -> Result<Value, DecodeError> {
     static KINDS: LazyLock<HashMap<String, Box<str>>> = LazyLock::new(|| {
-        let kind = |it: &Arc<Resource>| (keys::folder(&it.group, &it.plural), it.kind.clone());
+        let kind = |it: &Arc<Resource>| {
+            (
+                keys::resource_prefix(&it.group, &it.plural),
+                it.kind.clone(),
+            )
+        };
         Registry::builtin().resources().map(kind).collect()
     });
     let expected = KINDS.get(folder);

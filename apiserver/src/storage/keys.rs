@@ -12,7 +12,7 @@ pub const PREFIX: &str = "/registry";
 /// The odd ones out have their names from Kubernetes' first days (upstream's
 /// `SpecialDefaultResourcePrefixes`); events are the same objects in both of their groups.
 #[must_use]
-pub fn folder(group: &str, resource: &str) -> String {
+pub fn resource_prefix(group: &str, resource: &str) -> String {
     match (group, resource) {
         ("", "replicationcontrollers") => "controllers".to_owned(),
         ("", "endpoints") => "services/endpoints".to_owned(),

@@ -14,8 +14,8 @@ use tower::util::BoxCloneSyncService;
 use super::{Lost, Route};
 
 /// The interval of HTTP/2 keepalive pings, which detect a store that vanished without closing the connection.
-const PING_EVERY: Duration = Duration::from_secs(30);
-const PING_ANSWER: Duration = Duration::from_secs(10);
+const PING_INTERVAL: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time limit for connecting to one server, including the TLS handshake.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// What the store may send before it was read.
@@ -42,8 +42,8 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
     };
     let endpoint = Endpoint::from_shared(uri).map_err(|error| Lost(error.to_string()))?;
     let endpoint = endpoint
-        .http2_keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PING_ANSWER)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW);
     let next = Arc::new(AtomicUsize::new(0));
@@ -68,11 +68,11 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
 }
 
 fn of_channel(channel: Channel) -> Route {
-    BoxCloneSyncService::new(channel.map_err(|error| Lost(told(&error))))
+    BoxCloneSyncService::new(channel.map_err(|error| Lost(error_chain(&error))))
 }
 
 /// An error with all that led to it.
-fn told(error: &dyn std::error::Error) -> String {
+fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {

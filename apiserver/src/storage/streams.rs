@@ -28,7 +28,7 @@ pub enum Change {
 
 /// One response of a watch stream.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct WatchBatch {
     /// The changes, in the order of their revisions.
     pub changes: Vec<Change>,
     /// All changes up to this revision have been delivered.
@@ -43,11 +43,11 @@ pub struct Watching {
 
 /// Asks a stream how far it is. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Nudge(mpsc::Sender<WatchRequest>);
+pub struct ProgressRequester(mpsc::Sender<WatchRequest>);
 
-impl Nudge {
+impl ProgressRequester {
     /// Requests a progress notification on the stream. Requests beyond the queue's capacity are coalesced.
-    pub fn ask(&self) {
+    pub fn request_progress(&self) {
         let request = RequestUnion::ProgressRequest(WatchProgressRequest {});
         let _ = self.0.try_send(WatchRequest {
             request_union: Some(request),
@@ -92,15 +92,15 @@ impl Store {
 impl Watching {
     /// To ask it how far it is.
     #[must_use]
-    pub fn nudge(&self) -> Nudge {
-        Nudge(self.requests.clone())
+    pub fn progress_requester(&self) -> ProgressRequester {
+        ProgressRequester(self.requests.clone())
     }
 
     /// Returns the next batch of changes.
     ///
     /// # Errors
     /// The stream has ended: its start revision was compacted, or the store is unavailable.
-    pub async fn next(&mut self) -> Result<Told, StoreError> {
+    pub async fn next(&mut self) -> Result<WatchBatch, StoreError> {
         loop {
             let answer = self.answers.message().await?;
             let Some(answer) = answer else {
@@ -121,7 +121,7 @@ impl Watching {
             let changes: Vec<Change> = answer.events.into_iter().filter_map(change).collect();
             // What tells of changes may have been put together while later ones were made already.
             let last = changes.last().map(Change::revision);
-            return Ok(Told {
+            return Ok(WatchBatch {
                 revision: last.unwrap_or(revision),
                 changes,
             });

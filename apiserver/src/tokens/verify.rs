@@ -17,7 +17,7 @@ use super::lookup::{Lookup, Referent};
 use super::{PublicKey, TokenError};
 
 /// By how much the clocks of issuer and verifier may differ.
-const SLACK: Duration = Duration::from_secs(60);
+const CLOCK_SKEW: Duration = Duration::from_secs(60);
 /// As Go reads it: without padding, and not strict about the last bits.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
@@ -212,11 +212,11 @@ fn check_times(claims: &Claims, now: SystemTime) -> Result<(), &'static str> {
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default();
     let time = |seconds: i64| Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
-    let is_ahead = |seconds: Option<i64>| seconds.is_some_and(|at| now + SLACK < time(at));
+    let is_ahead = |seconds: Option<i64>| seconds.is_some_and(|at| now + CLOCK_SKEW < time(at));
     if is_ahead(claims.not_before) {
         return Err("service account token is not valid yet");
     }
-    let is_expired = |at: i64| now > time(at).saturating_add(SLACK);
+    let is_expired = |at: i64| now > time(at).saturating_add(CLOCK_SKEW);
     if claims.expiry.is_some_and(is_expired) {
         return Err("service account token has expired");
     }
@@ -247,7 +247,7 @@ fn is_there(
 
 /// Whether an object was deleted more than a moment ago.
 fn is_gone(found: &Referent, now: SystemTime) -> bool {
-    let before = now.checked_sub(SLACK);
+    let before = now.checked_sub(CLOCK_SKEW);
     let deleted = found.deletion.zip(before);
     deleted.is_some_and(|(deleted, before)| deleted < before)
 }

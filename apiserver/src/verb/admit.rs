@@ -9,7 +9,7 @@ use crate::admission::quota::{self, Charge};
 use crate::admission::{Ask, Lookup, Notes, Operation, Request};
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::storage::keys;
 
@@ -17,11 +17,11 @@ use crate::storage::keys;
 const TRIES: usize = 16;
 
 /// Other objects, as the cache has them.
-struct Look<'a>(&'a Cache);
+struct CacheLookup<'a>(&'a Cache);
 
-impl Lookup for Look<'_> {
+impl Lookup for CacheLookup<'_> {
     fn get(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value> {
-        let bucket = self.0.bucket(&keys::folder(group, resource));
+        let bucket = self.0.bucket(&keys::resource_prefix(group, resource));
         let key = if namespace.is_empty() {
             name.to_owned()
         } else {
@@ -31,7 +31,7 @@ impl Lookup for Look<'_> {
     }
 
     fn list(&self, group: &str, resource: &str, namespace: &str) -> Vec<Value> {
-        let snapshot = self.0.snapshot(&keys::folder(group, resource));
+        let snapshot = self.0.snapshot(&keys::resource_prefix(group, resource));
         let prefix = if namespace.is_empty() {
             String::new()
         } else {
@@ -45,7 +45,7 @@ impl Lookup for Look<'_> {
 /// The admission chain, bound to one request.
 pub struct Admission<'a> {
     cache: &'a Cache,
-    call: &'a Call,
+    ctx: &'a RequestContext,
     operation: Operation,
     notes: Notes,
 }
@@ -53,10 +53,10 @@ pub struct Admission<'a> {
 impl<'a> Admission<'a> {
     /// Of a call that does this.
     #[must_use]
-    pub fn new(cache: &'a Cache, call: &'a Call, operation: Operation) -> Self {
+    pub fn new(cache: &'a Cache, ctx: &'a RequestContext, operation: Operation) -> Self {
         Self {
             cache,
-            call,
+            ctx,
             operation,
             notes: Notes::default(),
         }
@@ -68,14 +68,14 @@ impl<'a> Admission<'a> {
         old: Option<&Value>,
         then: impl FnOnce(&Request<'_>, &dyn Lookup) -> Result<T>,
     ) -> Result<T> {
-        let call = self.call;
-        let info = &call.info;
+        let ctx = self.ctx;
+        let info = &ctx.info;
         // Of a namespace itself the namespace is its name.
         let is_namespace = info.group.is_empty() && info.resource == "namespaces";
         let namespace = if is_namespace { name } else { &info.namespace };
         let may = |ask: &Ask<'_>| {
             let what = Attributes {
-                user: &call.user,
+                user: &ctx.user,
                 verb: ask.verb,
                 namespace: ask.namespace,
                 group: ask.group,
@@ -87,12 +87,12 @@ impl<'a> Admission<'a> {
                 path: "",
                 fields: &[],
             };
-            matches!(call.shared.gate.may(&what), Decision::Allow(_))
+            matches!(ctx.shared.gate.authorize(&what), Decision::Allow(_))
         };
-        let kind = call
+        let kind = ctx
             .part
             .as_ref()
-            .map_or(&call.endpoint.kind, |part| &part.kind);
+            .map_or(&ctx.endpoint.kind, |part| &part.kind);
         let request = Request {
             operation: self.operation,
             group: &info.group,
@@ -102,16 +102,16 @@ impl<'a> Admission<'a> {
             kind,
             namespace,
             name,
-            user: &call.user,
-            is_dry: call.is_dry()?,
+            user: &ctx.user,
+            is_dry: ctx.is_dry()?,
             options: None,
             old,
             may: &may,
             notes: &self.notes,
         };
-        let outcome = then(&request, &Look(self.cache));
+        let outcome = then(&request, &CacheLookup(self.cache));
         for warning in std::mem::take(&mut *self.notes.warnings.lock()) {
-            call.warn(warning);
+            ctx.warn(warning);
         }
         outcome
     }
@@ -121,8 +121,10 @@ impl<'a> Admission<'a> {
     /// # Errors
     /// An admission plugin rejects the request.
     pub fn delete(&self, name: &str, old: &Value) -> Result<()> {
-        let chain = &self.call.shared.admission;
-        self.with(name, Some(old), |request, look| chain.delete(request, look))
+        let chain = &self.ctx.shared.admission;
+        self.with(name, Some(old), |request, lookup| {
+            chain.delete(request, lookup)
+        })
     }
 
     /// Changes an object before the rules of its kind do.
@@ -131,9 +133,9 @@ impl<'a> Admission<'a> {
     /// An admission plugin rejects the request.
     pub fn admit(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
         let name = crate::object::name(object).to_owned();
-        let chain = &self.call.shared.admission;
-        self.with(&name, old, |request, look| {
-            chain.admit(request, object, look)
+        let chain = &self.ctx.shared.admission;
+        self.with(&name, old, |request, lookup| {
+            chain.admit(request, object, lookup)
         })
     }
 
@@ -153,10 +155,10 @@ impl<'a> Admission<'a> {
     }
 
     fn part(&self, object: &mut Value) -> Result<()> {
-        let chain = &self.call.shared.admission;
-        self.with(&self.call.info.name, None, |request, look| {
-            chain.admit(request, object, look)?;
-            chain.validate(request, Some(object), look)
+        let chain = &self.ctx.shared.admission;
+        self.with(&self.ctx.info.name, None, |request, lookup| {
+            chain.admit(request, object, lookup)?;
+            chain.validate(request, Some(object), lookup)
         })
     }
 
@@ -170,9 +172,9 @@ impl<'a> Admission<'a> {
             .map(crate::object::name)
             .unwrap_or_default()
             .to_owned();
-        let chain = &self.call.shared.admission;
-        self.with(&name, old, |request, look| {
-            chain.validate(request, object, look)
+        let chain = &self.ctx.shared.admission;
+        self.with(&name, old, |request, lookup| {
+            chain.validate(request, object, lookup)
         })
     }
 
@@ -181,18 +183,19 @@ impl<'a> Admission<'a> {
     /// # Errors
     /// It exceeds one; the store cannot be written.
     pub async fn charge(&self, object: &Value, old: Option<&Value>) -> Result<()> {
-        if !self.call.shared.admission.counts() {
+        if !self.ctx.shared.admission.counts() {
             return Ok(());
         }
         'again: for _ in 0..TRIES {
             let charges = {
-                let quotas = Look(self.cache).list("", "resourcequotas", &self.call.info.namespace);
-                if self.call.info.namespace.is_empty() || quotas.is_empty() {
+                let quotas =
+                    CacheLookup(self.cache).list("", "resourcequotas", &self.ctx.info.namespace);
+                if self.ctx.info.namespace.is_empty() || quotas.is_empty() {
                     return Ok(());
                 }
                 let name = crate::object::name(object);
                 self.with(name, old, |request, _| {
-                    quota::charge(request, object, &quotas, self.call.now)
+                    quota::charge(request, object, &quotas, self.ctx.now)
                 })?
             };
             for charge in charges {
@@ -218,18 +221,18 @@ impl<'a> Admission<'a> {
     }
 
     async fn written(&self, charge: &Charge) -> Result<bool> {
-        let shared = &self.call.shared;
+        let shared = &self.ctx.shared;
         let served = shared.served();
         let endpoint = served
             .find("", "v1", "resourcequotas")
             .ok_or_else(Status::no_such_resource)?;
-        let call = self
-            .call
+        let ctx = self
+            .ctx
             .of_own(endpoint.clone(), &charge.namespace, &charge.name);
         let mut is_same = true;
-        let rest = call.rest();
-        let written = store::update(self.cache, &call, &rest, |found| {
-            let found = found.ok_or_else(|| call.not_found())?;
+        let rest = ctx.rest();
+        let written = store::update(self.cache, &ctx, &rest, |found| {
+            let found = found.ok_or_else(|| ctx.not_found())?;
             is_same =
                 crate::object::text(&found.object, "resourceVersion") == charge.resource_version;
             let mut object = found.object.clone();

@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use super::decode::{self, Expected};
 use super::store::Written;
-use super::{create, owners, store, update};
+use super::{create, managed_fields, store, update};
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
@@ -25,8 +25,8 @@ const TRIES: usize = 8;
 ///
 /// # Errors
 /// Others own what would change; the object is refused.
-pub async fn apply(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let force = call.query.flag("force");
+pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let force = ctx.query.flag("force");
     let read = api::wire::yaml::read_any(body);
     let read =
         read.map_err(|error| Status::bad_request(format!("error decoding YAML: {error}")))?;
@@ -37,54 +37,54 @@ pub async fn apply(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
         ));
     }
     let expected = Expected {
-        kind: call.endpoint.gvk(),
-        schema: call.schema()?,
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
-    decode::tell(call, &expected, read.problems)?;
-    let rest = call.rest();
+    decode::apply_field_validation(ctx, &expected, read.problems)?;
+    let rest = ctx.rest();
     for _ in 0..TRIES {
-        let outcome = store::update_charged(cache, call, &rest, |found| {
-            let found = found.ok_or_else(|| call.not_found())?;
-            let new = owners::applied(call, Some(&found.object), &wanted, force)?;
-            let new = made(call, &expected, new)?;
-            update::tracked(cache, call, found, new)
+        let outcome = store::update_charged(cache, ctx, &rest, |found| {
+            let found = found.ok_or_else(|| ctx.not_found())?;
+            let new = managed_fields::applied(ctx, Some(&found.object), &wanted, force)?;
+            let new = made(ctx, &expected, new)?;
+            update::update_with_managed_fields(cache, ctx, found, new)
         });
         match outcome.await {
-            Ok(Written { object, .. }) => return answer::object(call, 200, &object),
-            Err(status) if status.reason == Reason::NotFound && call.part.is_none() => {}
+            Ok(Written { object, .. }) => return answer::object(ctx, 200, &object),
+            Err(status) if status.reason == Reason::NotFound && ctx.part.is_none() => {}
             Err(status) => return Err(status),
         }
-        create::may_create(call)?;
+        create::may_create(ctx)?;
         let uid = object::text(&wanted, "uid");
         if !uid.is_empty() {
             let why = format!(
                 "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             );
-            let endpoint = &call.endpoint;
+            let endpoint = &ctx.endpoint;
             return Err(Status::conflict(
                 &endpoint.group,
                 &endpoint.plural,
-                &call.info.name,
+                &ctx.info.name,
                 why,
             ));
         }
-        let new = owners::applied(call, None, &wanted, force)?;
-        let mut new = made(call, &expected, new)?;
-        super::rules::match_name(call, &mut new)?;
-        match create::tracked(cache, call, new).await {
+        let new = managed_fields::applied(ctx, None, &wanted, force)?;
+        let mut new = made(ctx, &expected, new)?;
+        super::strategy::match_name(ctx, &mut new)?;
+        match create::create_with_managed_fields(cache, ctx, new).await {
             Err(status) if status.reason == Reason::AlreadyExists => {}
-            outcome => return answer::object(call, 201, &outcome?),
+            outcome => return answer::object(ctx, 201, &outcome?),
         }
     }
-    Err(call.stale())
+    Err(ctx.stale())
 }
 
 /// An object that was put together, as one that was read.
-fn made(call: &Call, expected: &Expected<'_>, mut object: Value) -> Result<Value> {
+fn made(ctx: &RequestContext, expected: &Expected<'_>, mut object: Value) -> Result<Value> {
     let (schema, id) = expected.schema;
     api::wire::normalize(schema, id, &mut object)
         .map_err(|error| decode::refuse(expected, &error))?;
-    decode::default(call, expected, &mut object)?;
+    decode::default(ctx, expected, &mut object)?;
     decode::name(&mut object, &expected.kind);
     Ok(object)
 }

@@ -7,36 +7,40 @@ use serde_json::Value;
 
 use super::decode::{self, Expected};
 use super::store::Found;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::Result;
 
 /// The stored object in a form that differs from `new` only where the update changes its meaning. Immutability
 /// checks and `metadata.generation` use this form. It has the current defaults, which an older server did not store,
 /// and the quantity notations of `new`.
-pub(super) fn of<'a>(call: &Call, stored: &'a Found, new: &Value) -> Result<Cow<'a, Found>> {
+pub(super) fn of<'a>(
+    ctx: &RequestContext,
+    stored: &'a Found,
+    new: &Value,
+) -> Result<Cow<'a, Found>> {
     // Most updates change only status or metadata, and need no copy.
     let mut fields = new.as_object().into_iter().flatten();
     let is_changed = fields.any(|(name, value)| {
         !matches!(name.as_str(), "metadata" | "status") && *value != stored.object[name]
     });
-    if !is_changed || call.info.subresource == "status" || call.endpoint.custom.is_some() {
+    if !is_changed || ctx.info.subresource == "status" || ctx.endpoint.custom.is_some() {
         return Ok(Cow::Borrowed(stored));
     }
     let expected = Expected {
-        kind: call.endpoint.gvk(),
-        schema: call.schema()?,
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
     let mut old = stored.clone();
-    decode::default(call, &expected, &mut old.object)?;
+    decode::default(ctx, &expected, &mut old.object)?;
     decode::name(&mut old.object, &expected.kind);
     semantic::align_quantities(expected.schema.1, &mut old.object, new);
     Ok(Cow::Owned(old))
 }
 
 /// Gives the empty lists and maps of `new` the form that they have in the stored object.
-pub(super) fn align(call: &Call, stored: &Found, new: &mut Value) -> Result<()> {
-    if call.endpoint.custom.is_none() {
-        semantic::align_empty(call.schema()?.1, new, &stored.object);
+pub(super) fn align(ctx: &RequestContext, stored: &Found, new: &mut Value) -> Result<()> {
+    if ctx.endpoint.custom.is_none() {
+        semantic::align_empty(ctx.schema()?.1, new, &stored.object);
     }
     Ok(())
 }

@@ -13,7 +13,7 @@ use super::{delete, deletion, disruption, write_options};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
@@ -35,9 +35,9 @@ fn done() -> Value {
 ///
 /// # Errors
 /// It has one already, is going, or is not there.
-pub async fn bind(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let mut binding = decode::object(call, body, &expected(Gvk::new("", "v1", "Binding"))?)?;
-    Admission::new(cache, call, Operation::Create)
+pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let mut binding = decode::object(ctx, body, &expected(Gvk::new("", "v1", "Binding"))?)?;
+    Admission::new(cache, ctx, Operation::Create)
         .admit_part(&mut binding)
         .await?;
     let node = binding["target"]["name"]
@@ -50,18 +50,18 @@ pub async fn bind(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<B
             "must specify a target.name of kind Node",
         ));
     }
-    let name = match call.info.name.as_str() {
+    let name = match ctx.info.name.as_str() {
         "" => object::name(&binding).to_owned(),
         name => name.to_owned(),
     };
-    let rest = format!("{}/{name}", call.info.namespace);
+    let rest = format!("{}/{name}", ctx.info.namespace);
     let uid = object::text(&binding, "uid");
     // The request may be for the resource `bindings`, which stores nothing.
-    let served = call.shared.served();
+    let served = ctx.shared.served();
     let pods = served.find("", "v1", "pods");
     let pods = pods.ok_or_else(Status::no_such_resource)?.clone();
-    let call = &call.of_own(pods, &call.info.namespace, &name);
-    let written = store::update(cache, call, &rest, |found| {
+    let ctx = &ctx.of_own(pods, &ctx.info.namespace, &name);
+    let written = store::update(cache, ctx, &rest, |found| {
         let found = found.ok_or_else(|| Status::not_found("", "pods", &name))?;
         let conflict = |why: String| Status::conflict("", "pods/binding", &name, why);
         let mut pod = found.object.clone();
@@ -99,15 +99,15 @@ pub async fn bind(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<B
         {
             pod["metadata"]["annotations"][key] = value.clone();
         }
-        set_condition(&mut pod, call);
+        set_condition(&mut pod, ctx);
         Ok(Change::Write(pod))
     });
     written.await?;
-    Ok(answer::encoded(201, call.accepted.encoding, &done()))
+    Ok(answer::encoded(201, ctx.accepted.encoding, &done()))
 }
 
 /// A pod that has a node is scheduled.
-fn set_condition(pod: &mut Value, call: &Call) {
+fn set_condition(pod: &mut Value, ctx: &RequestContext) {
     let mut conditions = pod["status"]["conditions"]
         .as_array()
         .cloned()
@@ -116,7 +116,7 @@ fn set_condition(pod: &mut Value, call: &Call) {
         "type": "PodScheduled",
         "status": "True",
         "lastProbeTime": null,
-        "lastTransitionTime": deletion::time(call.now),
+        "lastTransitionTime": deletion::time(ctx.now),
     });
     match conditions
         .iter_mut()
@@ -133,26 +133,26 @@ fn set_condition(pod: &mut Value, call: &Call) {
 ///
 /// # Errors
 /// The budget does not, or the pod does not exist.
-pub async fn evict(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
+pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = expected(Gvk::new("policy", "v1", "Eviction"))?;
-    let mut eviction = decode::object(call, body, &expected)?;
+    let mut eviction = decode::object(ctx, body, &expected)?;
     // Before anything else, because these options can make the request a dry run.
-    let options = write_options::read_delete(&eviction["deleteOptions"], call)?;
+    let options = write_options::read_delete(&eviction["deleteOptions"], ctx)?;
     let named = object::name(&eviction);
-    if !named.is_empty() && named != call.info.name {
+    if !named.is_empty() && named != ctx.info.name {
         return Err(Status::bad_request(
             "name in URL does not match name in Eviction object",
         ));
     }
-    Admission::new(cache, call, Operation::Create)
+    Admission::new(cache, ctx, Operation::Create)
         .admit_part(&mut eviction)
         .await?;
-    let rest = call.rest();
+    let rest = ctx.rest();
     // The pod's state and the set of budgets decide, so neither may be stale.
     cache.catch_up().await?;
-    let found = cache.bucket(&call.endpoint.folder).get(&rest);
-    disruption::charge(cache, call, &*found.ok_or_else(|| call.not_found())?).await?;
+    let found = cache.bucket(&ctx.endpoint.folder).get(&rest);
+    disruption::charge(cache, ctx, &*found.ok_or_else(|| ctx.not_found())?).await?;
     // The eviction was judged; its deletion is not judged once more.
-    delete::remove_judged(cache, call, &rest, &call.info.name, &options).await?;
-    Ok(answer::encoded(201, call.accepted.encoding, &done()))
+    delete::remove_judged(cache, ctx, &rest, &ctx.info.name, &options).await?;
+    Ok(answer::encoded(201, ctx.accepted.encoding, &done()))
 }

@@ -9,12 +9,12 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::deletion::time;
-use super::{owners, rules, store, unenforced};
+use super::{managed_fields, store, strategy, unenforced};
 use crate::admission::Operation;
 use crate::answer;
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -32,39 +32,43 @@ const BASE_MAX: usize = 63 - ADDED;
 ///
 /// # Errors
 /// It is none, is refused, or is there already.
-pub async fn create(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
+pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
-        kind: call.endpoint.gvk(),
-        schema: call.schema()?,
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
-    let object = decode::object(call, body, &expected)?;
-    let made = insert(cache, call, object).await?;
-    answer::object(call, 201, &made)
+    let object = decode::object(ctx, body, &expected)?;
+    let made = insert(cache, ctx, object).await?;
+    answer::object(ctx, 201, &made)
 }
 
 /// Writes a new object.
 ///
 /// # Errors
 /// It is refused, or is there already.
-pub async fn insert(cache: &Cache, call: &Call, mut object: Value) -> Result<Value> {
+pub async fn insert(cache: &Cache, ctx: &RequestContext, mut object: Value) -> Result<Value> {
     if !object::text(&object, "resourceVersion").is_empty() {
         // Upstream's store says so, and nobody makes more of it.
         let why = "resourceVersion should not be set on objects to be created";
         return Err(Status::failure(Reason::Unknown, why));
     }
-    match_namespace(call, &mut object)?;
-    let object = owners::written(call, None, object)?;
-    tracked(cache, call, object).await
+    match_namespace(ctx, &mut object)?;
+    let object = managed_fields::written(ctx, None, object)?;
+    create_with_managed_fields(cache, ctx, object).await
 }
 
 /// Admits, validates and stores an object whose `managedFields` are already set.
 ///
 /// # Errors
 /// An admission or validation failure, or `AlreadyExists`.
-pub async fn tracked(cache: &Cache, call: &Call, mut object: Value) -> Result<Value> {
-    let endpoint = &call.endpoint;
-    match_namespace(call, &mut object)?;
-    let admission = Admission::new(cache, call, Operation::Create);
+pub async fn create_with_managed_fields(
+    cache: &Cache,
+    ctx: &RequestContext,
+    mut object: Value,
+) -> Result<Value> {
+    let endpoint = &ctx.endpoint;
+    match_namespace(ctx, &mut object)?;
+    let admission = Admission::new(cache, ctx, Operation::Create);
     let mut admitted = object.clone();
     if admission.admit(&mut admitted, None).is_err() {
         // What the cache has may be old: a namespace made just now is one.
@@ -73,7 +77,7 @@ pub async fn tracked(cache: &Cache, call: &Call, mut object: Value) -> Result<Va
     } else {
         object = admitted;
     }
-    fill(call, &mut object);
+    fill(ctx, &mut object);
     let is_generated =
         object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
     for _ in 0..NAME_TRIES {
@@ -82,17 +86,17 @@ pub async fn tracked(cache: &Cache, call: &Call, mut object: Value) -> Result<Va
             let name = generate(object::text(&object, "generateName"));
             object::set(&mut candidate, "name", Some(name.into()));
         }
-        rules::prepare_create(call, &mut candidate)?;
+        strategy::prepare_create(ctx, &mut candidate)?;
         admission.validate(Some(&candidate), None)?;
-        unenforced::warn(call, &candidate);
+        unenforced::warn(ctx, &candidate);
         admission.charge(&candidate, None).await?;
         let rest = endpoint.rest(object::namespace(&candidate), object::name(&candidate));
-        let lease = if call.is_dry()? {
+        let lease = if ctx.is_dry()? {
             0
         } else {
             cache.lease(&endpoint.folder).await?
         };
-        match store::create(cache, call, &rest, candidate, lease).await {
+        match store::create(cache, ctx, &rest, candidate, lease).await {
             Err(status) if is_generated && status.reason == Reason::AlreadyExists => {}
             outcome => return outcome,
         }
@@ -110,9 +114,9 @@ pub async fn tracked(cache: &Cache, call: &Call, mut object: Value) -> Result<Va
 ///
 /// # Errors
 /// It is another one.
-pub fn match_namespace(call: &Call, object: &mut Value) -> Result<()> {
-    let asked = if call.endpoint.namespaced {
-        call.info.namespace.as_str()
+pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
+    let asked = if ctx.endpoint.namespaced {
+        ctx.info.namespace.as_str()
     } else {
         ""
     };
@@ -134,7 +138,7 @@ pub fn match_namespace(call: &Call, object: &mut Value) -> Result<()> {
 }
 
 /// What the server alone says of an object.
-fn fill(call: &Call, object: &mut Value) {
+fn fill(ctx: &RequestContext, object: &mut Value) {
     for field in [
         "deletionTimestamp",
         "deletionGracePeriodSeconds",
@@ -142,7 +146,7 @@ fn fill(call: &Call, object: &mut Value) {
     ] {
         object::set(object, field, None);
     }
-    object::set(object, "creationTimestamp", Some(time(call.now).into()));
+    object::set(object, "creationTimestamp", Some(time(ctx.now).into()));
     object::set(object, "uid", Some(uuid::Uuid::new_v4().to_string().into()));
 }
 
@@ -162,15 +166,15 @@ pub fn generate(base: &str) -> String {
 }
 
 /// Authorizes `create` for an update or an apply of an object that does not exist.
-pub(super) fn may_create(call: &Call) -> Result<()> {
-    let info = &call.info;
+pub(super) fn may_create(ctx: &RequestContext) -> Result<()> {
+    let info = &ctx.info;
     let what = Attributes {
         version: &info.version,
         namespace: &info.namespace,
         name: &info.name,
-        ..Attributes::of_resource(&call.user, "create", &info.group, &info.resource)
+        ..Attributes::of_resource(&ctx.user, "create", &info.group, &info.resource)
     };
-    match call.shared.gate.may(&what) {
+    match ctx.shared.gate.authorize(&what) {
         Decision::Allow(_) => Ok(()),
         Decision::Deny(why) | Decision::NoOpinion(why) => Err(chain::forbidden(&what, &why)),
     }

@@ -7,7 +7,7 @@ use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
 use crate::answer::MEDIA;
-use crate::call::{Call, FieldValidation};
+use crate::call::{FieldValidation, RequestContext};
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 use crate::kind::stateful_set;
@@ -25,8 +25,8 @@ pub struct Expected<'a> {
 ///
 /// # Errors
 /// It is in none that is known.
-pub fn encoding(call: &Call) -> Result<Encoding> {
-    let header = call
+pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
+    let header = ctx
         .headers
         .get(CONTENT_TYPE)
         .and_then(|value| value.to_str().ok())
@@ -41,9 +41,9 @@ pub fn encoding(call: &Call) -> Result<Encoding> {
         return Ok(Encoding::Json);
     }
     // Custom objects have no protobuf; what is said of them (options, scales) has.
-    let is_body_custom = call.endpoint.custom.is_some()
-        && matches!(call.info.verb, "create" | "update")
-        && call.info.subresource != "scale";
+    let is_body_custom = ctx.endpoint.custom.is_some()
+        && matches!(ctx.info.verb, "create" | "update")
+        && ctx.info.subresource != "scale";
     match Encoding::of(&media) {
         Some(Encoding::Protobuf) if is_body_custom => {
             Err(Status::unsupported_media_type(&MEDIA[..2]))
@@ -59,8 +59,8 @@ pub fn encoding(call: &Call) -> Result<Encoding> {
 /// # Errors
 /// The body is not an object, or is of another kind than `expected`. Unknown fields are an error or a warning, as
 /// `fieldValidation` selects.
-pub fn object(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
-    let encoding = encoding(call)?;
+pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
+    let encoding = encoding(ctx)?;
     let kind = kind_of(encoding, bytes).map_err(|error| refuse(expected, &error))?;
     let version = kind.as_ref().map_or("", |(version, _)| version.as_str());
     let own = expected.kind.api_version();
@@ -100,8 +100,8 @@ pub fn object(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Val
         mut value,
         problems,
     } = read.map_err(|error| refuse(expected, &error))?;
-    tell(call, expected, problems)?;
-    default(call, expected, &mut value)?;
+    apply_field_validation(ctx, expected, problems)?;
+    default(ctx, expected, &mut value)?;
     name(&mut value, &expected.kind);
     Ok(value)
 }
@@ -110,9 +110,9 @@ pub fn object(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Val
 ///
 /// # Errors
 /// None that a tree that has just been read could give.
-pub fn default(call: &Call, expected: &Expected<'_>, value: &mut Value) -> Result<()> {
+pub fn default(ctx: &RequestContext, expected: &Expected<'_>, value: &mut Value) -> Result<()> {
     let (schema, id) = expected.schema;
-    if let Some(custom) = &call.endpoint.custom
+    if let Some(custom) = &ctx.endpoint.custom
         && custom.id == id
         && std::ptr::eq(schema, &raw const custom.schema)
     {
@@ -123,10 +123,10 @@ pub fn default(call: &Call, expected: &Expected<'_>, value: &mut Value) -> Resul
     if &*expected.kind.kind == "StatefulSet" {
         stateful_set::set_claim_kinds(value);
     }
-    let is_whole = call.endpoint.resource.type_id == Some(id);
+    let is_whole = ctx.endpoint.resource.type_id == Some(id);
     wire::normalize(schema, id, value)
         .and_then(|()| match is_whole {
-            true => call.endpoint.fill(value),
+            true => ctx.endpoint.fill(value),
             false => Ok(()),
         })
         .map_err(|error| refuse(expected, &error))
@@ -151,13 +151,17 @@ pub fn name(object: &mut Value, kind: &Gvk) {
 ///
 /// # Errors
 /// There are such fields and `fieldValidation` is `Strict`.
-pub fn tell(call: &Call, expected: &Expected<'_>, problems: Vec<String>) -> Result<()> {
+pub fn apply_field_validation(
+    ctx: &RequestContext,
+    expected: &Expected<'_>,
+    problems: Vec<String>,
+) -> Result<()> {
     if problems.is_empty() {
         return Ok(());
     }
-    match call.field_validation()? {
+    match ctx.field_validation()? {
         FieldValidation::Ignore => {}
-        FieldValidation::Warn => problems.into_iter().for_each(|problem| call.warn(problem)),
+        FieldValidation::Warn => problems.into_iter().for_each(|problem| ctx.warn(problem)),
         FieldValidation::Strict => {
             let error =
                 DecodeError::Value(format!("strict decoding error: {}", problems.join(", ")));
@@ -211,9 +215,9 @@ fn protobuf(schema: &Schema, id: TypeId, bytes: &[u8]) -> std::result::Result<Re
 ///
 /// # Errors
 /// The body is not a valid options object.
-pub fn options(call: &Call, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
+pub fn options(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let (schema, id) = expected.schema;
-    let read = match encoding(call)? {
+    let read = match encoding(ctx)? {
         Encoding::Json => wire::json::read(schema, id, bytes),
         Encoding::Yaml => wire::yaml::read(schema, id, bytes),
         Encoding::Protobuf => protobuf(schema, id, bytes),

@@ -5,15 +5,15 @@ use http::Response;
 use serde_json::Value;
 
 use super::admit::Admission;
-use super::deletion::{self, Manners, Options, Propagation, Step};
+use super::deletion::{self, DeleteStrategy, Options, Propagation, Step};
 use super::list::{self, Selector};
 use super::options::ListOptions;
 use super::store::{self, Change, Written};
-use super::{strategy, write_options};
+use super::{write_options, write_policy};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::custom;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -28,29 +28,29 @@ const JOB_ORPHANS: &str = "child pods are preserved by default when jobs are del
 ///
 /// # Errors
 /// It is not there, or not the one that is meant.
-pub async fn delete(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let options = write_options::delete(call, body)?;
-    let gone = remove(cache, call, &call.rest(), &call.info.name, &options).await?;
+pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let options = write_options::delete(ctx, body)?;
+    let gone = remove(cache, ctx, &ctx.rest(), &ctx.info.name, &options).await?;
     let Written {
         object, is_deleted, ..
     } = gone;
-    if is_deleted && !call.endpoint.shows_deleted() {
+    if is_deleted && !ctx.endpoint.shows_deleted() {
         let uid = object::text(&object, "uid");
         let status = Status::deleted(
-            &call.endpoint.group,
-            &call.endpoint.plural,
-            &call.info.name,
+            &ctx.endpoint.group,
+            &ctx.endpoint.plural,
+            &ctx.info.name,
             uid,
         );
         return Ok(answer::encoded(
             200,
-            call.accepted.encoding,
+            ctx.accepted.encoding,
             &status.to_value(),
         ));
     }
     // Only clients that use the deprecated option get 202 for a deletion that has not finished.
     let is_accepted = !is_deleted && options.orphans == Some(false);
-    answer::object(call, if is_accepted { 202 } else { 200 }, &object)
+    answer::object(ctx, if is_accepted { 202 } else { 200 }, &object)
 }
 
 /// Deletes one object, or marks it.
@@ -59,13 +59,13 @@ pub async fn delete(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response
 /// It is not there, or not the one that is meant.
 pub async fn remove(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     name: &str,
     options: &Options,
 ) -> Result<Written> {
-    let admission = Admission::new(cache, call, Operation::Delete);
-    remove_if(cache, call, rest, name, options, |found| {
+    let admission = Admission::new(cache, ctx, Operation::Delete);
+    remove_if(cache, ctx, rest, name, options, |found| {
         admission.delete(name, found)
     })
     .await
@@ -77,31 +77,31 @@ pub async fn remove(
 /// It is not there, or not the one that is meant.
 pub async fn remove_judged(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     name: &str,
     options: &Options,
 ) -> Result<Written> {
-    remove_if(cache, call, rest, name, options, |_| Ok(())).await
+    remove_if(cache, ctx, rest, name, options, |_| Ok(())).await
 }
 
 async fn remove_if(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     name: &str,
     options: &Options,
     may: impl Fn(&Value) -> Result<()>,
 ) -> Result<Written> {
-    let endpoint = &call.endpoint;
+    let endpoint = &ctx.endpoint;
     if options.is_dry {
-        call.query.set_dry_run();
+        ctx.query.set_dry_run();
     }
     let mut options = options.clone();
     let mut marked: Option<Written> = None;
     loop {
         let mut again = false;
-        let written = store::update(cache, call, rest, |found| {
+        let written = store::update(cache, ctx, rest, |found| {
             // What has taken the name of the marked one is not meant.
             let uid = marked.as_ref().map(|it| object::text(&it.object, "uid"));
             let found = found
@@ -111,15 +111,14 @@ async fn remove_if(
                 .map_err(|unmet| Status::conflict(&endpoint.group, &endpoint.kind, name, unmet))?;
             may(&found.object)?;
             again = false;
-            if is_namespace(call) {
-                return Ok(namespace_step(found, call.now));
+            if is_namespace(ctx) {
+                return Ok(namespace_step(found, ctx.now));
             }
-            let cleaned =
-                custom::is_definition(endpoint).then(|| custom::marked(&found.object, call.now));
+            let cleaned = custom::is_crd(endpoint).then(|| custom::marked(&found.object, ctx.now));
             let object = cleaned.as_ref().unwrap_or(&found.object);
-            let options = effective(call, object, &options);
+            let options = effective(ctx, object, &options);
             Ok(
-                match deletion::step(object, &options, manners(call, object), call.now) {
+                match deletion::step(object, &options, delete_strategy(ctx, object), ctx.now) {
                     Step::Delete => Change::Delete,
                     Step::Pending => Change::Keep(found.object.clone()),
                     Step::Mark {
@@ -146,7 +145,7 @@ async fn remove_if(
             (written, _) => written?,
         };
         // A dry run has not stored the mark that the second step would look for.
-        if !again || written.is_deleted || call.query.is_dry_run() {
+        if !again || written.is_deleted || ctx.query.is_dry_run() {
             return Ok(written);
         }
         // Its time is up: it has been marked, so that whoever watches sees it, and goes.
@@ -157,8 +156,8 @@ async fn remove_if(
     }
 }
 
-fn is_namespace(call: &Call) -> bool {
-    call.endpoint.group.is_empty() && &*call.endpoint.plural == "namespaces"
+fn is_namespace(ctx: &RequestContext) -> bool {
+    ctx.endpoint.group.is_empty() && &*ctx.endpoint.plural == "namespaces"
 }
 
 /// A namespace is marked, and goes when what is in it has gone: when neither of its lists of finalizers
@@ -187,18 +186,18 @@ fn namespace_step(found: &store::Found, now: jiff::Timestamp) -> Change {
 }
 
 /// How objects of a resource go.
-fn manners(call: &Call, object: &Value) -> Manners {
-    let resource = (&*call.endpoint.group, &*call.endpoint.plural);
-    Manners {
+fn delete_strategy(ctx: &RequestContext, object: &Value) -> DeleteStrategy {
+    let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
+    DeleteStrategy {
         grace: (resource == ("", "pods")).then(|| pod_grace(object)),
         is_collected: !matches!(resource, ("" | "events.k8s.io", "events")),
     }
 }
 
 /// The options that apply to one object, after the defaults and overrides of its kind.
-fn effective(call: &Call, object: &Value, asked: &Options) -> Options {
+fn effective(ctx: &RequestContext, object: &Value, asked: &Options) -> Options {
     let mut options = asked.clone();
-    let resource = (&*call.endpoint.group, &*call.endpoint.plural);
+    let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
     if resource == ("", "pods") && !object::is_deleting(object) && !is_running(object) {
         options.grace = Some(0);
     }
@@ -206,10 +205,10 @@ fn effective(call: &Call, object: &Value, asked: &Options) -> Options {
         return options;
     }
     if resource == ("batch", "jobs") {
-        call.warn(JOB_ORPHANS);
+        ctx.warn(JOB_ORPHANS);
     }
     let is_foreground = object::finalizers(object).any(|name| name == deletion::FOREGROUND);
-    if strategy::orphans_by_default(&call.endpoint) && !is_foreground {
+    if write_policy::orphans_by_default(&ctx.endpoint) && !is_foreground {
         options.propagation = Some(Propagation::Orphan);
     }
     options
@@ -239,13 +238,17 @@ fn pod_grace(pod: &Value) -> i64 {
 ///
 /// # Errors
 /// The options are none; an object cannot be deleted.
-pub async fn delete_collection(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let options = write_options::delete(call, body)?;
-    let listing = ListOptions::read(&call.query, false)?;
-    let selector = Selector::of(call, &listing)?;
-    let listed = list::list(cache, call, &listing, &selector).await?;
+pub async fn delete_collection(
+    cache: &Cache,
+    ctx: &RequestContext,
+    body: &Bytes,
+) -> Result<Response<Body>> {
+    let options = write_options::delete(ctx, body)?;
+    let listing = ListOptions::read(&ctx.query, false)?;
+    let selector = Selector::of(ctx, &listing)?;
+    let listed = list::list(cache, ctx, &listing, &selector).await?;
     for entry in &listed.items {
-        match remove(cache, call, &entry.key, entry.name(), &options).await {
+        match remove(cache, ctx, &entry.key, entry.name(), &options).await {
             // Somebody else was faster.
             Err(status) if status.code == 404 => {}
             outcome => {
@@ -253,5 +256,5 @@ pub async fn delete_collection(cache: &Cache, call: &Call, body: &Bytes) -> Resu
             }
         }
     }
-    answer::list(call, &listed)
+    answer::list(ctx, &listed)
 }

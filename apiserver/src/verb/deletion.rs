@@ -41,7 +41,7 @@ pub struct Options {
 
 /// How objects of a kind go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Manners {
+pub struct DeleteStrategy {
     /// The object's default grace period in seconds, or `None` if its kind has no graceful deletion.
     pub grace: Option<i64>,
     /// Whether the kind has dependents; events have none.
@@ -113,14 +113,19 @@ pub fn check(current: &Value, options: &Options) -> Result<(), Unmet> {
 
 /// What is to be done with an object that shall go.
 #[must_use]
-pub fn step(current: &Value, options: &Options, manners: Manners, now: Timestamp) -> Step {
+pub fn step(
+    current: &Value,
+    options: &Options,
+    delete_strategy: DeleteStrategy,
+    now: Timestamp,
+) -> Step {
     let mut marked = current.clone();
-    let graceful = match grace(&mut marked, options, manners, now) {
+    let graceful = match grace(&mut marked, options, delete_strategy, now) {
         Grace::Pending => return Step::Pending,
         Grace::None => None,
         Grace::Set(seconds) => Some(seconds),
     };
-    let finalizers = finalizers(current, options, manners);
+    let finalizers = finalizers(current, options, delete_strategy);
     let is_held = !finalizers.is_empty();
     object::set_finalizers(&mut marked, finalizers);
     match graceful {
@@ -148,8 +153,13 @@ enum Grace {
     Set(i64),
 }
 
-fn grace(marked: &mut Value, options: &Options, manners: Manners, now: Timestamp) -> Grace {
-    let Some(usual) = manners.grace else {
+fn grace(
+    marked: &mut Value,
+    options: &Options,
+    delete_strategy: DeleteStrategy,
+    now: Timestamp,
+) -> Grace {
+    let Some(usual) = delete_strategy.grace else {
         return Grace::None;
     };
     // Negative periods are one second.
@@ -216,11 +226,11 @@ fn mark(object: &mut Value, now: Timestamp) {
 }
 
 /// The finalizers that the object has from now on.
-fn finalizers(current: &Value, options: &Options, manners: Manners) -> Vec<String> {
+fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrategy) -> Vec<String> {
     let has = |name: &str| object::finalizers(current).any(|found| found == name);
     let others = object::finalizers(current).filter(|name| *name != ORPHAN && *name != FOREGROUND);
     let mut all: Vec<String> = others.map(str::to_owned).collect();
-    if !manners.is_collected {
+    if !delete_strategy.is_collected {
         return all;
     }
     let propagation = match (options.orphans, options.propagation) {

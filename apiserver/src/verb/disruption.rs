@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::deletion;
 use super::store::{self, Change};
 use crate::cache::{Cache, Entry};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -23,29 +23,29 @@ const RETRY_AFTER: u32 = 10;
 ///
 /// # Errors
 /// The budget allows no disruption now, or more than one selects the pod.
-pub(super) async fn charge(cache: &Cache, call: &Call, entry: &Entry) -> Result<()> {
+pub(super) async fn charge(cache: &Cache, ctx: &RequestContext, entry: &Entry) -> Result<()> {
     let pod = entry.tree().map_err(Status::internal)?;
     let phase = pod["status"]["phase"].as_str();
     if object::is_deleting(&pod) || matches!(phase, Some("Pending" | "Succeeded" | "Failed")) {
         return Ok(());
     }
-    let Some(name) = selecting(cache, call, entry)? else {
+    let Some(name) = selecting(cache, ctx, entry)? else {
         return Ok(());
     };
-    let served = call.shared.served();
+    let served = ctx.shared.served();
     let budgets = served.find("policy", "v1", RESOURCE);
     let budgets = budgets.ok_or_else(Status::no_such_resource)?.clone();
-    let call = &call.of_own(budgets, &call.info.namespace, &name);
-    let rest = call.rest();
-    let charged = store::update(cache, call, &rest, |found| {
-        let mut budget = found.ok_or_else(|| call.not_found())?.object.clone();
+    let ctx = &ctx.of_own(budgets, &ctx.info.namespace, &name);
+    let rest = ctx.rest();
+    let charged = store::update(cache, ctx, &rest, |found| {
+        let mut budget = found.ok_or_else(|| ctx.not_found())?.object.clone();
         if is_exempt(&pod, &budget) {
             return Ok(Change::Keep(budget));
         }
         decrement(
             &mut budget,
             object::name(&pod),
-            deletion::time(call.now).into(),
+            deletion::time(ctx.now).into(),
         )?;
         Ok(Change::Write(budget))
     });
@@ -56,10 +56,10 @@ pub(super) async fn charge(cache: &Cache, call: &Call, entry: &Entry) -> Result<
 }
 
 /// The name of the budget that selects a pod.
-fn selecting(cache: &Cache, call: &Call, pod: &Entry) -> Result<Option<String>> {
+fn selecting(cache: &Cache, ctx: &RequestContext, pod: &Entry) -> Result<Option<String>> {
     let budgets = cache.snapshot(RESOURCE);
     let mut names = Vec::new();
-    for entry in budgets.from(&format!("{}/", call.info.namespace), "") {
+    for entry in budgets.from(&format!("{}/", ctx.info.namespace), "") {
         let budget = entry.tree().map_err(Status::internal)?;
         // A missing or invalid selector selects nothing; an empty one selects everything.
         let selector = &budget["spec"]["selector"];

@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
 use crate::answer;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::media::{Encoding, Form};
 use crate::storage::encoding::seal;
 
 /// Makes frames as a call's client accepts them.
 #[derive(Debug)]
 pub struct Frames {
-    call: Arc<Call>,
+    ctx: Arc<RequestContext>,
     /// The columns of a table have been described.
     has_headers: bool,
     /// How many there were, of all watches of the resource.
@@ -26,17 +26,17 @@ pub struct Frames {
 impl Frames {
     /// For the client of this call.
     #[must_use]
-    pub fn new(call: Arc<Call>) -> Self {
+    pub fn new(ctx: Arc<RequestContext>) -> Self {
         Self {
-            count: call.shared.metrics.requests.events(&call.info),
-            call,
+            count: ctx.shared.metrics.requests.events(&ctx.info),
+            ctx,
             has_headers: false,
         }
     }
 
     /// What a frame holds, as a tree.
     fn tree(&mut self, content: &Content<'_>) -> Value {
-        let endpoint = &self.call.endpoint;
+        let endpoint = &self.ctx.endpoint;
         let object = match content {
             Content::Object(entry) => match answer::tree(endpoint, entry) {
                 Ok(object) => object,
@@ -48,13 +48,13 @@ impl Frames {
             } => self.bookmark(*revision, *is_initial_end),
             Content::Fault(status) => return status.to_value(),
         };
-        match self.call.accepted.form {
+        match self.ctx.accepted.form {
             Form::Plain => object,
             Form::Metadata(version) => answer::partial(&object, version),
             Form::Table(version) => {
                 let headers = !std::mem::replace(&mut self.has_headers, true);
                 let rows = std::slice::from_ref(&object);
-                answer::table(&self.call, rows, version, &object["metadata"], headers)
+                answer::table(&self.ctx, rows, version, &object["metadata"], headers)
                     .unwrap_or_else(|status| status.to_value())
             }
         }
@@ -62,7 +62,7 @@ impl Frames {
 
     /// An object that is nothing but how far the server is.
     fn bookmark(&self, revision: i64, is_initial_end: bool) -> Value {
-        let endpoint = &self.call.endpoint;
+        let endpoint = &self.ctx.endpoint;
         let mut object = json!({"metadata": {"resourceVersion": revision.to_string()}});
         if is_initial_end {
             object["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
@@ -81,13 +81,13 @@ impl Frames {
     }
 
     fn encode(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
-        let accepted = self.call.accepted;
+        let accepted = self.ctx.accepted;
         if let (Encoding::Json, Form::Plain, Content::Object(entry)) =
             (accepted.encoding, accepted.form, content)
-            && self.call.endpoint.shows_bytes()
+            && self.ctx.endpoint.shows_bytes()
         {
             let mut out = format!("{{\"type\":\"{}\",\"object\":", kind.name()).into_bytes();
-            if entry.shown(&self.call.endpoint.head, &mut out).is_ok() {
+            if entry.shown(&self.ctx.endpoint.head, &mut out).is_ok() {
                 out.extend_from_slice(b"}\n");
                 return out.into();
             }
@@ -117,7 +117,7 @@ impl Framer for Frames {
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         self.count.inc();
         if let Content::Object(entry) = content
-            && let Err(status) = answer::check(&self.call, entry)
+            && let Err(status) = answer::check(&self.ctx, entry)
         {
             return self.encode(Kind::Error, &Content::Fault(&status));
         }

@@ -6,7 +6,7 @@ use super::list::freshen;
 use super::options::get_version;
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::Result;
 use crate::serve::Body;
 
@@ -14,9 +14,9 @@ use crate::serve::Body;
 ///
 /// # Errors
 /// It is not there; the store cannot be reached.
-pub async fn get(cache: &Cache, call: &Call) -> Result<Response<Body>> {
-    freshen(cache, get_version(&call.query)?).await?;
-    let entry = cache.bucket(&call.endpoint.folder).get(&call.rest());
-    let entry = entry.ok_or_else(|| call.not_found())?;
-    answer::entry(call, &entry)
+pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
+    freshen(cache, get_version(&ctx.query)?).await?;
+    let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
+    let entry = entry.ok_or_else(|| ctx.not_found())?;
+    answer::entry(ctx, &entry)
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use self::past::past;
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Entry, Snapshot};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 
 /// The objects of a collection at one revision.
@@ -42,29 +42,29 @@ impl Selector {
     ///
     /// # Errors
     /// A selector cannot be read, or asks for a field that the kind does not offer.
-    pub fn of(call: &Call, options: &ListOptions) -> Result<Self> {
+    pub fn of(ctx: &RequestContext, options: &ListOptions) -> Result<Self> {
         let bad = |error: api::selector::SelectorError| Status::bad_request(error.to_string());
         let labels = LabelSelector::parse(&options.labels).map_err(bad)?;
         let mut fields =
-            FieldSelector::parse(&options.fields, &call.endpoint.selectable).map_err(bad)?;
-        if !call.info.name.is_empty() {
+            FieldSelector::parse(&options.fields, &ctx.endpoint.selectable).map_err(bad)?;
+        if !ctx.info.name.is_empty() {
             // A watch of one object by its path; who may see it was decided by its name.
             if fields.is_empty() {
-                let name = call.info.name.replace('\\', "\\\\");
+                let name = ctx.info.name.replace('\\', "\\\\");
                 let name = name.replace(',', "\\,").replace('=', "\\=");
                 let text = format!("metadata.name={name}");
-                fields = FieldSelector::parse(&text, &call.endpoint.selectable).map_err(bad)?;
-            } else if fields.exact("metadata.name") != Some(&*call.info.name) {
+                fields = FieldSelector::parse(&text, &ctx.endpoint.selectable).map_err(bad)?;
+            } else if fields.exact("metadata.name") != Some(&*ctx.info.name) {
                 return Err(Status::bad_request(
                     "fieldSelector metadata.name doesn't match requested name",
                 ));
             }
         }
-        let mut namespace = call.info.namespace.as_str();
-        if namespace.is_empty() && call.endpoint.namespaced {
+        let mut namespace = ctx.info.namespace.as_str();
+        if namespace.is_empty() && ctx.endpoint.namespaced {
             namespace = fields.exact("metadata.namespace").unwrap_or_default();
         }
-        let prefix = if namespace.is_empty() || !call.endpoint.namespaced {
+        let prefix = if namespace.is_empty() || !ctx.endpoint.namespaced {
             String::new()
         } else {
             format!("{namespace}/")
@@ -178,11 +178,11 @@ pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
 /// The options are invalid, the revision is compacted or in the future, or the store is unreachable.
 pub async fn list(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     options: &ListOptions,
     selector: &Selector,
 ) -> Result<Listed> {
-    let folder = &call.endpoint.folder;
+    let folder = &ctx.endpoint.folder;
     let token = match options.next.as_str() {
         "" => None,
         text => Some(Token::read(text)?),
@@ -190,24 +190,24 @@ pub async fn list(
     match (&token, options.version) {
         (None, Version::Exact(revision)) => {
             freshen(cache, options.version).await?;
-            past(cache, call, options, selector, revision, "").await
+            past(cache, ctx, options, selector, revision, "").await
         }
         (None, version) => {
             freshen(cache, version).await?;
-            Ok(pick(&cache.snapshot(folder), call, options, selector, ""))
+            Ok(pick(&cache.snapshot(folder), ctx, options, selector, ""))
         }
         (Some(token), _) if token.rv < 0 => {
             freshen(cache, Version::Latest).await?;
             Ok(pick(
                 &cache.snapshot(folder),
-                call,
+                ctx,
                 options,
                 selector,
                 &token.start,
             ))
         }
         (Some(token), _) => {
-            if call
+            if ctx
                 .query
                 .get("resourceVersion")
                 .is_some_and(|text| !text.is_empty() && text != "0")
@@ -229,10 +229,10 @@ pub async fn list(
             // As long as nothing changes, the next page is in the cache; the store still says if it is too late.
             if let Some(same) = cache.snapshot(folder).as_of(token.rv) {
                 still_there(cache, token.rv).await.map_err(gone)?;
-                return Ok(pick(&same, call, options, selector, &token.start));
+                return Ok(pick(&same, ctx, options, selector, &token.start));
             }
             let start = format!("{}{}", selector.prefix, token.start);
-            past(cache, call, options, selector, token.rv, &start)
+            past(cache, ctx, options, selector, token.rv, &start)
                 .await
                 .map_err(gone)
         }
@@ -242,7 +242,7 @@ pub async fn list(
 /// Picks a page of a snapshot, from `start` (a key within the prefix) on.
 fn pick(
     snapshot: &Snapshot,
-    call: &Call,
+    ctx: &RequestContext,
     options: &ListOptions,
     selector: &Selector,
     start: &str,
@@ -254,7 +254,7 @@ fn pick(
         next: String::new(),
         remaining: None,
     };
-    if let Some(only) = selector.only(call.endpoint.namespaced) {
+    if let Some(only) = selector.only(ctx.endpoint.namespaced) {
         let found = snapshot.get(&only).filter(|entry| selector.matches(entry));
         listed.items.extend(found.cloned());
         return listed;

@@ -10,10 +10,10 @@ use serde_json::Value;
 
 use super::decode::{self, Expected};
 use super::store::Written;
-use super::{apply, create, rules, store, update};
+use super::{apply, create, store, strategy, update};
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::{Call, FieldValidation};
+use crate::call::{FieldValidation, RequestContext};
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 
@@ -36,40 +36,40 @@ const STRATEGIC: &str = "application/strategic-merge-patch+json";
 ///
 /// # Errors
 /// It is no patch, does not fit the object, or makes one that is refused; the object is not there.
-pub async fn patch(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    if media(call) == apply::YAML {
-        return apply::apply(cache, call, body).await;
+pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    if media(ctx) == apply::YAML {
+        return apply::apply(cache, ctx, body).await;
     }
     let expected = Expected {
-        kind: call.endpoint.gvk(),
-        schema: call.schema()?,
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
-    let rest = call.rest();
-    let written = store::update_charged(cache, call, &rest, |found| {
-        let found = found.ok_or_else(|| call.not_found())?;
-        let mut new = changed(call, &found.object, body, &expected)?;
+    let rest = ctx.rest();
+    let written = store::update_charged(cache, ctx, &rest, |found| {
+        let found = found.ok_or_else(|| ctx.not_found())?;
+        let mut new = changed(ctx, &found.object, body, &expected)?;
         if new["metadata"]["name"] != found.object["metadata"]["name"] {
-            rules::match_name(call, &mut new)?;
+            strategy::match_name(ctx, &mut new)?;
         }
-        create::match_namespace(call, &mut new)?;
-        update::change(cache, call, found, new)
+        create::match_namespace(ctx, &mut new)?;
+        update::change(cache, ctx, found, new)
     });
     let Written { object, .. } = written.await?;
-    answer::object(call, 200, &object)
+    answer::object(ctx, 200, &object)
 }
 
 /// The media type of the body.
-pub(super) fn media(call: &Call) -> &str {
-    let header = call.headers.get(CONTENT_TYPE);
+pub(super) fn media(ctx: &RequestContext) -> &str {
+    let header = ctx.headers.get(CONTENT_TYPE);
     let header = header
         .and_then(|value| value.to_str().ok())
         .unwrap_or_default();
     header.split(';').next().unwrap_or_default().trim()
 }
 
-fn kind(call: &Call) -> Result<Kind> {
-    let is_custom = call.endpoint.custom.is_some();
-    match media(call) {
+fn kind(ctx: &RequestContext) -> Result<Kind> {
+    let is_custom = ctx.endpoint.custom.is_some();
+    match media(ctx) {
         JSON => Ok(Kind::Json),
         MERGE => Ok(Kind::Merge),
         STRATEGIC if !is_custom => Ok(Kind::Strategic),
@@ -88,14 +88,14 @@ fn kind(call: &Call) -> Result<Kind> {
 /// # Errors
 /// It is no patch, or does not fit.
 pub fn changed(
-    call: &Call,
+    ctx: &RequestContext,
     object: &Value,
     body: &Bytes,
     expected: &Expected<'_>,
 ) -> Result<Value> {
     let (schema, id) = expected.schema;
     let told = |error: PatchError| refuse(&error);
-    let (mut new, mut problems) = match kind(call)? {
+    let (mut new, mut problems) = match kind(ctx)? {
         Kind::Json => (patch::json::apply(object, body).map_err(told)?, Vec::new()),
         Kind::Merge => {
             let (tree, problems) = tree(body)?;
@@ -117,17 +117,17 @@ pub fn changed(
     let read = api::wire::json::read(schema, id, &bytes);
     let read = read.map_err(|error| decode::refuse(expected, &error))?;
     problems.extend(read.problems);
-    match call.field_validation()? {
+    match ctx.field_validation()? {
         FieldValidation::Strict if !problems.is_empty() => {
             let text = format!("strict decoding error: {}", problems.join(", "));
             let error = api::wire::DecodeError::Value(text);
             return Err(decode::refuse(expected, &error));
         }
-        FieldValidation::Warn => problems.into_iter().for_each(|problem| call.warn(problem)),
+        FieldValidation::Warn => problems.into_iter().for_each(|problem| ctx.warn(problem)),
         _ => {}
     }
     new = read.value;
-    decode::default(call, expected, &mut new)?;
+    decode::default(ctx, expected, &mut new)?;
     decode::name(&mut new, &expected.kind);
     Ok(new)
 }

@@ -15,7 +15,7 @@ use crate::admission::Operation;
 use crate::answer;
 use crate::authz::review::{self, ReviewError};
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 use crate::tokens::RequestError;
@@ -34,32 +34,32 @@ pub fn is_review(group: &str, plural: &str) -> bool {
 ///
 /// # Errors
 /// The body is not a valid review.
-pub fn answer(call: &Call, body: &Bytes) -> Result<Response<Body>> {
+pub fn answer(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
-        kind: call.endpoint.gvk(),
-        schema: call.schema()?,
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
-    let asked = decode::object(call, body, &expected)?;
-    let gate = &call.shared.gate;
+    let asked = decode::object(ctx, body, &expected)?;
+    let gate = &ctx.shared.gate;
     let now = SystemTime::now();
-    let outcome = match &*call.endpoint.plural {
+    let outcome = match &*ctx.endpoint.plural {
         "subjectaccessreviews" => review::subject_access(&gate.authorizer, &asked),
         "localsubjectaccessreviews" => {
-            review::local_subject_access(&gate.authorizer, &call.info.namespace, &asked)
+            review::local_subject_access(&gate.authorizer, &ctx.info.namespace, &asked)
         }
         "selfsubjectaccessreviews" => {
-            review::self_subject_access(&gate.authorizer, &call.user, &asked)
+            review::self_subject_access(&gate.authorizer, &ctx.user, &asked)
         }
         "selfsubjectrulesreviews" => {
-            review::self_subject_rules(&gate.authorizer, &call.user, &asked)
+            review::self_subject_rules(&gate.authorizer, &ctx.user, &asked)
         }
-        "selfsubjectreviews" => Ok(review::self_subject(&call.user, now)),
+        "selfsubjectreviews" => Ok(review::self_subject(&ctx.user, now)),
         "tokenreviews" => review::token(&gate.authenticators, &asked, now),
         _ => return Err(Status::method_not_allowed()),
     };
-    let mut answered = outcome.map_err(|error| refuse(call, error))?;
+    let mut answered = outcome.map_err(|error| refuse(ctx, error))?;
     normalize(&expected, &mut answered)?;
-    answer::object(call, 201, &answered)
+    answer::object(ctx, 201, &answered)
 }
 
 fn normalize(expected: &Expected<'_>, object: &mut Value) -> Result<()> {
@@ -69,14 +69,14 @@ fn normalize(expected: &Expected<'_>, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
-fn refuse(call: &Call, error: ReviewError) -> Status {
+fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
     match error {
         ReviewError::Invalid(wrong) => {
             let errors: Vec<Error> = wrong
                 .into_iter()
                 .map(|wrong| Error::invalid(&Path::new(wrong.field), wrong.value, wrong.why))
                 .collect();
-            Status::invalid(&call.endpoint.group, &call.endpoint.kind, "", &errors)
+            Status::invalid(&ctx.endpoint.group, &ctx.endpoint.kind, "", &errors)
         }
         ReviewError::BadRequest(why) => Status::bad_request(why),
         ReviewError::Internal(why) => Status::internal(why),
@@ -87,19 +87,19 @@ fn refuse(call: &Call, error: ReviewError) -> Status {
 ///
 /// # Errors
 /// It is refused; there is no key to sign with.
-pub async fn token(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let part = call.part.as_ref().ok_or_else(Status::no_such_resource)?;
+pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let part = ctx.part.as_ref().ok_or_else(Status::no_such_resource)?;
     let kind = api::schema::Gvk::new(&part.group, &part.version, &part.kind);
     let id = part.type_id.ok_or_else(Status::no_such_resource)?;
     let expected = Expected {
         kind,
         schema: (builtin(), id),
     };
-    let mut asked = decode::object(call, body, &expected)?;
-    Admission::new(cache, call, Operation::Create)
+    let mut asked = decode::object(ctx, body, &expected)?;
+    Admission::new(cache, ctx, Operation::Create)
         .admit_part(&mut asked)
         .await?;
-    let issuer = call
+    let issuer = ctx
         .shared
         .gate
         .issuer
@@ -108,8 +108,8 @@ pub async fn token(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
     let id = uuid::Uuid::new_v4().to_string();
     let issue = || {
         issuer.issue(
-            &call.info.namespace,
-            &call.info.name,
+            &ctx.info.namespace,
+            &ctx.info.name,
             &asked,
             &id,
             SystemTime::now(),
@@ -127,10 +127,10 @@ pub async fn token(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<
     issued
         .warnings
         .into_iter()
-        .for_each(|warning| call.warn(warning));
+        .for_each(|warning| ctx.warn(warning));
     let mut answered = issued.object;
     normalize(&expected, &mut answered)?;
-    answer::object(call, 201, &answered)
+    answer::object(ctx, 201, &answered)
 }
 
 fn refuse_token(error: RequestError) -> Status {

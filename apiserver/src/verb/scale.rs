@@ -13,7 +13,7 @@ use super::store::{self, Found};
 use super::{patch, update};
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::custom;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -30,8 +30,8 @@ fn expected() -> Result<Expected<'static>> {
 }
 
 /// The scale of an object; for a write that changes it if `for_update`.
-fn scale_of(call: &Call, whole: &Value, for_update: bool) -> Result<Value> {
-    if let Some(custom) = &call.endpoint.custom {
+fn scale_of(ctx: &RequestContext, whole: &Value, for_update: bool) -> Result<Value> {
+    if let Some(custom) = &ctx.endpoint.custom {
         return custom::scale_of(custom, whole, for_update);
     }
     let metadata = &whole["metadata"];
@@ -68,35 +68,35 @@ fn scale_of(call: &Call, whole: &Value, for_update: bool) -> Result<Value> {
 ///
 /// # Errors
 /// It is none, is refused, or the object is not there.
-pub async fn answer(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
-    let rest = call.rest();
-    if call.info.verb == "get" {
+pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let rest = ctx.rest();
+    if ctx.info.verb == "get" {
         freshen(cache, Version::Latest).await?;
-        let entry = cache.bucket(&call.endpoint.folder).get(&rest);
-        let entry = entry.ok_or_else(|| call.not_found())?;
-        let found = store::of_entry(call, &entry)?;
-        return answer::object(call, 200, &scale_of(call, &found.object, false)?);
+        let entry = cache.bucket(&ctx.endpoint.folder).get(&rest);
+        let entry = entry.ok_or_else(|| ctx.not_found())?;
+        let found = store::of_entry(ctx, &entry)?;
+        return answer::object(ctx, 200, &scale_of(ctx, &found.object, false)?);
     }
     let expected = expected()?;
-    let asked = match call.info.verb {
-        "update" => Some(decode::object(call, body, &expected)?),
+    let asked = match ctx.info.verb {
+        "update" => Some(decode::object(ctx, body, &expected)?),
         _ => None,
     };
-    let written = store::update_charged(cache, call, &rest, |found| {
-        let found = found.ok_or_else(|| call.not_found())?;
-        let old = scale_of(call, &found.object, true)?;
+    let written = store::update_charged(cache, ctx, &rest, |found| {
+        let found = found.ok_or_else(|| ctx.not_found())?;
+        let old = scale_of(ctx, &found.object, true)?;
         let scale = match &asked {
             Some(asked) => asked.clone(),
-            None => patch::changed(call, &old, body, &expected)?,
+            None => patch::changed(ctx, &old, body, &expected)?,
         };
-        change(cache, call, found, &old, &scale)
+        change(cache, ctx, found, &old, &scale)
     });
-    answer::object(call, 200, &scale_of(call, &written.await?.object, false)?)
+    answer::object(ctx, 200, &scale_of(ctx, &written.await?.object, false)?)
 }
 
 fn change(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     found: &Found,
     old: &Value,
     scale: &Value,
@@ -120,12 +120,12 @@ fn change(
         ));
     }
     let mut new = found.object.clone();
-    if let Some(custom) = &call.endpoint.custom {
+    if let Some(custom) = &ctx.endpoint.custom {
         custom::set_scale(custom, &mut new, scale)?;
-        return update::change(cache, call, found, new);
+        return update::change(cache, ctx, found, new);
     }
     new["spec"]["replicas"] = replicas.into();
     let revision = object::text(scale, "resourceVersion");
     object::set(&mut new, "resourceVersion", Some(revision.into()));
-    update::change(cache, call, found, new)
+    update::change(cache, ctx, found, new)
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::admit::Admission;
 use crate::admission::Operation;
 use crate::cache::{Cache, Entry, set_revision};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::kind::service;
 use crate::storage::{Current, Stored, encoding};
@@ -52,8 +52,8 @@ pub struct Written {
 }
 
 /// The key of the object that a call names.
-fn key(cache: &Cache, call: &Call, rest: &str) -> String {
-    format!("{}{}/{rest}", cache.prefix(), call.endpoint.folder)
+fn key(cache: &Cache, ctx: &RequestContext, rest: &str) -> String {
+    format!("{}{}/{rest}", cache.prefix(), ctx.endpoint.folder)
 }
 
 /// Writes an object that is not there yet.
@@ -62,15 +62,15 @@ fn key(cache: &Cache, call: &Call, rest: &str) -> String {
 /// It is there; the store cannot be written.
 pub async fn create(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     mut object: Value,
     lease: i64,
 ) -> Result<Value> {
-    let key = key(cache, call, rest);
-    let claims = service::claim(cache, call, None, &mut object).await?;
-    let store = call.store(cache);
-    let outcome = match encode(call, &mut object) {
+    let key = key(cache, ctx, rest);
+    let claims = service::claim(cache, ctx, None, &mut object).await?;
+    let store = ctx.store(cache);
+    let outcome = match encode(ctx, &mut object) {
         Ok(value) => {
             let created = store.create(key.as_bytes(), value, lease).await;
             created.map_err(Status::from)
@@ -86,35 +86,35 @@ pub async fn create(
             Ok(object)
         }
         Ok(Err(_)) => {
-            claims.undo(cache, call).await;
-            Err(exists(call, &object))
+            claims.undo(cache, ctx).await;
+            Err(exists(ctx, &object))
         }
         Err(status) => {
-            claims.undo(cache, call).await;
+            claims.undo(cache, ctx).await;
             Err(status)
         }
     }
 }
 
-fn exists(call: &Call, object: &Value) -> Status {
+fn exists(ctx: &RequestContext, object: &Value) -> Status {
     let name = crate::object::name(object);
-    Status::already_exists(&call.endpoint.group, &call.endpoint.plural, name)
+    Status::already_exists(&ctx.endpoint.group, &ctx.endpoint.plural, name)
 }
 
-fn encode(call: &Call, object: &mut Value) -> Result<Bytes> {
-    if let Some(custom) = &call.endpoint.custom {
+fn encode(ctx: &RequestContext, object: &mut Value) -> Result<Bytes> {
+    if let Some(custom) = &ctx.endpoint.custom {
         let mut stored = object.clone();
         custom.store(&mut stored);
         return encoding::encode(&mut stored, false)
             .map_err(|error| Status::internal(error.to_string()));
     }
-    if let Some(kept) = call.endpoint.kept_as {
+    if let Some(kept) = ctx.endpoint.kept_as {
         let mut stored = object.clone();
         api::versions::convert(&mut stored, kept).map_err(Status::internal)?;
         return encoding::encode(&mut stored, true)
             .map_err(|error| Status::internal(error.to_string()));
     }
-    let is_protobuf = call.endpoint.has_protobuf() && encoding::is_protobuf(&call.endpoint.group);
+    let is_protobuf = ctx.endpoint.has_protobuf() && encoding::is_protobuf(&ctx.endpoint.group);
     encoding::encode(object, is_protobuf).map_err(|error| Status::internal(error.to_string()))
 }
 
@@ -125,11 +125,11 @@ fn encode(call: &Call, object: &mut Value) -> Result<Bytes> {
 /// What `decide` says; it changes too fast; the store cannot be written.
 pub async fn update(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    write(cache, call, rest, None, decide).await
+    write(cache, ctx, rest, None, decide).await
 }
 
 /// Like [`update`], for a client's write: the namespace's ResourceQuotas are charged for what it adds.
@@ -138,24 +138,24 @@ pub async fn update(
 /// It exceeds a quota, too.
 pub async fn update_charged(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    let admission = Admission::new(cache, call, Operation::Update);
-    write(cache, call, rest, Some(&admission), decide).await
+    let admission = Admission::new(cache, ctx, Operation::Update);
+    write(cache, ctx, rest, Some(&admission), decide).await
 }
 
 async fn write(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     rest: &str,
     admission: Option<&Admission<'_>>,
     mut decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    let key = key(cache, call, rest);
-    let store = call.store(cache);
-    let mut found = cached(cache, call, rest)?;
+    let key = key(cache, ctx, rest);
+    let store = ctx.store(cache);
+    let mut found = cached(cache, ctx, rest)?;
     // What the cache has may be old: a refusal counts only when it is of what the store has.
     let mut is_fresh = false;
     for _ in 0..TRIES {
@@ -167,7 +167,7 @@ async fn write(
                     // So may be what else was looked at.
                     cache.catch_up().await?;
                 }
-                found = read(cache, call, &key).await?;
+                found = read(cache, ctx, &key).await?;
                 is_fresh = true;
                 continue;
             }
@@ -176,7 +176,7 @@ async fn write(
             match admission.charge(new, Some(&old.object)).await {
                 // What was found may be old, and so what it is less than what is written.
                 Err(_) if !is_fresh => {
-                    found = read(cache, call, &key).await?;
+                    found = read(cache, ctx, &key).await?;
                     is_fresh = true;
                     continue;
                 }
@@ -188,7 +188,7 @@ async fn write(
         let (outcome, object, is_deleted) = match change {
             Change::Keep(object) => {
                 if !is_fresh {
-                    found = read(cache, call, &key).await?;
+                    found = read(cache, ctx, &key).await?;
                     is_fresh = true;
                     if found.as_ref().map_or(0, |found| found.revision) != before {
                         continue;
@@ -202,8 +202,8 @@ async fn write(
             }
             Change::Write(mut object) => {
                 let old = found.as_ref().map(|found| &found.object);
-                let claims = service::claim(cache, call, old, &mut object).await?;
-                let outcome = match encode(call, &mut object) {
+                let claims = service::claim(cache, ctx, old, &mut object).await?;
+                let outcome = match encode(ctx, &mut object) {
                     Ok(value) => {
                         let written = store.update(key.as_bytes(), before, value, lease).await;
                         written.map_err(Status::from)
@@ -211,8 +211,8 @@ async fn write(
                     Err(status) => Err(status),
                 };
                 match &outcome {
-                    Ok(Ok(_)) => claims.settle(cache, call).await,
-                    _ => claims.undo(cache, call).await,
+                    Ok(Ok(_)) => claims.settle(cache, ctx).await,
+                    _ => claims.undo(cache, ctx).await,
                 }
                 (outcome?, object, false)
             }
@@ -220,7 +220,7 @@ async fn write(
                 let outcome = store.delete(key.as_bytes(), before).await?;
                 let last = found.as_ref().map(|found| found.object.clone());
                 if let (Ok(_), Some(last)) = (&outcome, &last) {
-                    service::release(cache, call, last).await;
+                    service::release(cache, ctx, last).await;
                 }
                 (outcome, last.unwrap_or_default(), true)
             }
@@ -236,27 +236,27 @@ async fn write(
                 });
             }
             Err(Current { stored }) => {
-                found = stored.map(|stored| decode(call, &stored)).transpose()?;
+                found = stored.map(|stored| decode(ctx, &stored)).transpose()?;
                 is_fresh = true;
             }
         }
     }
-    Err(call.stale())
+    Err(ctx.stale())
 }
 
 /// What the cache has of an object.
-fn cached(cache: &Cache, call: &Call, rest: &str) -> Result<Option<Found>> {
-    let entry = cache.bucket(&call.endpoint.folder).get(rest);
-    entry.map(|entry| of_entry(call, &entry)).transpose()
+fn cached(cache: &Cache, ctx: &RequestContext, rest: &str) -> Result<Option<Found>> {
+    let entry = cache.bucket(&ctx.endpoint.folder).get(rest);
+    entry.map(|entry| of_entry(ctx, &entry)).transpose()
 }
 
 /// An object of the cache with what its endpoint calls it.
 ///
 /// # Errors
 /// It cannot be decoded.
-pub fn of_entry(call: &Call, entry: &Arc<Entry>) -> Result<Found> {
+pub fn of_entry(ctx: &RequestContext, entry: &Arc<Entry>) -> Result<Found> {
     let mut object = entry.tree().map_err(Status::internal)?;
-    call.endpoint.present(&mut object);
+    ctx.endpoint.present(&mut object);
     Ok(Found {
         object,
         revision: entry.revision,
@@ -264,17 +264,17 @@ pub fn of_entry(call: &Call, entry: &Arc<Entry>) -> Result<Found> {
     })
 }
 
-async fn read(cache: &Cache, call: &Call, key: &str) -> Result<Option<Found>> {
+async fn read(cache: &Cache, ctx: &RequestContext, key: &str) -> Result<Option<Found>> {
     let (stored, _) = cache.store().get(key.as_bytes()).await?;
-    stored.map(|stored| decode(call, &stored)).transpose()
+    stored.map(|stored| decode(ctx, &stored)).transpose()
 }
 
-fn decode(call: &Call, stored: &Stored) -> Result<Found> {
+fn decode(ctx: &RequestContext, stored: &Stored) -> Result<Found> {
     let mut object =
-        encoding::decode_stored(&call.endpoint.folder, stored).map_err(Status::internal)?;
-    call.endpoint.shape(&mut object);
+        encoding::decode_stored(&ctx.endpoint.folder, stored).map_err(Status::internal)?;
+    ctx.endpoint.shape(&mut object);
     set_revision(&mut object, stored.revision);
-    call.endpoint.present(&mut object);
+    ctx.endpoint.present(&mut object);
     Ok(Found {
         object,
         revision: stored.revision,

@@ -9,7 +9,7 @@ use api::validate::tree::{items, map, text};
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::kind::pod;
 
 /// What the path of a row starts from.
@@ -130,12 +130,12 @@ fn has_cel_rules(schema: &Value) -> bool {
 }
 
 /// Warns of what is not enforced in an object that is about to be written.
-pub(super) fn warn(call: &Call, object: &Value) {
-    let endpoint = &call.endpoint;
-    let is_spec = matches!(&*call.info.subresource, "" | "ephemeralcontainers");
+pub(super) fn warn(ctx: &RequestContext, object: &Value) {
+    let endpoint = &ctx.endpoint;
+    let is_spec = matches!(&*ctx.info.subresource, "" | "ephemeralcontainers");
     if is_spec && endpoint.custom.is_none() {
         for warning in warnings(&endpoint.group, &endpoint.kind, object) {
-            call.warn(warning);
+            ctx.warn(warning);
         }
     }
 }

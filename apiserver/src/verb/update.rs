@@ -8,11 +8,11 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::store::{Change, Found, Written};
-use super::{baseline, create, owners, rules, store, strategy, unenforced};
+use super::{baseline, create, managed_fields, store, strategy, unenforced, write_policy};
 use crate::admission::Operation;
 use crate::answer;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::Result;
 use crate::serve::Body;
 
@@ -23,65 +23,75 @@ const TRIES: usize = 8;
 ///
 /// # Errors
 /// It is none, is refused, has changed meanwhile, or is not there.
-pub async fn update(cache: &Cache, call: &Call, body: &Bytes) -> Result<Response<Body>> {
+pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
-        kind: call.endpoint.gvk(),
-        schema: call.schema()?,
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
-    let mut object = decode::object(call, body, &expected)?;
-    rules::match_name(call, &mut object)?;
-    create::match_namespace(call, &mut object)?;
-    let rest = call.rest();
-    let may_create = call.part.is_none() && strategy::allows_create_on_update(&call.endpoint);
+    let mut object = decode::object(ctx, body, &expected)?;
+    strategy::match_name(ctx, &mut object)?;
+    create::match_namespace(ctx, &mut object)?;
+    let rest = ctx.rest();
+    let may_create = ctx.part.is_none() && write_policy::allows_create_on_update(&ctx.endpoint);
     for _ in 0..TRIES {
         let mut is_absent = false;
-        let written = store::update_charged(cache, call, &rest, |found| {
+        let written = store::update_charged(cache, ctx, &rest, |found| {
             is_absent = found.is_none();
-            let found = found.ok_or_else(|| call.not_found())?;
-            change(cache, call, found, object.clone())
+            let found = found.ok_or_else(|| ctx.not_found())?;
+            change(cache, ctx, found, object.clone())
         });
         match written.await {
-            Ok(Written { object, .. }) => return answer::object(call, 200, &object),
+            Ok(Written { object, .. }) => return answer::object(ctx, 200, &object),
             Err(status) if may_create && is_absent && status.reason == Reason::NotFound => {}
             Err(status) => return Err(status),
         }
-        rules::check_uid(call, &object, "")?;
-        create::may_create(call)?;
+        strategy::check_uid(ctx, &object, "")?;
+        create::may_create(ctx)?;
         let mut new = object.clone();
         crate::object::set(&mut new, "resourceVersion", None);
-        match create::insert(cache, call, new).await {
+        match create::insert(cache, ctx, new).await {
             Err(status) if status.reason == Reason::AlreadyExists => {}
-            outcome => return answer::object(call, 201, &outcome?),
+            outcome => return answer::object(ctx, 201, &outcome?),
         }
     }
-    Err(call.stale())
+    Err(ctx.stale())
 }
 
 /// What a new form of an object comes to.
 ///
 /// # Errors
 /// Admission or validation rejects the update.
-pub fn change(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Result<Change> {
-    baseline::align(call, found, &mut new)?;
-    new = owners::written(call, Some(&found.object), new)?;
-    tracked(cache, call, found, new)
+pub fn change(
+    cache: &Cache,
+    ctx: &RequestContext,
+    found: &Found,
+    mut new: Value,
+) -> Result<Change> {
+    baseline::align(ctx, found, &mut new)?;
+    new = managed_fields::written(ctx, Some(&found.object), new)?;
+    update_with_managed_fields(cache, ctx, found, new)
 }
 
 /// Admits and validates an update whose `managedFields` are already set.
 ///
 /// # Errors
 /// Admission or validation rejects the update.
-pub fn tracked(cache: &Cache, call: &Call, found: &Found, mut new: Value) -> Result<Change> {
-    let admission = Admission::new(cache, call, Operation::Update);
-    baseline::align(call, found, &mut new)?;
-    let old = baseline::of(call, found, &new)?;
+pub fn update_with_managed_fields(
+    cache: &Cache,
+    ctx: &RequestContext,
+    found: &Found,
+    mut new: Value,
+) -> Result<Change> {
+    let admission = Admission::new(cache, ctx, Operation::Update);
+    baseline::align(ctx, found, &mut new)?;
+    let old = baseline::of(ctx, found, &new)?;
     admission.admit(&mut new, Some(&old.object))?;
-    rules::prepare_update(call, &mut new, &old)?;
+    strategy::prepare_update(ctx, &mut new, &old)?;
     admission.validate(Some(&new), Some(&old.object))?;
-    if rules::is_released(&new) {
+    if strategy::is_released(&new) {
         return Ok(Change::Delete);
     }
-    unenforced::warn(call, &new);
+    unenforced::warn(ctx, &new);
     // A write that does nothing does not count as one.
     let new = api::apply::keep_times(&found.object, new);
     if new == found.object {

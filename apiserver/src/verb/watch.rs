@@ -14,13 +14,13 @@ use tokio::time::Instant;
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, TAKEN_BYTES};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 
 /// Events that are made into frames at once.
 const BATCH: usize = 64;
 /// How often a watcher that has nothing to see hears how far the server is.
-const BOOKMARKS_EVERY: Duration = Duration::from_secs(60);
+const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
 const LASTS_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
@@ -102,14 +102,14 @@ struct Watch<F> {
 /// The version asked for lies ahead; the store cannot be reached.
 pub async fn watch<F: Framer>(
     cache: &Arc<Cache>,
-    call: &Call,
+    ctx: &RequestContext,
     options: &ListOptions,
     selector: Selector,
     framer: F,
     lasts: Duration,
     stop: signal::Receiver<bool>,
 ) -> Result<impl Stream<Item = Bytes> + Send + use<F>> {
-    let bucket = cache.bucket(&call.endpoint.folder);
+    let bucket = cache.bucket(&ctx.endpoint.folder);
     let wants_initial = match (options.initial, options.version) {
         (Some(initial), _) => initial,
         // Without a version all that is there comes first.
@@ -121,7 +121,7 @@ pub async fn watch<F: Framer>(
     let mut too_old = None;
     let cursor = if wants_initial {
         freshen(cache, options.version).await?;
-        let snapshot = cache.snapshot(&call.endpoint.folder);
+        let snapshot = cache.snapshot(&ctx.endpoint.folder);
         let meant = snapshot
             .from(&selector.prefix, "")
             .filter(|entry| selector.matches(entry));
@@ -142,7 +142,7 @@ pub async fn watch<F: Framer>(
         // An ERROR event and not an HTTP status, as in Kubernetes: some clients list again only after the event.
         bucket.follow(from).unwrap_or_else(|expired| {
             too_old = Some(expired);
-            bucket.follow_on(&cache.snapshot(&call.endpoint.folder))
+            bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
         })
     };
     let watch = Watch {
@@ -154,7 +154,7 @@ pub async fn watch<F: Framer>(
         initial_end,
         bookmarks: options.bookmarks,
         told: 0,
-        next_bookmark: Instant::now() + BOOKMARKS_EVERY,
+        next_bookmark: Instant::now() + BOOKMARK_INTERVAL,
         end: Instant::now() + lasts.min(LASTS_MAX),
         stop,
         too_old,
@@ -197,7 +197,7 @@ impl<F: Framer> Watch<F> {
                 return self.bookmarks.then(|| self.bookmark());
             }
             if self.bookmarks && now >= self.next_bookmark {
-                self.next_bookmark = now + BOOKMARKS_EVERY;
+                self.next_bookmark = now + BOOKMARK_INTERVAL;
                 return Some(self.bookmark());
             }
             let until = if self.bookmarks {

@@ -1,6 +1,6 @@
 //! The options of writes: `CreateOptions`, `UpdateOptions`, `PatchOptions` and `DeleteOptions`.
 //!
-//! Verbs do not branch on dry run. It is recorded once on the request, and [`Call::store`] then hands out a store
+//! Verbs do not branch on dry run. It is recorded once on the request, and [`RequestContext::store`] then hands out a store
 //! that discards writes.
 
 use api::schema::{Gvk, builtin};
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::decode::{self, Expected};
 use super::deletion::{Options, Propagation};
 use super::{apply, patch};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 
@@ -20,18 +20,18 @@ use crate::fault::{Result, Status};
 const MANAGER_MAX: usize = 128;
 
 /// Validates the query of a create, an update or a patch.
-pub(crate) fn validate(call: &Call) -> Result<()> {
-    let kind = match call.info.verb {
+pub(crate) fn validate(ctx: &RequestContext) -> Result<()> {
+    let kind = match ctx.info.verb {
         "create" => "CreateOptions",
         "update" => "UpdateOptions",
         "patch" => "PatchOptions",
         _ => return Ok(()),
     };
-    let query = &call.query;
+    let query = &ctx.query;
     let mut errors = Vec::new();
     let (manager, path) = (query.text("fieldManager"), Path::new("fieldManager"));
-    if call.info.verb == "patch" {
-        let is_apply = patch::media(call) == apply::YAML;
+    if ctx.info.verb == "patch" {
+        let is_apply = patch::media(ctx) == apply::YAML;
         if is_apply && manager.is_empty() {
             errors.push(Error::required(&path, "is required for apply patch"));
         }
@@ -49,7 +49,7 @@ pub(crate) fn validate(call: &Call) -> Result<()> {
         errors.push(Error::invalid(&path, manager, detail));
     }
     errors.extend(check_dry_run(query.all("dryRun").collect()));
-    if call.field_validation().is_err() {
+    if ctx.field_validation().is_err() {
         errors.push(Error::not_supported(
             &Path::new("fieldValidation"),
             query.text("fieldValidation"),
@@ -60,9 +60,9 @@ pub(crate) fn validate(call: &Call) -> Result<()> {
 }
 
 /// The options of a deletion: those of the body, or those of the query if there is no body.
-pub(super) fn delete(call: &Call, body: &Bytes) -> Result<Options> {
+pub(super) fn delete(ctx: &RequestContext, body: &Bytes) -> Result<Options> {
     if body.is_empty() {
-        return read_delete(&from_query(&call.query)?, call);
+        return read_delete(&from_query(&ctx.query)?, ctx);
     }
     let kind = Gvk::new("", "v1", "DeleteOptions");
     let id = builtin()
@@ -72,9 +72,9 @@ pub(super) fn delete(call: &Call, body: &Bytes) -> Result<Options> {
         kind,
         schema: (builtin(), id),
     };
-    let value = decode::options(call, body, &expected)?;
+    let value = decode::options(ctx, body, &expected)?;
     match value["kind"].as_str() {
-        None | Some("DeleteOptions") => read_delete(&value, call),
+        None | Some("DeleteOptions") => read_delete(&value, ctx),
         Some(kind) => Err(Status::bad_request(format!(
             "the body of a deletion must be DeleteOptions, not {kind}"
         ))),
@@ -88,7 +88,7 @@ pub(super) fn delete(call: &Call, body: &Bytes) -> Result<Options> {
 ///
 /// # Errors
 /// An option has an unsupported value, or two of them conflict.
-pub fn read_delete(value: &Value, call: &Call) -> Result<Options> {
+pub fn read_delete(value: &Value, ctx: &RequestContext) -> Result<Options> {
     let mut errors = Vec::new();
     let orphans = value["orphanDependents"].as_bool();
     let (policy, path) = (
@@ -111,10 +111,10 @@ pub fn read_delete(value: &Value, call: &Call) -> Result<Options> {
     });
     let in_body = value["dryRun"].as_array().into_iter().flatten();
     let in_body = in_body.map(|value| value.as_str().unwrap_or_default());
-    let dry_run: Vec<&str> = in_body.chain(call.query.all("dryRun")).collect();
+    let dry_run: Vec<&str> = in_body.chain(ctx.query.all("dryRun")).collect();
     let is_dry = !dry_run.is_empty();
     if is_dry {
-        call.query.set_dry_run();
+        ctx.query.set_dry_run();
     }
     errors.extend(check_dry_run(dry_run));
     reject("DeleteOptions", &errors)?;

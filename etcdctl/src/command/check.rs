@@ -38,7 +38,12 @@ const fn flags(prefix: &'static str) -> [Flag; 4] {
             "s",
             "workload size: s(mall), m(edium), l(arge) or xl(arge)",
         ),
-        Flag::new("prefix", Kind::Text, prefix, "prefix of the keys that the test writes"),
+        Flag::new(
+            "prefix",
+            Kind::Text,
+            prefix,
+            "prefix of the keys that the test writes",
+        ),
         Flag::switch("auto-compact", "compact the history after the test"),
         Flag::switch("auto-defrag", "defragment the endpoints after the test"),
     ]

@@ -35,7 +35,10 @@ pub(super) const FLAGS: &[Flag] = &[
     Flag::switch("prefix", "delete all keys that start with <key>"),
     Flag::switch("prev-kv", "print the deleted keys and values"),
     Flag::switch("from-key", "delete all keys greater than or equal to <key>"),
-    Flag::switch("range", "delete a range without the 2-second confirmation delay"),
+    Flag::switch(
+        "range",
+        "delete a range without the 2-second confirmation delay",
+    ),
 ];
 
 /// How long a range stays, unless `--range` says that it is meant.

@@ -37,12 +37,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "l",
         "read consistency: l (linearizable) or s (serializable, may be stale)",
     ),
-    Flag::new(
-        "order",
-        Kind::Text,
-        "",
-        "sort order: ASCEND or DESCEND",
-    ),
+    Flag::new("order", Kind::Text, "", "sort order: ASCEND or DESCEND"),
     Flag::new(
         "sort-by",
         Kind::Text,
@@ -70,7 +65,10 @@ pub(super) const FLAGS: &[Flag] = &[
         "max-create-rev",
         "only keys created at or before this revision",
     ),
-    Flag::int("min-mod-rev", "only keys modified at or after this revision"),
+    Flag::int(
+        "min-mod-rev",
+        "only keys modified at or after this revision",
+    ),
     Flag::int(
         "max-mod-rev",
         "only keys modified at or before this revision",

@@ -45,15 +45,9 @@ pub(super) const FLAGS: &[Flag] = &[
         &["endpoints"],
         "comma-separated client URLs of the members (default http://127.0.0.1:2379,http://127.0.0.1:4001)",
     ),
-    Flag::text(
-        &["cert-file"],
-        "client certificate file for TLS",
-    ),
+    Flag::text(&["cert-file"], "client certificate file for TLS"),
     Flag::text(&["key-file"], "private key file of --cert-file"),
-    Flag::text(
-        &["ca-file"],
-        "CA bundle used to verify server certificates",
-    ),
+    Flag::text(&["ca-file"], "CA bundle used to verify server certificates"),
     Flag::text(
         &["username", "u"],
         "user to authenticate as: name (prompts for the password) or name:password",

@@ -38,7 +38,7 @@ impl Authorizer for NodeAuthorizer {
                 let user = quoted(&attributes.user.name);
                 Err(format!("unknown node for user {user}"))
             }
-            Some(node) => Asked { attributes, node }.decide(&self.graph, &self.rules),
+            Some(node) => NodeRequest { attributes, node }.decide(&self.graph, &self.rules),
         };
         match why {
             Ok(()) => Decision::Allow(String::new()),
@@ -59,15 +59,15 @@ impl Authorizer for NodeAuthorizer {
 }
 
 /// Allowed, or why there is nothing to say.
-type Answer = Result<(), String>;
+type NodeDecision = Result<(), String>;
 
-struct Asked<'a> {
+struct NodeRequest<'a> {
     attributes: &'a Attributes<'a>,
     node: &'a str,
 }
 
-impl Asked<'_> {
-    fn decide(&self, graph: &Graph, rules: &[Rule]) -> Answer {
+impl NodeRequest<'_> {
+    fn decide(&self, graph: &Graph, rules: &[Rule]) -> NodeDecision {
         let asked = self.attributes;
         let resource = (asked.group, asked.resource);
         if asked.is_resource {
@@ -102,7 +102,7 @@ impl Asked<'_> {
     }
 
     /// Whether the object that is named is on the node.
-    fn related(&self, graph: &Graph, kind: Kind) -> Answer {
+    fn related(&self, graph: &Graph, kind: Kind) -> NodeDecision {
         let asked = self.attributes;
         if asked.name.is_empty() {
             return refuse("No Object name found");
@@ -116,7 +116,7 @@ impl Asked<'_> {
         }
     }
 
-    fn read(&self, graph: &Graph, kind: Kind) -> Answer {
+    fn read(&self, graph: &Graph, kind: Kind) -> NodeDecision {
         let asked = self.attributes;
         if !["get", "list", "watch"].contains(&asked.verb) {
             return refuse("can only read resources of this type");
@@ -130,7 +130,7 @@ impl Asked<'_> {
         self.related(graph, kind)
     }
 
-    fn get(&self, graph: &Graph, kind: Kind) -> Answer {
+    fn get(&self, graph: &Graph, kind: Kind) -> NodeDecision {
         if self.attributes.verb != "get" {
             return refuse("can only get individual resources of this type");
         }
@@ -140,14 +140,14 @@ impl Asked<'_> {
         self.related(graph, kind)
     }
 
-    fn update_claim(&self, graph: &Graph) -> Answer {
+    fn update_claim(&self, graph: &Graph) -> NodeDecision {
         if !["update", "patch"].contains(&self.attributes.verb) {
             return refuse("can only get/update/patch this type");
         }
         self.related(graph, Kind::Claim)
     }
 
-    fn account(&self, graph: &Graph) -> Answer {
+    fn account(&self, graph: &Graph) -> NodeDecision {
         let asked = self.attributes;
         if asked.verb == "get" && asked.subresource.is_empty() {
             return self.read(graph, Kind::ServiceAccount);
@@ -161,7 +161,7 @@ impl Asked<'_> {
         self.related(graph, Kind::ServiceAccount)
     }
 
-    fn lease(&self) -> Answer {
+    fn lease(&self) -> NodeDecision {
         let asked = self.attributes;
         if !["get", "create", "update", "patch", "delete"].contains(&asked.verb) {
             return refuse("can only get, create, update, patch, or delete a node lease");
@@ -179,7 +179,7 @@ impl Asked<'_> {
         }
     }
 
-    fn csi_node(&self) -> Answer {
+    fn csi_node(&self) -> NodeDecision {
         let asked = self.attributes;
         match asked.subresource {
             "" => {}
@@ -195,7 +195,7 @@ impl Asked<'_> {
         }
     }
 
-    fn slice(&self, graph: &Graph) -> Answer {
+    fn slice(&self, graph: &Graph) -> NodeDecision {
         if !self.attributes.subresource.is_empty() {
             return refuse("cannot authorize ResourceSlice subresources");
         }
@@ -212,7 +212,7 @@ impl Asked<'_> {
         }
     }
 
-    fn certificate_request(&self, graph: &Graph) -> Answer {
+    fn certificate_request(&self, graph: &Graph) -> NodeDecision {
         if !self.attributes.subresource.is_empty() {
             return refuse("nodes may not access the status subresource of PodCertificateRequests");
         }
@@ -227,7 +227,7 @@ impl Asked<'_> {
         }
     }
 
-    fn node(&self) -> Answer {
+    fn node(&self) -> NodeDecision {
         let (node, name) = (self.node, self.attributes.name);
         match (self.attributes.subresource, self.attributes.verb) {
             ("", "create" | "update" | "patch") | ("status", "update" | "patch") => Ok(()),
@@ -244,7 +244,7 @@ impl Asked<'_> {
         }
     }
 
-    fn pod(&self, graph: &Graph) -> Answer {
+    fn pod(&self, graph: &Graph) -> NodeDecision {
         match (self.attributes.subresource, self.attributes.verb) {
             ("", "get") => self.get(graph, Kind::Pod),
             ("", "list" | "watch") if self.selects_own() => Ok(()),
@@ -268,6 +268,6 @@ impl Asked<'_> {
     }
 }
 
-fn refuse(why: &str) -> Answer {
+fn refuse(why: &str) -> NodeDecision {
     Err(why.to_owned())
 }

@@ -16,14 +16,14 @@ use serde_json::{Map, Value, json};
 
 use super::{GROUP, Rule};
 
-const FACTS: &str = include_str!("bootstrap/v1_37.txt");
+const POLICY: &str = include_str!("bootstrap/v1_37.txt");
 
 /// All objects: cluster roles, roles, bindings of the cluster, bindings; in the order in which they
 /// are to be made.
 #[must_use]
 pub fn objects() -> Vec<Value> {
     let mut objects: Vec<Value> = Vec::new();
-    for line in FACTS.lines() {
+    for line in POLICY.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
         match (line.starts_with(' '), objects.last_mut()) {
             (true, Some(object)) => add(object, &words),

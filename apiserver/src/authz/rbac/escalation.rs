@@ -14,7 +14,7 @@ use super::{GROUP, RoleRef, Rule, Rules};
 
 /// How many combinations of verb, group, resource and name are compared. Upstream knows no bound, and
 /// spends memory in proportion to what a client multiplies.
-const MOST_PIECES: usize = 100_000;
+const MAX_COMBINATIONS: usize = 100_000;
 
 /// Why a role or binding may not be written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,9 +34,9 @@ pub enum Refused {
 pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> Result<(), String> {
     let (held, errors) = rules.of_user(user, namespace);
     let pieces = effort(&held, wanted);
-    if pieces > MOST_PIECES {
+    if pieces > MAX_COMBINATIONS {
         return Err(format!(
-            "too many rules to compare: {pieces} combinations, at most {MOST_PIECES} are allowed"
+            "too many rules to compare: {pieces} combinations, at most {MAX_COMBINATIONS} are allowed"
         ));
     }
     let missing = uncovered(&held, wanted);

@@ -47,17 +47,17 @@ struct Binding {
 /// To whom a role is given, and how that is said.
 #[derive(Debug)]
 struct Subject {
-    who: Who,
+    who: SubjectKey,
     shown: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Who {
+enum SubjectKey {
     User(String),
     Group(String),
 }
 
-impl Who {
+impl SubjectKey {
     fn is(&self, user: &User) -> bool {
         match self {
             Self::User(name) => user.name == *name,
@@ -78,10 +78,10 @@ struct Scope {
 }
 
 impl Scope {
-    fn index(&mut self, who: &Who) -> (&mut HashMap<String, BTreeSet<String>>, String) {
+    fn index(&mut self, who: &SubjectKey) -> (&mut HashMap<String, BTreeSet<String>>, String) {
         match who {
-            Who::User(name) => (&mut self.users, name.clone()),
-            Who::Group(name) => (&mut self.groups, name.clone()),
+            SubjectKey::User(name) => (&mut self.users, name.clone()),
+            SubjectKey::Group(name) => (&mut self.groups, name.clone()),
         }
     }
 
@@ -292,8 +292,8 @@ fn subject_of(subject: &Value, of_binding: &str) -> Option<Subject> {
     let name = text(subject, "name");
     let kind = text(subject, "kind");
     let (who, shown) = match kind.as_str() {
-        "User" => (Who::User(name.clone()), quoted(&name)),
-        "Group" => (Who::Group(name.clone()), quoted(&name)),
+        "User" => (SubjectKey::User(name.clone()), quoted(&name)),
+        "Group" => (SubjectKey::Group(name.clone()), quoted(&name)),
         "ServiceAccount" => {
             let namespace = match text(subject, "namespace") {
                 own if own.is_empty() => of_binding.to_owned(),
@@ -304,7 +304,7 @@ fn subject_of(subject: &Value, of_binding: &str) -> Option<Subject> {
                 return None;
             }
             (
-                Who::User(format!("{SERVICE_ACCOUNT_PREFIX}{namespace}:{name}")),
+                SubjectKey::User(format!("{SERVICE_ACCOUNT_PREFIX}{namespace}:{name}")),
                 quoted(&format!("{name}/{namespace}")),
             )
         }

@@ -11,7 +11,7 @@ fn entry(key: &str, revision: i64) -> Entry {
         revision,
         0,
         Ok(object),
-        &Look::of(&Gvk::new("", "v1", "ConfigMap")),
+        &ObjectShape::of(&Gvk::new("", "v1", "ConfigMap")),
     )
 }
 

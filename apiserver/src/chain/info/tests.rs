@@ -1,7 +1,7 @@
 use super::*;
 
 fn read(method: Method, path: &str) -> Info {
-    Info::read(&method, path, Asked::default())
+    Info::read(&method, path, ListQuery::default())
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn paths_of_nothing() {
 
 #[test]
 fn a_collection_may_be_watched_or_name_one_object() {
-    let asked = Asked {
+    let asked = ListQuery {
         is_watch: true,
         name: Some("foo"),
     };

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::range::Cidr;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::verb::{create, delete, deletion};
 
@@ -16,10 +16,10 @@ use crate::verb::{create, delete, deletion};
 const TRIES: usize = 32;
 
 /// The call that the server itself makes for an address.
-fn own(call: &Call, name: &str) -> Result<Call> {
-    let served = call.shared.served();
+fn own(ctx: &RequestContext, name: &str) -> Result<RequestContext> {
+    let served = ctx.shared.served();
     let endpoint = served.find("networking.k8s.io", "v1", "ipaddresses");
-    Ok(call.of_own(
+    Ok(ctx.of_own(
         endpoint.ok_or_else(Status::no_such_resource)?.clone(),
         "",
         name,
@@ -46,11 +46,16 @@ pub(super) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
 ///
 /// # Errors
 /// The store cannot be written.
-pub(super) async fn take(cache: &Cache, call: &Call, ip: IpAddr, of: (&str, &str)) -> Result<bool> {
+pub(super) async fn take(
+    cache: &Cache,
+    ctx: &RequestContext,
+    ip: IpAddr,
+    of: (&str, &str),
+) -> Result<bool> {
     // The write of an address is a write within the write of a service.
     let made = Box::pin(create::insert(
         cache,
-        &own(call, "")?,
+        &own(ctx, "")?,
         object(ip, of.0, of.1),
     ))
     .await;
@@ -67,7 +72,7 @@ pub(super) async fn take(cache: &Cache, call: &Call, ip: IpAddr, of: (&str, &str
 /// The store cannot be written.
 pub(super) async fn take_any(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     cidr: Cidr,
     of: (&str, &str),
 ) -> Result<Option<IpAddr>> {
@@ -75,14 +80,14 @@ pub(super) async fn take_any(
     let (size, band) = (cidr.size(), cidr.band());
     for _ in 0..TRIES {
         let ip = cidr.at(rand::rng().random_range(band..size));
-        if taken.get(&ip.to_string()).is_none() && take(cache, call, ip, of).await? {
+        if taken.get(&ip.to_string()).is_none() && take(cache, ctx, ip, of).await? {
             return Ok(Some(ip));
         }
     }
     // Nearly all are taken. A range as large as that cannot be.
     for place in (band..size).chain(0..band) {
         let ip = cidr.at(place);
-        if taken.get(&ip.to_string()).is_none() && take(cache, call, ip, of).await? {
+        if taken.get(&ip.to_string()).is_none() && take(cache, ctx, ip, of).await? {
             return Ok(Some(ip));
         }
     }
@@ -90,8 +95,8 @@ pub(super) async fn take_any(
 }
 
 /// Gives an address back.
-pub(super) async fn give_back(cache: &Cache, call: &Call, ip: &str) {
-    let gone = match own(call, ip) {
+pub(super) async fn give_back(cache: &Cache, ctx: &RequestContext, ip: &str) {
+    let gone = match own(ctx, ip) {
         Ok(own) => {
             let options = deletion::Options::default();
             let removed = Box::pin(delete::remove(cache, &own, ip, ip, &options));

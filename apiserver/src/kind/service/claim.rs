@@ -6,13 +6,13 @@ use api::status::field::{Error, Path};
 use api::validate::tree::{items, text};
 use serde_json::{Value, json};
 
-use super::ports::Wish;
+use super::ports::PortRequest;
 use super::{
     addresses, held, held_ports, is_headless, is_service, needs_address, needs_health_check,
     needs_ports, ports,
 };
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -25,31 +25,31 @@ pub struct Claims {
 
 impl Claims {
     /// The write has happened.
-    pub async fn settle(self, cache: &Cache, call: &Call) {
-        give_back(cache, call, self.freed).await;
+    pub async fn settle(self, cache: &Cache, ctx: &RequestContext) {
+        give_back(cache, ctx, self.freed).await;
     }
 
     /// Releases the new allocations after the write has failed.
-    pub async fn undo(self, cache: &Cache, call: &Call) {
-        give_back(cache, call, self.taken).await;
+    pub async fn undo(self, cache: &Cache, ctx: &RequestContext) {
+        give_back(cache, ctx, self.taken).await;
     }
 }
 
-async fn give_back(cache: &Cache, call: &Call, (ips, numbers): (Vec<String>, Vec<u16>)) {
+async fn give_back(cache: &Cache, ctx: &RequestContext, (ips, numbers): (Vec<String>, Vec<u16>)) {
     for ip in ips {
-        addresses::give_back(cache, call, &ip).await;
+        addresses::give_back(cache, ctx, &ip).await;
     }
     if !numbers.is_empty() {
-        ports::give_back(cache, call, &numbers).await;
+        ports::give_back(cache, ctx, &numbers).await;
     }
 }
 
 /// Releases the ClusterIPs and node ports of a deleted Service.
-pub async fn release(cache: &Cache, call: &Call, service: &Value) {
-    if is_service(&call.endpoint) {
+pub async fn release(cache: &Cache, ctx: &RequestContext, service: &Value) {
+    if is_service(&ctx.endpoint) {
         let spec = &service["spec"];
         let all = (held(spec).map(str::to_owned).collect(), held_ports(spec));
-        give_back(cache, call, all).await;
+        give_back(cache, ctx, all).await;
     }
 }
 
@@ -59,21 +59,21 @@ pub async fn release(cache: &Cache, call: &Call, service: &Value) {
 /// What it asks for is taken, or not to be had; the store cannot be written. Nothing is taken then.
 pub async fn claim(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     old: Option<&Value>,
     new: &mut Value,
 ) -> Result<Claims> {
-    if !is_service(&call.endpoint) || !matches!(&*call.info.subresource, "") {
+    if !is_service(&ctx.endpoint) || !matches!(&*ctx.info.subresource, "") {
         return Ok(Claims::default());
     }
     let before = old.map_or(&Value::Null, |old| &old["spec"]);
     let mut claims = Claims::default();
-    let done = match claim_addresses(cache, call, before, new, &mut claims).await {
-        Ok(()) => claim_ports(cache, call, before, new, &mut claims).await,
+    let done = match claim_addresses(cache, ctx, before, new, &mut claims).await {
+        Ok(()) => claim_ports(cache, ctx, before, new, &mut claims).await,
         failed => failed,
     };
     if let Err(status) = done {
-        claims.undo(cache, call).await;
+        claims.undo(cache, ctx).await;
         return Err(status);
     }
     let now = &new["spec"];
@@ -94,7 +94,7 @@ fn refuse(new: &Value, error: Error) -> Status {
 
 async fn claim_addresses(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     before: &Value,
     new: &mut Value,
     claims: &mut Claims,
@@ -102,7 +102,7 @@ async fn claim_addresses(
     if !needs_address(&new["spec"]) {
         return Ok(());
     }
-    let families = families(call, &new["spec"]).map_err(|error| refuse(new, error))?;
+    let families = families(ctx, &new["spec"]).map_err(|error| refuse(new, error))?;
     let spec = &mut new["spec"];
     let policy = match text(&spec["ipFamilyPolicy"]) {
         "" if families.len() > 1 => "RequireDualStack",
@@ -131,7 +131,7 @@ async fn claim_addresses(
     let of = (&*of.0, &*of.1);
     let path = Path::new("spec.clusterIPs");
     for (at, family) in families.iter().enumerate() {
-        let Some(cidr) = call.shared.ranges.of_family(family) else {
+        let Some(cidr) = ctx.shared.ranges.of_family(family) else {
             continue;
         };
         let asked = wanted.get(at).filter(|ip| !ip.is_empty()).cloned();
@@ -149,14 +149,14 @@ async fn claim_addresses(
                     );
                     return Err(failed(why));
                 }
-                if !addresses::take(cache, call, address, of).await? {
+                if !addresses::take(cache, ctx, address, of).await? {
                     return Err(failed("provided IP is already allocated".to_owned()));
                 }
                 claims.taken.0.push(ip.clone());
                 ip
             }
             None => {
-                let found = addresses::take_any(cache, call, cidr, of).await?;
+                let found = addresses::take_any(cache, ctx, cidr, of).await?;
                 let Some(ip) = found else {
                     let detail = "failed to allocate a serviceIP: range is full";
                     return Err(Status::internal(detail));
@@ -177,8 +177,8 @@ async fn claim_addresses(
 }
 
 /// The families that a service gets addresses of.
-fn families(call: &Call, spec: &Value) -> std::result::Result<Vec<String>, Error> {
-    let ranges = &call.shared.ranges;
+fn families(ctx: &RequestContext, spec: &Value) -> std::result::Result<Vec<String>, Error> {
+    let ranges = &ctx.shared.ranges;
     let policy = text(&spec["ipFamilyPolicy"]);
     let mut families: Vec<String> = items(&spec["ipFamilies"])
         .iter()
@@ -241,7 +241,7 @@ fn families(call: &Call, spec: &Value) -> std::result::Result<Vec<String>, Error
 
 async fn claim_ports(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     before: &Value,
     new: &mut Value,
     claims: &mut Claims,
@@ -257,7 +257,8 @@ async fn claim_ports(
                 *own == port["port"].as_i64().unwrap_or(0)
                     && (*asked == number || number == 0 || *asked == 0)
             });
-            if number != 0 && (known.contains(&asked) || wishes.contains(&Wish::This(asked))) {
+            if number != 0 && (known.contains(&asked) || wishes.contains(&PortRequest::This(asked)))
+            {
                 continue;
             }
             match twin {
@@ -267,9 +268,9 @@ async fn claim_ports(
                     by_port.push((port["port"].as_i64().unwrap_or(0), number, wishes.len()));
                     places.push((at, wishes.len()));
                     wishes.push(if number == 0 {
-                        Wish::Any
+                        PortRequest::Any
                     } else {
-                        Wish::This(asked)
+                        PortRequest::This(asked)
                     });
                 }
             }
@@ -284,14 +285,14 @@ async fn claim_ports(
         wishes.push(
             check
                 .filter(|port| *port != 0)
-                .map_or(Wish::Any, Wish::This),
+                .map_or(PortRequest::Any, PortRequest::This),
         );
     }
     if wishes.is_empty() {
         return Ok(());
     }
     let ports = Path::new("spec.ports");
-    let given = match ports::take(cache, call, &wishes).await? {
+    let given = match ports::take(cache, ctx, &wishes).await? {
         Ok(given) => given,
         Err((at, why)) => {
             let place = places
@@ -299,8 +300,8 @@ async fn claim_ports(
                 .find(|(_, wish)| *wish == at)
                 .map(|(port, _)| *port);
             let number = match wishes[at] {
-                Wish::This(port) => port,
-                Wish::Any => 0,
+                PortRequest::This(port) => port,
+                PortRequest::Any => 0,
             };
             let error = match place {
                 Some(port) => Error::invalid(

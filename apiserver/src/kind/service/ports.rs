@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::held_ports;
 use crate::cache::Cache;
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::storage::{Current, Store, Stored, encoding};
 
@@ -51,7 +51,7 @@ impl Bitmap {
 
 /// What becomes of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum PortRequest {
     /// This specific port.
     This(u16),
     /// Any free port.
@@ -75,13 +75,13 @@ pub(super) enum Taken {
 /// The inner error: one cannot be had, with its place. The outer: the store cannot be written.
 pub(super) async fn take(
     cache: &Cache,
-    call: &Call,
-    wishes: &[Wish],
+    ctx: &RequestContext,
+    wishes: &[PortRequest],
 ) -> Result<std::result::Result<Vec<u16>, (usize, Taken)>> {
-    let range = &call.shared.ranges.ports;
+    let range = &ctx.shared.ranges.ports;
     let mut given = Vec::new();
     let mut refused = None;
-    change(cache, &call.store(cache), range, |bitmap| {
+    change(cache, &ctx.store(cache), range, |bitmap| {
         given.clear();
         refused = None;
         for (at, wish) in wishes.iter().enumerate() {
@@ -102,16 +102,16 @@ pub(super) async fn take(
 fn one(
     bitmap: &mut Bitmap,
     range: &RangeInclusive<u16>,
-    wish: Wish,
+    wish: PortRequest,
 ) -> std::result::Result<u16, Taken> {
     let place = |port: u16| usize::from(port - range.start());
     let port = match wish {
-        Wish::This(port) if !range.contains(&port) => {
+        PortRequest::This(port) if !range.contains(&port) => {
             return Err(Taken::Outside(*range.start(), *range.end()));
         }
-        Wish::This(port) if bitmap.has(place(port)) => return Err(Taken::Already),
-        Wish::This(port) => port,
-        Wish::Any => {
+        PortRequest::This(port) if bitmap.has(place(port)) => return Err(Taken::Already),
+        PortRequest::This(port) => port,
+        PortRequest::Any => {
             let size = usize::from(range.end() - range.start()) + 1;
             // Those at the begin are for those who ask for one by themselves (KEP-3668).
             let band = if size < 16 {
@@ -136,8 +136,8 @@ fn one(
 }
 
 /// Releases node ports.
-pub(super) async fn give_back(cache: &Cache, call: &Call, ports: &[u16]) {
-    let (store, range) = (call.store(cache), &call.shared.ranges.ports);
+pub(super) async fn give_back(cache: &Cache, ctx: &RequestContext, ports: &[u16]) {
+    let (store, range) = (ctx.store(cache), &ctx.shared.ranges.ports);
     let done = change(cache, &store, range, |bitmap| {
         for port in ports.iter().filter(|port| range.contains(port)) {
             bitmap.set(usize::from(port - range.start()), false);

@@ -148,7 +148,7 @@ impl Publisher<'_> {
         loop {
             // Taken before the objects are read, so that no change is missed.
             let watched = objects::WATCHED.map(|(folder, key)| (folder, Some(key)));
-            let changes = watched.into_iter().chain([(lease::FOLDER, None)]);
+            let changes = watched.into_iter().chain([(lease::STORAGE_PREFIX, None)]);
             let changes: Vec<_> = changes
                 .map(|(folder, key)| {
                     let mut cursor = cache.bucket(folder).follow_on(&cache.snapshot(folder));

@@ -28,7 +28,7 @@ fn folders_are_upstreams() {
             "gateway.networking.k8s.io/gateways",
         ),
     ] {
-        assert_eq!(folder(group, resource), expected);
+        assert_eq!(resource_prefix(group, resource), expected);
         let key = format!("{expected}/ns/name");
         assert_eq!(split(&key), Some((expected, "ns/name")));
     }

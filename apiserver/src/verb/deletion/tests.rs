@@ -2,11 +2,11 @@ use serde_json::json;
 
 use super::*;
 
-const PLAIN: Manners = Manners {
+const PLAIN: DeleteStrategy = DeleteStrategy {
     grace: None,
     is_collected: true,
 };
-const POD: Manners = Manners {
+const POD: DeleteStrategy = DeleteStrategy {
     grace: Some(30),
     is_collected: true,
 };
@@ -71,7 +71,7 @@ fn propagation_is_a_finalizer() {
         };
         assert_eq!(step(&object, &options, PLAIN, now()), Step::Delete);
     }
-    let uncollected = Manners {
+    let uncollected = DeleteStrategy {
         is_collected: false,
         ..PLAIN
     };

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::{Listed, Selector, Token};
 use crate::cache::{Cache, Entry};
-use crate::call::Call;
+use crate::call::RequestContext;
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::storage::keys::after_prefix;
@@ -23,13 +23,13 @@ const VALUES: i64 = 16;
 /// A page of a past state, from the key `start` within the folder on.
 pub(super) async fn past(
     cache: &Cache,
-    call: &Call,
+    ctx: &RequestContext,
     options: &ListOptions,
     selector: &Selector,
     revision: i64,
     start: &str,
 ) -> Result<Listed> {
-    let folder = format!("{}{}/", cache.prefix(), call.endpoint.folder);
+    let folder = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
     let end = after_prefix(format!("{folder}{}", selector.prefix).as_bytes());
     let start = if start.is_empty() {
         &selector.prefix
@@ -37,12 +37,12 @@ pub(super) async fn past(
         start
     };
     let mut from = format!("{folder}{start}").into_bytes();
-    let now = cache.snapshot(&call.endpoint.folder);
+    let now = cache.snapshot(&ctx.endpoint.folder);
     let mut changed = Changed {
         end: &end,
         revision,
         read_ahead: Vec::new(),
-        held: Arc::new(Mutex::new(call.shared.lists.held())),
+        held: Arc::new(Mutex::new(ctx.shared.lists.held())),
         bytes: 0,
     };
     let mut listed = Listed {
@@ -60,9 +60,9 @@ pub(super) async fn past(
                 Some(_) => continue,
                 None => {
                     let stored = changed.read(cache, &key.key).await?;
-                    let object = encoding::decode_stored(&call.endpoint.folder, stored);
-                    let look = call.endpoint.look();
-                    let entry = Entry::new(&rest, stored.revision, stored.lease, object, &look);
+                    let object = encoding::decode_stored(&ctx.endpoint.folder, stored);
+                    let shape = ctx.endpoint.object_shape();
+                    let entry = Entry::new(&rest, stored.revision, stored.lease, object, &shape);
                     if !selector.matches(&entry) {
                         continue;
                     }

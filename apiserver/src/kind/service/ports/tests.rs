@@ -16,18 +16,21 @@ fn bits_lie_as_in_go() {
 fn ports_are_given_once() {
     let (mut bitmap, range) = (Bitmap::default(), 30000..=30019);
     let mut seen = std::collections::HashSet::new();
-    assert_eq!(one(&mut bitmap, &range, Wish::This(30001)), Ok(30001));
     assert_eq!(
-        one(&mut bitmap, &range, Wish::This(30001)),
+        one(&mut bitmap, &range, PortRequest::This(30001)),
+        Ok(30001)
+    );
+    assert_eq!(
+        one(&mut bitmap, &range, PortRequest::This(30001)),
         Err(Taken::Already)
     );
     assert_eq!(
-        one(&mut bitmap, &range, Wish::This(1)),
+        one(&mut bitmap, &range, PortRequest::This(1)),
         Err(Taken::Outside(30000, 30019))
     );
     for _ in 0..19 {
-        assert!(seen.insert(one(&mut bitmap, &range, Wish::Any).unwrap()));
+        assert!(seen.insert(one(&mut bitmap, &range, PortRequest::Any).unwrap()));
     }
     assert!(!seen.contains(&30001));
-    assert_eq!(one(&mut bitmap, &range, Wish::Any), Err(Taken::Full));
+    assert_eq!(one(&mut bitmap, &range, PortRequest::Any), Err(Taken::Full));
 }

@@ -15,7 +15,7 @@ use crate::cache::{Cache, Entry};
 use crate::retry::Retry;
 use crate::storage::{StoreError, encoding};
 
-pub(super) const FOLDER: &str = "masterleases";
+pub(super) const STORAGE_PREFIX: &str = "masterleases";
 
 /// How long the key of a dead server stays; the same as in Kubernetes.
 const TTL_SECONDS: i64 = 15;
@@ -24,7 +24,7 @@ const RENEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The addresses of the live servers, and the port in the newest key that has one.
 pub(super) fn list(cache: &Cache) -> (BTreeSet<IpAddr>, Option<u16>) {
-    let snapshot = cache.snapshot(FOLDER);
+    let snapshot = cache.snapshot(STORAGE_PREFIX);
     let ips = snapshot
         .from("", "")
         .filter_map(|entry| entry.key.parse().ok());
@@ -63,7 +63,9 @@ impl<'a> Lease<'a> {
         let name = self.own.ip().to_string();
         let mut retry = Retry::new("renew this server's endpoint lease");
         loop {
-            let mut cursor = cache.bucket(FOLDER).follow_on(&cache.snapshot(FOLDER));
+            let mut cursor = cache
+                .bucket(STORAGE_PREFIX)
+                .follow_on(&cache.snapshot(STORAGE_PREFIX));
             let error = match timeout(RENEW_TIMEOUT, self.renew()).await {
                 Ok(Ok(())) => {
                     retry.succeeded();
@@ -87,7 +89,7 @@ impl<'a> Lease<'a> {
             _ => store.grant(TTL_SECONDS).await?,
         };
         self.id = Some(id);
-        let key = format!("{}{FOLDER}/{}", self.cache.prefix(), self.own.ip());
+        let key = format!("{}{STORAGE_PREFIX}/{}", self.cache.prefix(), self.own.ip());
         let (stored, _) = store.get(key.as_bytes()).await?;
         // At start, a key is that of an earlier run. Later it is ours, or that of another server at this address.
         if stored.is_some() && self.has_written {

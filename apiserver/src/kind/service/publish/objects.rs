@@ -48,7 +48,7 @@ impl<'a> Objects<'a> {
     }
 
     fn get(&self, resource: Gvr<'_>, key: &str) -> Option<Value> {
-        let folder = keys::folder(resource.group, resource.plural);
+        let folder = keys::resource_prefix(resource.group, resource.plural);
         self.server.cache.bucket(&folder).get(key)?.tree().ok()
     }
 

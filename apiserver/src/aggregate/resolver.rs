@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::object;
 
 /// A resolved host and port.
-pub(super) type Place = (String, u16);
+pub(super) type HostPort = (String, u16);
 
 fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[][..], Vec::as_slice)
@@ -34,7 +34,7 @@ fn port(service: &Value, port: u16) -> Result<&Value, String> {
 ///
 /// # Errors
 /// It has none, or no such port.
-pub(super) fn of_service(service: &Value, asked: u16) -> Result<Place, String> {
+pub(super) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String> {
     let spec = &service["spec"];
     let text = |key: &str| spec[key].as_str().unwrap_or_default();
     match text("type") {
@@ -54,7 +54,11 @@ pub(super) fn of_service(service: &Value, asked: u16) -> Result<Place, String> {
 ///
 /// # Errors
 /// The Service has no usable endpoint for the port.
-pub(super) fn of_endpoint(service: &Value, slices: &[Value], asked: u16) -> Result<Place, String> {
+pub(super) fn of_endpoint(
+    service: &Value,
+    slices: &[Value],
+    asked: u16,
+) -> Result<HostPort, String> {
     let kind = service["spec"]["type"].as_str().unwrap_or_default();
     if !matches!(kind, "ClusterIP" | "LoadBalancer" | "NodePort") {
         return Err(format!("unsupported service type {kind:?}"));

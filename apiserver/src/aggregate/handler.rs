@@ -5,7 +5,7 @@ use http::Response;
 use http::header::{HeaderValue, X_CONTENT_TYPE_OPTIONS};
 use http::request::Parts;
 
-use super::remote::Unreached;
+use super::remote::ProxyError;
 use super::{Route, To};
 use crate::authn::User;
 use crate::cache::Cache;
@@ -40,9 +40,9 @@ where
         let name = &remote.reference.name;
         tracing::debug!(name, error = %why, "failed to reach extension API server");
         match why {
-            Unreached::Setup(why) => plain(500, &why),
-            Unreached::NoPlace(_) => plain(503, "service unavailable"),
-            Unreached::Broken(why) => plain(503, &format!("error trying to reach service: {why}")),
+            ProxyError::Setup(why) => plain(500, &why),
+            ProxyError::NoPlace(_) => plain(503, "service unavailable"),
+            ProxyError::Broken(why) => plain(503, &format!("error trying to reach service: {why}")),
         }
     }))
 }

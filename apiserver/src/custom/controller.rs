@@ -10,16 +10,16 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{Custom, FOLDER, GROUP, PLURAL, Shapes, cleanup};
-use crate::cache::{Entry, Look};
+use super::{Custom, GROUP, PLURAL, STORAGE_PREFIX, Shapes, cleanup};
+use crate::cache::{Entry, ObjectShape};
 use crate::fault::Result;
 use crate::object;
-use crate::registry::{Endpoint, Served};
+use crate::registry::{Served, ServedResource};
 use crate::server::{Gvr, Server};
 use crate::verb::deletion::time;
 
 /// How long it waits when the store does not take something.
-const RESTS: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A definition with the status that it should have.
 struct Judged {
@@ -33,7 +33,7 @@ struct Made {
     spec: Value,
     names: Value,
     conditions: Vec<(Value, Value)>,
-    endpoints: Vec<Arc<Endpoint>>,
+    endpoints: Vec<Arc<ServedResource>>,
 }
 
 #[derive(Default)]
@@ -60,8 +60,8 @@ async fn follow(server: &Arc<Server>) {
     let failures = failures::FailureLog::default();
     cache.filled().await;
     loop {
-        let snapshot = cache.snapshot(FOLDER);
-        let mut cursor = cache.bucket(FOLDER).follow_on(&snapshot);
+        let snapshot = cache.snapshot(STORAGE_PREFIX);
+        let mut cursor = cache.bucket(STORAGE_PREFIX).follow_on(&snapshot);
         let entries: Vec<&Arc<Entry>> = snapshot.from("", "").collect();
         let judged = judge(&mut state, &entries);
         // Served before anybody can read that it is.
@@ -83,7 +83,7 @@ async fn follow(server: &Arc<Server>) {
         tokio::select! {
             () = cursor.more() => {}
             Some(_) = cleaning.join_next() => {}
-            () = tokio::time::sleep(RESTS), if !is_done => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if !is_done => {}
         }
     }
 }
@@ -200,23 +200,23 @@ fn conditions(definition: &Value) -> Vec<(Value, Value)> {
 fn endpoints(
     server: &Server,
     definition: &Arc<Value>,
-) -> std::result::Result<Vec<Arc<Endpoint>>, crd::SchemaError> {
+) -> std::result::Result<Vec<Arc<ServedResource>>, crd::SchemaError> {
     let resources = api::resources::custom(definition);
     let Some(first) = resources.first() else {
         return Ok(Vec::new());
     };
     let shapes = Arc::new(Shapes::new(definition)?);
     let selectable = Arc::new(crd::selectable(definition));
-    let look = Look {
+    let look = ObjectShape {
         selectable: selectable.clone(),
         is_custom: true,
         shapes: Some(shapes.clone()),
     };
     let folder = format!("{}/{}", first.group, first.plural);
-    server.cache.set_look(&folder, look);
+    server.cache.set_shape(&folder, look);
     let made = resources.into_iter().map(|resource| {
         let custom = Custom::new(definition, &resource.version, &shapes)?;
-        Ok(Arc::new(Endpoint::custom(
+        Ok(Arc::new(ServedResource::custom(
             resource,
             custom,
             selectable.clone(),

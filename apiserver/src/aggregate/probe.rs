@@ -13,22 +13,22 @@ use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::watch;
 
-use super::available::{self, Verdict};
+use super::available::{self, Availability};
 use super::remote::{Remote, SERVICE, SERVICES, SLICES};
-use super::{APISERVICES, FOLDER};
+use super::{APISERVICES, STORAGE_PREFIX};
 use crate::cache::{Cache, Entry};
 use crate::connect::dial;
 use crate::server::Server;
 use crate::verb::deletion::time;
 
 /// How often a server is looked at.
-const EVERY: Duration = Duration::from_secs(30);
+const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// The first pause after it has not answered; each further one is twice as long.
-const SOON: Duration = Duration::from_millis(250);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 /// How long an answer may take.
-const WITHIN: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often it is asked again, all at once, before it counts as gone: it may have several endpoints.
-const AGAIN: usize = 4;
+const PARALLEL_RETRIES: usize = 4;
 
 /// What a server has.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -40,7 +40,7 @@ pub(super) struct Found {
 }
 
 /// What all servers have, by the names of their APIServices.
-pub(super) type Findings = watch::Sender<BTreeMap<String, Found>>;
+pub(super) type ProbeResults = watch::Sender<BTreeMap<String, Found>>;
 
 /// Looks after the server of an APIService, for as long as it is polled. `path` is that of the group version:
 /// `apis/<group>/<version>`.
@@ -48,19 +48,19 @@ pub(super) async fn run(
     server: Arc<Server>,
     remote: Arc<Remote>,
     (name, path): (String, String),
-    findings: Arc<Findings>,
+    findings: Arc<ProbeResults>,
 ) {
     let cache = &server.cache;
-    let mut pause = SOON;
+    let mut pause = INITIAL_BACKOFF;
     loop {
         // Before the look, so that nothing is missed.
         let mut changes = [SERVICES, SLICES].map(|folder| {
             let snapshot = cache.snapshot(folder);
             cache.bucket(folder).follow_on(&snapshot)
         });
-        let looked = look(cache, &remote, &path).await;
+        let looked = probe(cache, &remote, &path).await;
         let (verdict, found) = match looked {
-            Ok(found) => (Verdict::passed(), found),
+            Ok(found) => (Availability::passed(), found),
             Err(verdict) => (verdict, Found::default()),
         };
         // Known before anybody reads that the server is available.
@@ -74,11 +74,11 @@ pub(super) async fn run(
         write(&server, &name, &verdict).await;
         let rest = match verdict.reason {
             FAILED => pause,
-            _ => EVERY,
+            _ => PROBE_INTERVAL,
         };
         pause = match verdict.reason {
-            FAILED => (pause * 2).min(EVERY),
-            _ => SOON,
+            FAILED => (pause * 2).min(PROBE_INTERVAL),
+            _ => INITIAL_BACKOFF,
         };
         let reference = &remote.reference;
         let is_service = |entry: &Entry| *entry.key == *reference.key();
@@ -98,17 +98,17 @@ pub(super) async fn run(
 /// The reason of a server that does not answer as it should.
 const FAILED: &str = "FailedDiscoveryCheck";
 
-async fn look(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Verdict> {
+async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Availability> {
     let (service, slices) = remote.objects(cache);
-    available::look(&remote.reference, service.as_ref(), &slices)?;
+    available::precheck(&remote.reference, service.as_ref(), &slices)?;
     let ask = || Box::pin(listed(cache, remote, path));
     let list = match ask().await {
         Ok(list) => list,
         Err(_) => {
-            let again = select_ok((0..AGAIN).map(|_| ask())).await;
+            let again = select_ok((0..PARALLEL_RETRIES).map(|_| ask())).await;
             again
                 .map(|(list, _)| list)
-                .map_err(|why| Verdict::not(FAILED, why))?
+                .map_err(|why| Availability::not(FAILED, why))?
         }
     };
     let list: Value = serde_json::from_slice(&list).unwrap_or_default();
@@ -123,7 +123,7 @@ async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, Str
     let place = remote.place(cache).map_err(|why| why.to_string())?;
     let url = format!("https://{}/{path}", dial::authority(&place.0, place.1));
     let failed = |why: String| format!("failing or missing response from {url}: {why}");
-    match tokio::time::timeout(WITHIN, remote.get(&place, &format!("/{path}"))).await {
+    match tokio::time::timeout(PROBE_TIMEOUT, remote.get(&place, &format!("/{path}"))).await {
         Ok(Ok((200..=299, list))) => Ok(list),
         // It is there, and says where else to ask.
         Ok(Ok((300..=399, _))) => Ok(Bytes::new()),
@@ -136,7 +136,7 @@ async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, Str
 /// The entry for the group version in the server's index of OpenAPI documents, if it has one.
 async fn open_api(cache: &Cache, remote: &Remote, path: &str) -> Option<Value> {
     let place = remote.place(cache).ok()?;
-    let asked = tokio::time::timeout(WITHIN, remote.get(&place, "/openapi/v3"));
+    let asked = tokio::time::timeout(PROBE_TIMEOUT, remote.get(&place, "/openapi/v3"));
     let (code, index) = asked.await.ok()?.ok()?;
     let index: Value = serde_json::from_slice(&index)
         .ok()
@@ -145,8 +145,8 @@ async fn open_api(cache: &Cache, remote: &Remote, path: &str) -> Option<Value> {
 }
 
 /// Writes what the APIService should say, unless it does.
-async fn write(server: &Server, name: &str, verdict: &Verdict) {
-    let known = server.cache.bucket(FOLDER).get(name);
+async fn write(server: &Server, name: &str, verdict: &Availability) {
+    let known = server.cache.bucket(STORAGE_PREFIX).get(name);
     let known = known.and_then(|entry| entry.tree().ok());
     if known.is_none_or(|object| available::says(&object, verdict)) {
         return;

@@ -11,15 +11,15 @@ use std::time::Duration;
 use failures::FailureLog;
 use tokio::sync::watch;
 
-use super::look::Held;
+use super::shape::Held;
 use super::{Cache, Entry};
 use crate::storage::keys::{after_prefix, split};
-use crate::storage::{Change, StoreError, Stored, Told, encoding};
+use crate::storage::{Change, StoreError, Stored, WatchBatch, encoding};
 
 /// Keys of one page of the list.
 const PAGE: i64 = 1000;
 /// How long the feed rests after the store has failed it.
-const RESTS: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until `stop` turns true.
 pub async fn run(cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
@@ -54,7 +54,7 @@ async fn keep(cache: &Cache) {
             }
             error => {
                 failures.warn("watch the store", &cache.prefix, error);
-                tokio::time::sleep(RESTS).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
             }
         }
@@ -96,7 +96,9 @@ async fn follow(cache: &Cache, position: &mut Position) -> StoreError {
         Ok(watching) => watching,
         Err(error) => return error,
     };
-    cache.fresh.set_nudge(watching.nudge());
+    cache
+        .fresh
+        .set_progress_requester(watching.progress_requester());
     loop {
         match watching.next().await {
             Ok(told) => {
@@ -125,12 +127,12 @@ async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError>
             revision = page.revision;
         }
         let is_last = page.items.len() < PAGE as usize;
-        let looks = cache.looks.hold();
+        let shapes = cache.shapes.hold();
         for stored in page.items {
             start.clear();
             start.extend_from_slice(&stored.key);
             start.push(0);
-            if let Some((folder, entry)) = entry(cache, &looks, &stored) {
+            if let Some((folder, entry)) = entry(cache, &shapes, &stored) {
                 found.entry(folder).or_default().push(entry);
             }
             if newest
@@ -150,12 +152,12 @@ async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError>
     for folder in known {
         found.entry(folder.into()).or_default();
     }
-    let looks = cache.looks.hold();
+    let shapes = cache.shapes.hold();
     for (folder, mut entries) in found {
-        let look = looks.of(&folder, None);
-        if look.shapes.is_some() {
+        let shape = shapes.of(&folder, None);
+        if shape.shapes.is_some() {
             // It may have come to be known between two pages.
-            entries = entries.iter().map(|entry| entry.remade(&look)).collect();
+            entries = entries.iter().map(|entry| entry.remade(&shape)).collect();
         }
         let bucket = cache.bucket(&folder);
         let is_continued = !position.is_restored
@@ -174,12 +176,12 @@ async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError>
     Ok(revision)
 }
 
-fn take_in(cache: &Cache, told: Told) {
-    let looks = cache.looks.hold();
+fn take_in(cache: &Cache, told: WatchBatch) {
+    let shapes = cache.shapes.hold();
     for change in told.changes {
         match change {
             Change::Put(stored) => {
-                if let Some((folder, entry)) = entry(cache, &looks, &stored) {
+                if let Some((folder, entry)) = entry(cache, &shapes, &stored) {
                     cache.bucket(&folder).put(entry);
                 }
             }
@@ -203,13 +205,13 @@ fn place<'a>(cache: &Cache, key: &'a [u8]) -> Option<(&'a str, &'a str)> {
     split(key.strip_prefix(&*cache.prefix)?)
 }
 
-fn entry(cache: &Cache, looks: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
+fn entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
     let (folder, rest) = place(cache, &stored.key)?;
     let object = encoding::decode_stored(folder, stored);
     if let Err(error) = &object {
         tracing::warn!(%error, "failed to decode stored object");
     }
-    let look = looks.of(folder, object.as_ref().ok());
-    let entry = Entry::new(rest, stored.revision, stored.lease, object, &look);
+    let shape = shapes.of(folder, object.as_ref().ok());
+    let entry = Entry::new(rest, stored.revision, stored.lease, object, &shape);
     Some((folder.to_owned(), entry))
 }

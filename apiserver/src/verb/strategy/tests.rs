@@ -20,11 +20,11 @@ fn a_write_of_a_part_changes_nothing_else() {
     let mut expected = pod();
     expected["metadata"]["managedFields"] = json!([{"manager": "m"}]);
     expected["spec"]["ephemeralContainers"] = json!([{"name": "e"}]);
-    parts::keep_all_but(&mut new, &pod(), &["/spec/ephemeralContainers"]);
+    subresources::keep_all_but(&mut new, &pod(), &["/spec/ephemeralContainers"]);
     assert_eq!(new, expected);
     // What the part does not have any more goes.
     let mut without = pod();
-    parts::keep_all_but(&mut without, &expected, &["/spec/ephemeralContainers"]);
+    subresources::keep_all_but(&mut without, &expected, &["/spec/ephemeralContainers"]);
     assert_eq!(without, pod());
 }
 
@@ -36,7 +36,7 @@ fn a_resize_changes_what_containers_ask_for() {
     new["spec"]["containers"][0]["resources"] = json!({"limits": {"cpu": "1"}});
     let mut expected = pod();
     expected["spec"]["containers"][0]["resources"] = json!({"limits": {"cpu": "1"}});
-    parts::keep_all_but(&mut new, &pod(), &["/spec"]);
+    subresources::keep_all_but(&mut new, &pod(), &["/spec"]);
     prepare::resize(&mut new, &pod());
     assert_eq!(new, expected);
 }

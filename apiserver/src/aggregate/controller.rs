@@ -13,19 +13,19 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::available::{self, Verdict};
-use super::check::{self, Findings, Found};
-use super::own::{self, Kept, Step, Wanted};
+use super::autoregister::{self, Desired, Step, SyncPolicy};
+use super::available::{self, Availability};
+use super::probe::{self, Found, ProbeResults};
 use super::registration::Registration;
 use super::remote::Remote;
-use super::{APISERVICES, FOLDER, Inner, Route, To};
+use super::{APISERVICES, Inner, Route, STORAGE_PREFIX, To};
 use crate::fault::Result;
 use crate::object;
 use crate::server::Server;
 use crate::verb::deletion::time;
 
 /// How long it waits when the store does not take something.
-const RESTS: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An extension API server that is being probed.
 struct Watched {
@@ -43,7 +43,7 @@ pub(super) async fn follow(server: &Arc<Server>) {
     shared.whole().await;
     let mut served = shared.subscribe();
     let mut inner = shared.aggregation.inner.subscribe();
-    let findings: Arc<Findings> = Arc::new(watch::Sender::default());
+    let findings: Arc<ProbeResults> = Arc::new(watch::Sender::default());
     let mut found = findings.subscribe();
     let mut watched: HashMap<String, Watched> = HashMap::new();
     let mut is_start = true;
@@ -51,23 +51,25 @@ pub(super) async fn follow(server: &Arc<Server>) {
     loop {
         let registry = served.borrow_and_update().registry.clone();
         let inner_now = inner.borrow_and_update().clone();
-        let snapshot = cache.snapshot(FOLDER);
-        let mut cursor = cache.bucket(FOLDER).follow_on(&snapshot);
+        let snapshot = cache.snapshot(STORAGE_PREFIX);
+        let mut cursor = cache.bucket(STORAGE_PREFIX).follow_on(&snapshot);
         let objects = snapshot.from("", "").filter_map(|entry| entry.tree().ok());
         let objects: Vec<Value> = objects.collect();
-        let mut wanted = own::wanted(&registry);
+        let mut wanted = autoregister::wanted(&registry);
         wanted.extend(inner_now.iter().map(wanted_of));
         let mut is_done = true;
-        for step in own::steps(&wanted, &objects, is_start) {
+        for step in autoregister::steps(&wanted, &objects, is_start) {
             is_done &= is_taken(take(server, step).await, &failures);
         }
         is_start &= !is_done;
         for object in &objects {
-            if object["spec"]["service"].is_null() && !available::says(object, &Verdict::local()) {
+            if object["spec"]["service"].is_null()
+                && !available::says(object, &Availability::local())
+            {
                 is_done &= is_taken(localize(server, object::name(object)).await, &failures);
             }
         }
-        look_after(server, &mut watched, &objects, &findings);
+        sync_probes(server, &mut watched, &objects, &findings);
         findings.send_if_modified(|all| {
             let before = all.len();
             all.retain(|name, _| watched.contains_key(name));
@@ -81,12 +83,12 @@ pub(super) async fn follow(server: &Arc<Server>) {
             _ = served.changed() => {}
             _ = inner.changed() => {}
             _ = found.changed() => {}
-            () = tokio::time::sleep(RESTS), if !is_done => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if !is_done => {}
         }
     }
 }
 
-fn wanted_of(inner: &Inner) -> Wanted {
+fn wanted_of(inner: &Inner) -> Desired {
     let Extension {
         group,
         version,
@@ -95,7 +97,7 @@ fn wanted_of(inner: &Inner) -> Wanted {
         ..
     } = &inner.api;
     let priorities = (*group_priority, *version_priority);
-    Wanted::new(group, version, priorities, Kept::Missing)
+    Desired::new(group, version, priorities, SyncPolicy::Missing)
 }
 
 /// Returns whether a write succeeded, and logs it if not.
@@ -105,7 +107,7 @@ fn is_taken(written: Result<()>, failures: &FailureLog) -> bool {
         !matches!(error.reason, Reason::AlreadyExists | Reason::NotFound)
     });
     if let Some(error) = &failed {
-        failures.warn("write an APIService", FOLDER, error);
+        failures.warn("write an APIService", STORAGE_PREFIX, error);
     }
     failed.is_none()
 }
@@ -127,18 +129,18 @@ async fn take(server: &Server, step: Step) -> Result<()> {
 /// Has an APIService say that this server serves it.
 async fn localize(server: &Server, name: &str) -> Result<()> {
     let now = time(Timestamp::now());
-    let change = |found: &mut Value| available::set(found, &Verdict::local(), &now);
+    let change = |found: &mut Value| available::set(found, &Availability::local(), &now);
     server
         .change_own(APISERVICES, "", name, "status", change)
         .await
 }
 
 /// Looks after the servers that APIServices name now, and no more after others.
-fn look_after(
+fn sync_probes(
     server: &Arc<Server>,
     watched: &mut HashMap<String, Watched>,
     objects: &[Value],
-    findings: &Arc<Findings>,
+    findings: &Arc<ProbeResults>,
 ) {
     let mut before = std::mem::take(watched);
     for registration in objects.iter().map(Registration::of) {
@@ -156,7 +158,7 @@ fn look_after(
             let remote = Remote::new(reference, &server.shared().aggregation);
             let path = format!("apis/{}/{}", registration.group, registration.version);
             let mut looking = JoinSet::new();
-            looking.spawn(check::run(
+            looking.spawn(probe::run(
                 server.clone(),
                 remote.clone(),
                 (name.clone(), path),

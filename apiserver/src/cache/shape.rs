@@ -12,7 +12,7 @@ use crate::custom::Shapes;
 
 /// How the cache indexes and normalizes the objects of one resource.
 #[derive(Clone, Debug)]
-pub struct Look {
+pub struct ObjectShape {
     /// What they can be selected by.
     pub selectable: Arc<Selectable>,
     /// Whether they are of no built-in kind. Then each keeps the version that it was stored in.
@@ -21,7 +21,7 @@ pub struct Look {
     pub shapes: Option<Arc<Shapes>>,
 }
 
-impl Look {
+impl ObjectShape {
     /// That of a kind.
     #[must_use]
     pub fn of(kind: &Gvk) -> Self {
@@ -33,11 +33,11 @@ impl Look {
     }
 }
 
-type Table = HashMap<Box<str>, Look>;
+type Table = HashMap<Box<str>, ObjectShape>;
 
 /// The looks of all folders.
 #[derive(Debug, Default)]
-pub(super) struct Looks {
+pub(super) struct ShapeTable {
     /// What was said of them.
     set: RwLock<Table>,
     /// What objects themselves said, where nothing else is known.
@@ -51,7 +51,7 @@ pub(super) struct Held<'a> {
     learned: &'a RwLock<Table>,
 }
 
-impl Looks {
+impl ShapeTable {
     pub(super) fn hold(&self) -> Held<'_> {
         Held {
             set: self.set.read(),
@@ -60,16 +60,16 @@ impl Looks {
     }
 
     /// Sets that of a folder; `then` makes the objects that are there so.
-    pub(super) fn set(&self, folder: &str, look: Look, then: impl FnOnce(&Look)) {
+    pub(super) fn set(&self, folder: &str, shape: ObjectShape, then: impl FnOnce(&ObjectShape)) {
         let mut set = self.set.write();
-        then(&look);
-        set.insert(folder.into(), look);
+        then(&shape);
+        set.insert(folder.into(), shape);
     }
 }
 
 impl Held<'_> {
     /// That of a folder in which this object lies.
-    pub(super) fn of(&self, folder: &str, object: Option<&Value>) -> Look {
+    pub(super) fn of(&self, folder: &str, object: Option<&Value>) -> ObjectShape {
         if let Some(known) = self.set.get(folder) {
             return known.clone();
         }
@@ -77,10 +77,10 @@ impl Held<'_> {
             return known.clone();
         }
         let text = |key: &str| object.and_then(|it| it[key].as_str()).unwrap_or_default();
-        let look = Look::of(&Gvk::parse(text("apiVersion"), text("kind")));
+        let shape = ObjectShape::of(&Gvk::parse(text("apiVersion"), text("kind")));
         if object.is_some() {
-            self.learned.write().insert(folder.into(), look.clone());
+            self.learned.write().insert(folder.into(), shape.clone());
         }
-        look
+        shape
     }
 }

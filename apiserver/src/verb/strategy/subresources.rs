@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::object;
-use crate::registry::Endpoint;
+use crate::registry::ServedResource;
 
 /// Kinds whose metadata a write of the status leaves alone, by group and resource (upstream's strategies that call
 /// `ResetObjectMetaForStatus`, or restore the metadata themselves).
@@ -33,7 +33,7 @@ const OWN_METADATA: [(&str, &str); 15] = [
 
 /// What a write of the status changes. Controllers keep notes in the metadata as they write it: the revision of a
 /// Deployment is one.
-pub(super) fn of_status(endpoint: &Endpoint) -> &'static [&'static str] {
+pub(super) fn of_status(endpoint: &ServedResource) -> &'static [&'static str] {
     let (group, resource) = (&*endpoint.group, &*endpoint.plural);
     if endpoint.custom.is_some() || OWN_METADATA.contains(&(group, resource)) {
         return &["/status"];

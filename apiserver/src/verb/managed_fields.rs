@@ -11,18 +11,18 @@ use api::wire::nesting::is_too_deep;
 use serde_json::Value;
 
 use super::deletion::time;
-use super::{decode, rules};
-use crate::call::Call;
+use super::{decode, strategy};
+use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 
 /// The versions of a kind that has two of different shapes.
-struct Twins<'a> {
+struct VersionConverter<'a> {
     /// The version that objects are of here.
     own: &'a str,
     kind: &'a str,
 }
 
-impl Versions for Twins<'_> {
+impl Versions for VersionConverter<'_> {
     fn convert<'v>(
         &self,
         object: &'v Value,
@@ -44,22 +44,22 @@ impl Versions for Twins<'_> {
 }
 
 /// Gives `then` what a request says of fields.
-fn with<T>(call: &Call, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
-    let (schema, id) = call.schema()?;
-    let reset = match (rules::splits_status(call), call.info.subresource.as_str()) {
+fn with<T>(ctx: &RequestContext, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
+    let (schema, id) = ctx.schema()?;
+    let reset = match (strategy::splits_status(ctx), ctx.info.subresource.as_str()) {
         (true, "") => FieldSet::of(&["status"]),
         (_, "status") => FieldSet::of(&["spec"]),
         _ => FieldSet::of(&[]),
     };
-    let agent = call.headers.get(http::header::USER_AGENT);
+    let agent = ctx.headers.get(http::header::USER_AGENT);
     let agent = agent
         .and_then(|agent| agent.to_str().ok())
         .unwrap_or_default();
-    let manager = apply::manager_of_agent(call.query.text("fieldManager"), agent);
-    let Gvk { kind, .. } = call.endpoint.gvk();
-    let api_version = call.endpoint.api_version();
+    let manager = apply::manager_of_agent(ctx.query.text("fieldManager"), agent);
+    let Gvk { kind, .. } = ctx.endpoint.gvk();
+    let api_version = ctx.endpoint.api_version();
     let same = SameSchema { id, served: &[] };
-    let twins = Twins {
+    let twins = VersionConverter {
         own: &api_version,
         kind: &kind,
     };
@@ -69,12 +69,12 @@ fn with<T>(call: &Call, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
         id,
         api_version: &api_version,
         kind: &kind,
-        subresource: &call.info.subresource,
+        subresource: &ctx.info.subresource,
         manager: &manager,
-        now: &time(call.now),
+        now: &time(ctx.now),
         reset: &reset,
         versions: if has_twin { &twins } else { &same },
-        custom: call.endpoint.custom.is_some(),
+        custom: ctx.endpoint.custom.is_some(),
     }))
 }
 
@@ -82,14 +82,14 @@ fn with<T>(call: &Call, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
 ///
 /// # Errors
 /// The resource holds no objects of its own; the object nests too deeply.
-pub fn written(call: &Call, live: Option<&Value>, new: Value) -> Result<Value> {
+pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result<Value> {
     // An object that is stored too deep can still be changed, or its finalizers could never be removed.
     if is_too_deep(&new) && !live.is_some_and(is_too_deep) {
         return Err(Status::bad_request(format!(
             "the object is nested deeper than {MOST_NESTING} levels"
         )));
     }
-    with(call, |request| match live {
+    with(ctx, |request| match live {
         Some(live) => apply::update(request, live, new),
         None => apply::update(request, &apply::empty(request), new),
     })
@@ -99,8 +99,13 @@ pub fn written(call: &Call, live: Option<&Value>, new: Value) -> Result<Value> {
 ///
 /// # Errors
 /// Others own what would change; it does not follow the schema.
-pub fn applied(call: &Call, live: Option<&Value>, applied: &Value, force: bool) -> Result<Value> {
-    with(call, |request| apply::apply(request, live, applied, force))?.map_err(refuse)
+pub fn applied(
+    ctx: &RequestContext,
+    live: Option<&Value>,
+    applied: &Value,
+    force: bool,
+) -> Result<Value> {
+    with(ctx, |request| apply::apply(request, live, applied, force))?.map_err(refuse)
 }
 
 fn refuse(error: ApplyError) -> Status {

@@ -12,7 +12,7 @@ const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// When an auto-registered APIService is reconciled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kept {
+pub(super) enum SyncPolicy {
     /// When a server starts: those of built-in groups.
     OnStart,
     /// Always: those of custom resources.
@@ -21,7 +21,7 @@ pub(super) enum Kept {
     Missing,
 }
 
-impl Kept {
+impl SyncPolicy {
     fn label(self) -> Option<&'static str> {
         match self {
             Self::OnStart => Some("onstart"),
@@ -33,16 +33,21 @@ impl Kept {
 
 /// An APIService that there should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct Desired {
     pub(super) name: String,
-    pub(super) kept: Kept,
+    pub(super) kept: SyncPolicy,
     pub(super) group: String,
     pub(super) version: String,
     pub(super) priorities: (i64, i64),
 }
 
-impl Wanted {
-    pub(super) fn new(group: &str, version: &str, priorities: (i64, i64), kept: Kept) -> Self {
+impl Desired {
+    pub(super) fn new(
+        group: &str,
+        version: &str,
+        priorities: (i64, i64),
+        kept: SyncPolicy,
+    ) -> Self {
         Self {
             name: format!("{version}.{group}"),
             kept,
@@ -78,7 +83,7 @@ impl Wanted {
 }
 
 /// Those for what a server has.
-pub(super) fn wanted(registry: &Registry) -> Vec<Wanted> {
+pub(super) fn wanted(registry: &Registry) -> Vec<Desired> {
     let versions = registry.groups().iter().flat_map(|group| {
         let each = group.versions.iter();
         each.map(move |version| (group, version))
@@ -87,11 +92,11 @@ pub(super) fn wanted(registry: &Registry) -> Vec<Wanted> {
         let (first, second) = priorities(&group.name, &version.name)?;
         let is_custom = version.resources.iter().any(|resource| resource.custom);
         let kept = match is_custom {
-            true => Kept::Always,
-            false => Kept::OnStart,
+            true => SyncPolicy::Always,
+            false => SyncPolicy::OnStart,
         };
         let priorities = (first.into(), second.into());
-        Some(Wanted::new(&group.name, &version.name, priorities, kept))
+        Some(Desired::new(&group.name, &version.name, priorities, kept))
     });
     made.collect()
 }
@@ -108,19 +113,19 @@ pub(super) enum Step {
 }
 
 /// What makes of the objects that are there those that there should be. Objects without the label are left alone.
-pub(super) fn steps(wanted: &[Wanted], found: &[Value], is_start: bool) -> Vec<Step> {
+pub(super) fn steps(wanted: &[Desired], found: &[Value], is_start: bool) -> Vec<Step> {
     let label = |object: &Value| {
         let label = object["metadata"]["labels"][LABEL].as_str();
         label.map(str::to_owned)
     };
     let mut steps = Vec::new();
     for one in wanted {
-        if one.kept == Kept::OnStart && !is_start {
+        if one.kept == SyncPolicy::OnStart && !is_start {
             continue;
         }
         match found.iter().find(|it| object::name(it) == one.name) {
             None => steps.push(Step::Create(one.object())),
-            Some(object) if label(object).is_some() && one.kept != Kept::Missing => {
+            Some(object) if label(object).is_some() && one.kept != SyncPolicy::Missing => {
                 if !one.fits(object) {
                     steps.push(Step::Replace(one.name.clone(), one.spec()));
                 }

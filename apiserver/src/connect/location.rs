@@ -27,7 +27,7 @@ pub(super) enum Secured {
 
 /// The backend that a request is proxied to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) secured: Secured,
     pub(super) host: String,
     pub(super) port: u16,
@@ -37,7 +37,7 @@ pub(super) struct Place {
     pub(super) query: String,
 }
 
-impl Place {
+impl Location {
     /// The place for a request; nothing if its pod has no node yet.
     ///
     /// # Errors
@@ -121,7 +121,7 @@ fn find(cache: &Cache, folder: &str, plural: &str, namespace: &str, name: &str) 
 }
 
 /// The kubelet of a node.
-fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Place> {
+fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
     let node = find(cache, "minions", "nodes", "", name)?;
     let host = preferred(&node, &kubelets.preferred).ok_or_else(|| {
         super::broken(format!(
@@ -131,7 +131,7 @@ fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Place> {
     })?;
     let port = node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64();
     let port = port.and_then(|port| u16::try_from(port).ok());
-    Ok(Place {
+    Ok(Location {
         secured: Secured::Kubelet,
         host: host.to_owned(),
         port: port.filter(|port| *port > 0).unwrap_or(KUBELET),
@@ -178,7 +178,7 @@ fn split(text: &str) -> Option<(&str, &str, &str)> {
     (!name.is_empty()).then_some((scheme, name, port))
 }
 
-fn at(scheme: &str, host: &str, port: &str) -> Result<Place> {
+fn at(scheme: &str, host: &str, port: &str) -> Result<Location> {
     let secured = match scheme {
         "https" => Secured::Anybody,
         _ => Secured::Plain,
@@ -188,7 +188,7 @@ fn at(scheme: &str, host: &str, port: &str) -> Result<Place> {
         ("", _) => Ok(80),
         (port, _) => port.parse(),
     };
-    Ok(Place {
+    Ok(Location {
         secured,
         host: host.to_owned(),
         port: port.map_err(|_| Status::bad_request("address not allowed"))?,
@@ -208,7 +208,7 @@ pub(super) fn is_allowed(address: &str) -> bool {
     })
 }
 
-fn pod_port(cache: &Cache, info: &Info) -> Result<Place> {
+fn pod_port(cache: &Cache, info: &Info) -> Result<Location> {
     let wrong = || Status::bad_request(format!("invalid pod request {:?}", info.name));
     let (scheme, name, port) = split(&info.name).ok_or_else(wrong)?;
     let pod = find(cache, "pods", "pods", &info.namespace, name)?;
@@ -230,7 +230,7 @@ fn pod_port(cache: &Cache, info: &Info) -> Result<Place> {
     at(scheme, address, &port)
 }
 
-fn node_port(cache: &Cache, kubelets: &Kubelets, asked: &str) -> Result<Place> {
+fn node_port(cache: &Cache, kubelets: &Kubelets, asked: &str) -> Result<Location> {
     let wrong = || Status::bad_request(format!("invalid node request {asked:?}"));
     let (scheme, name, port) = split(asked).ok_or_else(wrong)?;
     let own = kubelet(cache, kubelets, name)?;
@@ -243,7 +243,7 @@ fn node_port(cache: &Cache, kubelets: &Kubelets, asked: &str) -> Result<Place> {
     at(scheme, &own.host, port)
 }
 
-fn service(cache: &Cache, info: &Info) -> Result<Place> {
+fn service(cache: &Cache, info: &Info) -> Result<Location> {
     let wrong = || Status::bad_request(format!("invalid service request {:?}", info.name));
     let (scheme, name, port) = split(&info.name).ok_or_else(wrong)?;
     let none =

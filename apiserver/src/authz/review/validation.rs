@@ -2,15 +2,15 @@
 
 use serde_json::Value;
 
-use super::{Wrong, texts};
+use super::{FieldError, texts};
 
 /// What is wrong with the spec of a review; of one that names a user or not.
-pub(super) fn wrong_spec(review: &Value, has_user: bool) -> Vec<Wrong> {
+pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
     let spec = &review["spec"];
     let mut wrong = Vec::new();
     let (resource, path) = (&spec["resourceAttributes"], &spec["nonResourceAttributes"]);
     if resource.is_null() == path.is_null() {
-        wrong.push(Wrong {
+        wrong.push(FieldError {
             field: "spec",
             value: path.clone(),
             why: "exactly one of nonResourceAttributes or resourceAttributes must be specified",
@@ -19,7 +19,7 @@ pub(super) fn wrong_spec(review: &Value, has_user: bool) -> Vec<Wrong> {
     let is_named =
         !spec["user"].as_str().unwrap_or_default().is_empty() || !texts(&spec["groups"]).is_empty();
     if has_user && !is_named {
-        wrong.push(Wrong {
+        wrong.push(FieldError {
             field: "spec.user",
             value: "".into(),
             why: "at least one of user or group must be specified",
@@ -42,7 +42,7 @@ pub(super) fn wrong_spec(review: &Value, has_user: bool) -> Vec<Wrong> {
             .as_array()
             .is_some_and(|all| !all.is_empty());
         if !raw.is_empty() && has_requirements {
-            wrong.push(Wrong {
+            wrong.push(FieldError {
                 field,
                 value: raw.into(),
                 why: "may not specified at the same time as requirements",
@@ -53,7 +53,7 @@ pub(super) fn wrong_spec(review: &Value, has_user: bool) -> Vec<Wrong> {
 }
 
 /// Reviews have no metadata, or a namespace only.
-pub(super) fn wrong_metadata(review: &Value, is_local: bool) -> Option<Wrong> {
+pub(super) fn validate_metadata(review: &Value, is_local: bool) -> Option<FieldError> {
     let metadata = review["metadata"].as_object()?;
     let is_open = |key: &str| key == "managedFields" || is_local && key == "namespace";
     let is_empty = |value: &Value| match value {
@@ -64,7 +64,7 @@ pub(super) fn wrong_metadata(review: &Value, is_local: bool) -> Option<Wrong> {
         _ => false,
     };
     let mut filled = metadata.iter().filter(|(_, value)| !is_empty(value));
-    filled.any(|(key, _)| !is_open(key)).then(|| Wrong {
+    filled.any(|(key, _)| !is_open(key)).then(|| FieldError {
         field: "metadata",
         value: metadata.clone().into(),
         why: match is_local {
