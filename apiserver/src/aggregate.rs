@@ -50,7 +50,7 @@ const STORAGE_PREFIX: &str = "apiregistration.k8s.io/apiservices";
 /// How requests name them: group, version, resource.
 const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
 
-/// A group version that others answer for.
+/// The route to an aggregated group version.
 #[derive(Debug, PartialEq)]
 pub struct Route {
     /// The group version's discovery information.
@@ -61,7 +61,7 @@ pub struct Route {
     pub to: To,
 }
 
-/// Who answers for a group version.
+/// The backend of an aggregated group version.
 #[derive(Clone, Debug)]
 pub enum To {
     /// An in-process component.
@@ -82,18 +82,18 @@ impl PartialEq for To {
     }
 }
 
-/// What aggregation is set up with, and what this process answers for itself.
+/// The settings of the aggregation layer, and the group versions served in process.
 #[derive(Debug)]
 pub struct Aggregation {
-    /// What is shown to extension API servers.
+    /// The client certificate presented to extension API servers.
     identity: tls::Settings,
-    /// Endpoints are asked themselves, instead of the service's address (`--enable-aggregator-routing`).
+    /// Whether to connect to endpoints instead of the ClusterIP (`--enable-aggregator-routing`).
     by_endpoint: bool,
     inner: watch::Sender<Vec<Inner>>,
 }
 
 impl Aggregation {
-    /// As the flags say.
+    /// Creates the aggregation layer from the settings of the flags.
     #[must_use]
     pub fn new(flags: &Flags) -> Self {
         let path = |file: &Option<std::path::PathBuf>| file.clone().unwrap_or_default();
@@ -108,26 +108,27 @@ impl Aggregation {
         }
     }
 
-    /// Has a part of this process answer for a group version, as long as no APIService gives that to another server.
+    /// Registers an in-process group version, which is served unless an APIService assigns it to another server.
     pub fn add(&self, inner: Inner) {
         self.inner.send_modify(|all| all.push(inner));
     }
 }
 
-/// Whether an endpoint is that of APIServices.
+/// Returns whether a resource is `apiservices`.
 #[must_use]
 pub fn is_registration(endpoint: &ServedResource) -> bool {
     (&*endpoint.group, &*endpoint.plural) == (GROUP, "apiservices")
 }
 
-/// What this server serves itself is available from the beginning.
+/// Marks a new local APIService as available.
 pub fn prepare_create(object: &mut Value, now: Timestamp) {
     if object["spec"]["service"].is_null() {
         available::set(object, &Availability::local(), &time(now));
     }
 }
 
-/// Follows the APIServices, and publishes by what extension API servers know this one, until `stop` turns true.
+/// Runs the APIService controller and publishes the `extension-apiserver-authentication` ConfigMap, until `stop`
+/// becomes true.
 pub async fn run(server: Arc<Server>, trust: Trust, mut stop: watch::Receiver<bool>) {
     let both = async { tokio::join!(controller::follow(&server), trust::keep(&server, &trust)) };
     tokio::select! {

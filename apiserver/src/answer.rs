@@ -28,7 +28,7 @@ pub const MEDIA: [&str; 3] = [
     "application/vnd.kubernetes.protobuf",
 ];
 
-/// An answer of these bytes.
+/// Builds a response with these bytes as its body.
 #[must_use]
 pub fn bytes(code: u16, media: &'static str, bytes: impl Into<Bytes>) -> Response<Body> {
     with(code, media, body::full(bytes))
@@ -44,7 +44,7 @@ fn with(code: u16, media: &'static str, body: Body) -> Response<Body> {
     response
 }
 
-/// A stream of frames.
+/// Builds a streaming response, for a watch.
 #[must_use]
 pub fn stream(encoding: Encoding, body: Body) -> Response<Body> {
     let media = match encoding {
@@ -71,7 +71,7 @@ pub fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
     response
 }
 
-/// A tree in an encoding; JSON where it has no other form.
+/// Builds a response from an unstructured object, falling back to JSON if it has no such encoding.
 #[must_use]
 pub fn encoded(code: u16, encoding: Encoding, value: &Value) -> Response<Body> {
     match encoding {
@@ -93,7 +93,7 @@ fn json_of(code: u16, value: &Value) -> Response<Body> {
 /// Builds the response for one object, in the form and encoding that the request accepts.
 ///
 /// # Errors
-/// It has no such form.
+/// The object cannot be represented in that form.
 pub fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Response<Body>> {
     let Accepted { encoding, form, .. } = ctx.accepted;
     Ok(match form {
@@ -112,7 +112,7 @@ pub fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Respons
     })
 }
 
-/// One object of the cache: its bytes as they are, where the client takes them.
+/// Builds the response for a cached object, reusing its bytes if the client accepts them unchanged.
 ///
 /// # Errors
 /// It cannot be decoded, or has no such form.
@@ -130,7 +130,7 @@ pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
     object(ctx, 200, &tree(&ctx.endpoint, entry)?)
 }
 
-/// An object of the cache as a tree with what its endpoint calls it.
+/// Decodes a cached object and presents it as the given resource's version.
 ///
 /// # Errors
 /// It cannot be decoded.
@@ -152,7 +152,7 @@ pub(crate) fn check(ctx: &RequestContext, entry: &Entry) -> Result<()> {
     }
 }
 
-/// A list, encoded item by item while the client reads it.
+/// Builds a list response, which is encoded item by item as the client reads it.
 ///
 /// # Errors
 /// An object cannot be decoded, or has no such form.
@@ -160,16 +160,16 @@ pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
     list::respond(ctx, listed)
 }
 
-/// The metadata of an object alone.
+/// Converts an object to `PartialObjectMetadata`.
 #[must_use]
 pub fn partial(object: &Value, version: &str) -> Value {
     columns::partial(object, version == "v1beta1")
 }
 
-/// Objects as rows of a table.
+/// Converts objects to a `Table`.
 ///
 /// # Errors
-/// The query asks for what a row cannot have (`includeObject`).
+/// `includeObject` has an unsupported value.
 pub fn table(
     ctx: &RequestContext,
     objects: &[Value],

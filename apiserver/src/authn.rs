@@ -31,7 +31,7 @@ pub use x509::{ClientRoots, user_of};
 pub const ANONYMOUS: &str = "system:anonymous";
 /// The group of unauthenticated users.
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
-/// The group of everybody who is known.
+/// The group of all authenticated users.
 pub const AUTHENTICATED: &str = "system:authenticated";
 /// What the names of service accounts begin with; namespace, colon and name follow.
 pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
@@ -40,7 +40,7 @@ pub const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
 /// The extra attribute that identifies the credential a user presented.
 pub const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
 
-/// Who a request comes from, as authorisation, audit and admission see it (upstream's `user.Info`).
+/// An authenticated identity, as authorization and admission see it (Kubernetes' `user.Info`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct User {
     /// The unique name, for example `system:serviceaccount:default:builder`.

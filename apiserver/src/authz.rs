@@ -19,7 +19,7 @@ mod union;
 pub use forbidden::{forbidden, forbidden_message};
 pub use union::Union;
 
-/// What is asked for, as authorisation sees it (upstream's `authorizer.Attributes`).
+/// The attributes of a request that authorization decides on (Kubernetes' `authorizer.Attributes`).
 #[derive(Clone, Copy, Debug)]
 pub struct Attributes<'a> {
     /// The authenticated user making the request.
@@ -34,7 +34,7 @@ pub struct Attributes<'a> {
     pub version: &'a str,
     /// The plural resource; empty if the path names none.
     pub resource: &'a str,
-    /// The part of the resource, `status` for example, or empty.
+    /// The subresource, such as `status`, or empty.
     pub subresource: &'a str,
     /// The object's name, or empty.
     pub name: &'a str,
@@ -92,7 +92,7 @@ impl<'a> Attributes<'a> {
         }
     }
 
-    /// The resource with its part, as `pods/log`.
+    /// Returns the resource with its subresource, such as `pods/log`.
     #[must_use]
     pub fn whole_resource(&self) -> std::borrow::Cow<'a, str> {
         match self.subresource {
@@ -102,25 +102,25 @@ impl<'a> Attributes<'a> {
     }
 }
 
-/// What an authoriser says.
+/// An authorizer's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Yes; with the reason, for the audit log.
+    /// Allowed, with the reason for the audit log.
     Allow(String),
     /// Denied; no further authorizer is consulted.
     Deny(String),
-    /// Nothing to say: the next is asked; no, if there is none.
+    /// No opinion: the next authorizer is consulted, and the request is denied if there is none.
     NoOpinion(String),
 }
 
 impl Decision {
-    /// Whether it is yes.
+    /// Returns whether the request is allowed.
     #[must_use]
     pub fn is_allowed(&self) -> bool {
         matches!(self, Self::Allow(_))
     }
 
-    /// Why; may be empty.
+    /// Returns the reason, which may be empty.
     #[must_use]
     pub fn reason(&self) -> &str {
         let (Self::Allow(why) | Self::Deny(why) | Self::NoOpinion(why)) = self;
@@ -139,7 +139,7 @@ pub struct UserRules {
     pub error: String,
 }
 
-/// Decides whether a request may go on.
+/// An authorization mode, such as RBAC or Node.
 pub trait Authorizer: Send + Sync {
     /// Decides whether a request is allowed.
     fn authorize(&self, attributes: &Attributes<'_>) -> Decision;
@@ -171,8 +171,7 @@ impl<A: Authorizer> Authorizer for parking_lot::RwLock<A> {
     }
 }
 
-/// The text of several errors as one: upstream's aggregate. Equal texts count once; more than one
-/// stand in brackets.
+/// Joins error messages as Kubernetes' aggregate error does: duplicates are dropped, and several are bracketed.
 pub(crate) fn joined<I: IntoIterator<Item = String>>(errors: I) -> String {
     let mut seen: Vec<String> = Vec::new();
     let mut known = std::collections::HashSet::new();

@@ -32,27 +32,27 @@ pub use shape::ObjectShape;
 
 use crate::storage::{Leases, Store, StoreError};
 
-/// All buckets, and how far they are.
+/// The watch cache: one bucket per resource, and the revision they have reached.
 #[derive(Debug)]
 pub struct Cache {
     /// What all keys begin with, with a slash at its end.
     prefix: String,
     store: Store,
     buckets: RwLock<HashMap<Box<str>, Arc<Bucket>>>,
-    /// Everything up to this revision has been taken in; 0 until the first list.
+    /// All changes up to this revision have been applied; 0 until the first list.
     revision: watch::Sender<i64>,
     /// The revision of the last list. No events are known from before it.
     listed: AtomicI64,
     fresh: fresh::Fresh,
     leases: Leases,
-    /// How long events last, in seconds.
+    /// The TTL of Events, in seconds.
     events_last: i64,
-    /// What objects look like, by the folders they lie in.
+    /// The shape of each resource's objects, by resource prefix.
     shapes: shape::ShapeTable,
 }
 
 impl Cache {
-    /// One that is empty until [`run`] has filled it.
+    /// Creates a cache that is empty until [`run`] fills it.
     #[must_use]
     pub fn new(store: Store, prefix: &str, events_last: i64) -> Self {
         Self {
@@ -80,7 +80,7 @@ impl Cache {
         &self.store
     }
 
-    /// The objects of a folder (see [`crate::storage::keys`]); made when it is first asked for.
+    /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use.
     #[must_use]
     pub fn bucket(&self, folder: &str) -> Arc<Bucket> {
         if let Some(found) = self.buckets.read().get(folder) {
@@ -91,13 +91,13 @@ impl Cache {
         buckets.entry(folder.into()).or_insert_with(made).clone()
     }
 
-    /// Says what the objects of a folder look like; those that are there already are made so.
+    /// Sets the shape of a resource's objects, and rebuilds those already cached.
     pub fn set_shape(&self, folder: &str, shape: ObjectShape) {
         let bucket = self.bucket(folder);
         self.shapes.set(folder, shape, |shape| bucket.remake(shape));
     }
 
-    /// The lease of new objects of a resource; 0 for those that stay.
+    /// Returns the lease for new objects of a resource; 0 if they do not expire.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -108,7 +108,7 @@ impl Cache {
         self.leases.of(&self.store, self.events_last).await
     }
 
-    /// How far the cache is.
+    /// Returns the revision that the cache has reached.
     #[must_use]
     pub fn revision(&self) -> i64 {
         *self.revision.borrow()
@@ -120,21 +120,20 @@ impl Cache {
         self.revision.subscribe()
     }
 
-    /// Whether the first list has been taken in.
+    /// Returns whether the initial list has been applied.
     #[must_use]
     pub fn is_filled(&self) -> bool {
         self.revision() > 0
     }
 
-    /// Waits until the first list has been taken in.
+    /// Waits until the initial list has been applied.
     pub async fn filled(&self) {
         let mut progress = self.progress();
         // The sender lives as long as this cache does.
         let _ = progress.wait_for(|revision| *revision > 0).await;
     }
 
-    /// The objects of a folder and the revision that they are of: a state that is not older than the
-    /// moment of the call began.
+    /// Returns a resource's objects and their revision, no older than the cache was when the call began.
     #[must_use]
     pub fn snapshot(&self, folder: &str) -> Snapshot {
         let bucket = self.bucket(folder);
@@ -154,7 +153,7 @@ impl Cache {
     /// Waits until the cache has reached a revision.
     ///
     /// # Errors
-    /// It has not within a few seconds: the revision is of the future.
+    /// The wait timed out after a few seconds, so the revision is taken to be in the future.
     pub async fn reach(&self, revision: i64) -> Result<(), NotFresh> {
         fresh::reach(self, revision).await
     }

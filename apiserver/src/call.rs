@@ -19,44 +19,44 @@ use crate::registry::ServedResource;
 use crate::shared::Shared;
 use crate::storage::Store;
 
-/// What a verb gets.
+/// Everything that a verb needs to know about one request.
 #[derive(Debug)]
 pub struct RequestContext {
-    /// What the path says.
+    /// The request's `RequestInfo`, derived from its method and path.
     pub info: Info,
-    /// What the query says.
+    /// The parsed query parameters.
     pub query: Query,
     /// The authenticated user making the request.
     pub user: User,
     /// The resource that the request addresses.
     pub endpoint: Arc<ServedResource>,
-    /// Which part of it, if not the whole.
+    /// The subresource, if the request addresses one.
     pub part: Option<Subresource>,
-    /// In what form the answer is wanted.
+    /// The negotiated encoding and form of the response.
     pub accepted: Accepted,
     /// The request's headers.
     pub headers: HeaderMap,
     /// The time at which the request arrived.
     pub now: Timestamp,
-    /// What the client is warned of besides its answer.
+    /// The warnings to return in `Warning` headers.
     pub warnings: Mutex<Vec<String>>,
-    /// What all calls share.
+    /// The server state shared by all requests.
     pub shared: Arc<Shared>,
 }
 
-/// What becomes of unknown and duplicate fields (`fieldValidation`).
+/// How unknown and duplicate fields are handled (`fieldValidation`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldValidation {
-    /// They are dropped in silence.
+    /// Unknown fields are dropped silently.
     Ignore,
     /// Unknown fields are dropped, with a warning to the client.
     Warn,
-    /// The request is refused.
+    /// The request is rejected.
     Strict,
 }
 
 impl RequestContext {
-    /// A call of the server's own for one object, made on the way of this one.
+    /// Derives the context for a write that the server makes as itself while handling this request.
     #[must_use]
     pub fn of_own(&self, endpoint: Arc<ServedResource>, namespace: &str, name: &str) -> Self {
         let info = Info {
@@ -92,7 +92,7 @@ impl RequestContext {
             .ok_or_else(Status::method_not_allowed)
     }
 
-    /// The key of the object that the path names, within the resource's folder.
+    /// Returns the addressed object's key, relative to the resource prefix.
     #[must_use]
     pub fn rest(&self) -> String {
         self.endpoint.rest(&self.info.namespace, &self.info.name)
@@ -120,10 +120,10 @@ impl RequestContext {
         }
     }
 
-    /// What becomes of fields that are none.
+    /// Returns the request's `fieldValidation` mode.
     ///
     /// # Errors
-    /// It says something that it cannot.
+    /// The parameter has an unsupported value.
     pub fn field_validation(&self) -> Result<FieldValidation> {
         match self.query.text("fieldValidation") {
             "" | "Warn" => Ok(FieldValidation::Warn),
@@ -143,13 +143,13 @@ impl RequestContext {
         }
     }
 
-    /// There is no such object.
+    /// Builds the `NotFound` status for the addressed object.
     #[must_use]
     pub fn not_found(&self) -> Status {
         Status::not_found(&self.endpoint.group, &self.endpoint.plural, &self.info.name)
     }
 
-    /// The object has changed meanwhile.
+    /// Builds the `Conflict` status for an object that was modified concurrently.
     #[must_use]
     pub fn stale(&self) -> Status {
         Status::modified(&self.endpoint.group, &self.endpoint.plural, &self.info.name)

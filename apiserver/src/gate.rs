@@ -27,7 +27,7 @@ use crate::serve::Peer;
 use crate::storage::keys;
 use crate::tokens::{Issuer, Lookup, PublicKey, Referent, SigningKey, Verifier};
 
-/// Why the gate cannot be set up.
+/// Why the chain cannot be set up.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Roles and bindings, by their resources and kinds.
@@ -38,7 +38,7 @@ const RBAC: [(&str, &str); 4] = [
     ("clusterrolebindings", "ClusterRoleBinding"),
 ];
 
-/// What ties other objects to nodes: groups, resources and kinds.
+/// The resources that the Node authorizer watches: group, resource and kind.
 const NODES: [(&str, &str, &str); 5] = [
     ("", "pods", "Pod"),
     ("", "persistentvolumes", "PersistentVolume"),
@@ -62,7 +62,7 @@ pub struct AuthChain {
     pub authorizer: Union,
     /// Issues tokens, if there is a key.
     pub issuer: Option<Issuer>,
-    /// What others verify tokens by.
+    /// The OIDC discovery documents, if they are served.
     pub published: Option<Published>,
     rules: Arc<RwLock<Rules>>,
     authorizer_without_rules: Union,
@@ -71,7 +71,7 @@ pub struct AuthChain {
     has_rbac: bool,
 }
 
-/// The roles, whose lock is held already, and the other authorisers.
+/// An authorizer made of the RBAC rules, whose lock is already held, and the other authorizers.
 struct WithLockedRules<'a> {
     rules: &'a Rules,
     others: &'a Union,
@@ -86,7 +86,7 @@ impl Authorizer for WithLockedRules<'_> {
     }
 }
 
-/// Finds in the cache what tokens are bound to.
+/// Looks up the objects that tokens are bound to in the watch cache.
 struct Found(Arc<Cache>);
 
 impl Found {
@@ -119,10 +119,10 @@ fn read(path: &Path) -> std::result::Result<String, Failure> {
 }
 
 impl AuthChain {
-    /// As the flags ask.
+    /// Builds the chain from the flags.
     ///
     /// # Errors
-    /// A file cannot be read or does not hold what it should; a flag asks for what is not there.
+    /// A file is unreadable or invalid, or a flag has an unsupported value.
     pub fn new(flags: &Flags, cache: &Arc<Cache>) -> std::result::Result<Self, Failure> {
         let lookup: Arc<dyn Lookup> = Arc::new(Found(cache.clone()));
         let rules = Arc::new(RwLock::new(Rules::new()));
@@ -192,7 +192,7 @@ impl AuthChain {
     /// Authenticates a request.
     ///
     /// # Errors
-    /// What they show is not good, or they show nothing and that is not let in.
+    /// The credentials are invalid, or there are none and anonymous requests are disabled.
     pub fn authenticate(&self, peer: &Peer, headers: &HeaderMap, path: &str) -> Result<User> {
         let credentials = Credentials {
             headers,
@@ -256,7 +256,7 @@ impl AuthChain {
         }
     }
 
-    /// Keeps what the authorisers know that of the cache, until `stop` turns true.
+    /// Keeps the authorizers current from the watch cache, until `stop` becomes true.
     pub async fn follow(self: Arc<Self>, cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
         cache.filled().await;
         let mut following = tokio::task::JoinSet::new();

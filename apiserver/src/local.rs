@@ -13,7 +13,7 @@ use crate::authn::User;
 use crate::serve::Body;
 use crate::server::Server;
 
-/// Who asks from within the process; a request from without cannot have it.
+/// The request extension that carries an in-process client's user. A network request cannot have it.
 #[derive(Clone, Debug)]
 pub(crate) struct Own(pub(crate) User);
 
@@ -53,7 +53,7 @@ impl Local {
         self
     }
 
-    /// Who makes a request.
+    /// Returns the user for a request.
     fn user(&self, method: &Method) -> &User {
         match &self.reader {
             Some(reader) if *method == Method::GET => reader,

@@ -21,22 +21,22 @@ use crate::openapi::Documents;
 use crate::storage::keys;
 use crate::verb::decode;
 
-/// A resource in one of its versions.
+/// One version of a served resource (a GVR), with its storage prefix, schema and printer.
 #[derive(Debug)]
 pub struct ServedResource {
     /// The resource's group, version, names and verbs.
     pub resource: Arc<Resource>,
-    /// Where its objects are stored.
+    /// The resource's storage key prefix.
     pub folder: String,
     /// What the JSON of its objects begins with: `{"kind":…,"apiVersion":…,`.
     pub head: Vec<u8>,
-    /// What its objects can be selected by.
+    /// The fields that field selectors can use.
     pub selectable: Arc<Selectable>,
     /// How its objects are shown as rows of a table.
     pub printer: Printer,
-    /// What a custom resource is besides.
+    /// The CRD-specific part, for a custom resource.
     pub custom: Option<Custom>,
-    /// The version that objects of a built-in kind are kept in, if that is another one with other fields.
+    /// The storage version of a built-in kind, if it is another version with different fields.
     pub kept_as: Option<&'static str>,
 }
 
@@ -49,7 +49,7 @@ impl Deref for ServedResource {
 }
 
 impl ServedResource {
-    /// Of a built-in resource.
+    /// Creates the entry of a built-in resource.
     #[must_use]
     pub fn builtin(resource: Arc<Resource>) -> Self {
         let kind = Gvk::new(&resource.group, &resource.version, &resource.kind);
@@ -64,7 +64,7 @@ impl ServedResource {
         }
     }
 
-    /// Of a version of a custom resource.
+    /// Creates the entry of one version of a custom resource.
     #[must_use]
     pub fn custom(resource: Resource, custom: Custom, selectable: Arc<Selectable>) -> Self {
         let kind = Gvk::new(&resource.group, &resource.version, &resource.kind);
@@ -89,7 +89,7 @@ impl ServedResource {
         self.kept_as.is_none() && self.custom.as_ref().is_none_or(Custom::is_stored_form)
     }
 
-    /// Makes an object as the cache has it one of this endpoint.
+    /// Converts a cached object to this version.
     pub fn present(&self, object: &mut Value) {
         if let Some(custom) = &self.custom {
             custom.convert(object);
@@ -102,8 +102,8 @@ impl ServedResource {
         decode::name(object, &self.gvk());
     }
 
-    /// Makes an object of this endpoint the one that is read once it was kept, where that is not the same: in
-    /// between something may be added that this version only implies.
+    /// Converts an object of this version to what a read returns after it is stored. The round trip may add fields that
+    /// this version only implies.
     ///
     /// # Errors
     /// A value is not of its field's type.
@@ -116,7 +116,7 @@ impl ServedResource {
         Ok(())
     }
 
-    /// What its objects look like.
+    /// Returns how the cache indexes and normalizes this resource's objects.
     #[must_use]
     pub fn object_shape(&self) -> ObjectShape {
         ObjectShape {
@@ -126,7 +126,7 @@ impl ServedResource {
         }
     }
 
-    /// Makes an object as it was stored one as the cache has it.
+    /// Normalizes a stored object as the cache does.
     pub fn shape(&self, object: &mut Value) {
         if let Some(custom) = &self.custom {
             custom.shapes.shape(object);
@@ -164,7 +164,7 @@ impl ServedResource {
         self.custom.is_none() && self.resource.type_id.is_some()
     }
 
-    /// The rest of the key of an object within the folder.
+    /// Returns an object's key relative to the resource prefix.
     #[must_use]
     pub fn rest(&self, namespace: &str, name: &str) -> String {
         if self.namespaced {
@@ -175,7 +175,7 @@ impl ServedResource {
     }
 }
 
-/// All that is served at one time. It never changes: when a definition comes or goes another takes its place.
+/// An immutable set of all served resources. It is replaced whenever a CRD is added or removed.
 #[derive(Debug)]
 pub struct Served {
     /// The resources as discovery lists them.
@@ -184,9 +184,9 @@ pub struct Served {
     pub documents: Arc<Documents>,
     /// Cached documents that also cover aggregated APIs.
     pub merged: Documents,
-    /// The definitions of custom resources have been read.
+    /// Whether the CRDs have been loaded.
     pub is_whole: bool,
-    /// What others answer for; they come before the resources here.
+    /// The routes to aggregated APIs, which take precedence over local resources.
     pub routes: Vec<Arc<Route>>,
     endpoints: Arc<HashMap<Box<str>, Vec<Arc<ServedResource>>>>,
 }
@@ -214,7 +214,7 @@ impl Served {
         }
     }
 
-    /// The built-in resources and these. What is built in cannot be defined again.
+    /// Returns the built-in resources together with these, which cannot redefine a built-in one.
     #[must_use]
     pub fn with(custom: impl Iterator<Item = Arc<ServedResource>>) -> Self {
         let mut made = Self::builtin();
@@ -245,7 +245,8 @@ impl Served {
         }
     }
 
-    /// Who else answers a path: whatever lies below `/apis/<group>/<version>`, and its OpenAPI document.
+    /// Returns the aggregated API that serves a path: anything under `/apis/<group>/<version>`, or its OpenAPI
+    /// document.
     #[must_use]
     pub fn route(&self, path: &str) -> Option<&Arc<Route>> {
         let mut steps = path.split('/').filter(|step| !step.is_empty());
@@ -267,7 +268,7 @@ impl Served {
         self.routes.iter().map(|route| &route.api).collect()
     }
 
-    /// The folders of all resources that are kept, each with one of the endpoints that show it.
+    /// Returns the storage key prefixes of all stored resources, each with one of the versions that serve it.
     pub fn resource_prefixes(&self) -> impl Iterator<Item = (&str, &ServedResource)> {
         let all = self.endpoints.values().flatten();
         let kept = all.filter(|it| it.resource.verbs.has(Verb::Get) && it.kept_as.is_none());

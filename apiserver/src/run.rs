@@ -28,7 +28,7 @@ use crate::shared::Shared;
 use crate::storage::{Route, Store, route};
 use crate::{aggregate, compaction, custom, go, start};
 
-/// A server that is there with all that every cluster has.
+/// A running server whose bootstrap objects exist.
 pub struct Ready {
     /// The address that the server listens on.
     pub address: SocketAddr,
@@ -40,7 +40,7 @@ pub struct Ready {
 /// build; pages that are never touched cost no memory.
 pub const THREAD_STACK: usize = 16 * 1024 * 1024;
 
-/// Why the server does not run.
+/// Why the server failed to start or stopped.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Runs the command; the first argument is the name of the program.
@@ -116,7 +116,7 @@ async fn serve_until_signal(options: Options) -> Result<(), Failure> {
 /// Serves until `stop` turns true.
 ///
 /// # Errors
-/// A flag asks for what is not there, a file cannot be read, the address is taken.
+/// A flag has an unsupported value, a file is unreadable, or the address is in use.
 pub async fn serve(
     options: impl Into<Options>,
     stop: watch::Receiver<bool>,
@@ -130,7 +130,7 @@ pub async fn serve(
 /// Serves on an existing store connection. `ready` is notified once the bootstrap objects exist.
 ///
 /// # Errors
-/// A flag asks for what is not there, a file cannot be read, the address is taken.
+/// A flag has an unsupported value, a file is unreadable, or the address is in use.
 pub async fn serve_on(
     options: impl Into<Options>,
     route: Route,
@@ -253,7 +253,7 @@ fn serving_tls(flags: &Flags) -> Result<tls::Settings, Failure> {
     Ok(tls::self_signed::in_directory(&flags.cert_dir, &hosts, 1)?)
 }
 
-/// The oldest version of TLS that is spoken. Those before 1.2, which upstream takes too, are none here.
+/// Returns the minimum TLS version. Versions before 1.2, which Kubernetes also accepts, are not served.
 fn tls_min(name: &str) -> Result<Option<tls::Version>, Failure> {
     match name {
         "" => Ok(None),

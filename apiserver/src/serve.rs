@@ -25,7 +25,7 @@ use tokio::task::JoinSet;
 /// The type of response bodies.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
-/// How long an accept that failed (no files left) waits for better times.
+/// The delay after a failed accept, for example when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// How long a client may take to send a request's headers.
 const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
@@ -33,20 +33,20 @@ const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Streams of one connection (upstream's `--http2-max-streams-per-connection`, its default).
 const STREAMS_MAX: u32 = 1000;
-/// What a client may send on one stream, and on a connection, before it was read.
+/// The HTTP/2 flow-control windows of a stream and of a connection.
 const STREAM_WINDOW: u32 = 256 * 1024;
 const CONNECTION_WINDOW: u32 = 4 * 1024 * 1024;
 
-/// Who is at the other end of a connection.
+/// The client at the other end of a connection.
 #[derive(Clone, Debug, Default)]
 pub struct Peer {
     /// The client's certificate chain, leaf first. It has not been verified.
     pub certificates: Arc<Vec<CertificateDer<'static>>>,
-    /// Where it calls from; nothing within the process.
+    /// The remote address; `None` for an in-process client.
     pub address: Option<SocketAddr>,
 }
 
-/// Answers requests. The request has a [`Peer`] among its extensions.
+/// A request handler. The request has a [`Peer`] among its extensions.
 pub trait Handler: Send + Sync + 'static {
     /// Handles one request.
     fn answer(
@@ -157,7 +157,7 @@ where
 /// Binds a TCP listener.
 ///
 /// # Errors
-/// The address is taken or is none of this machine's.
+/// The address is in use or is not local.
 pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     TcpListener::bind(address).await
 }

@@ -53,17 +53,17 @@ pub struct Server {
     /// The watch cache.
     pub cache: Arc<Cache>,
     shared: Arc<Shared>,
-    /// The least that a watch lasts.
+    /// The minimum duration of a watch (`--min-request-timeout`).
     watch_min: Duration,
-    /// The most that any other request may take.
+    /// The timeout of every other request.
     longest: Duration,
-    /// What all bodies may hold together.
+    /// The memory budget of request bodies.
     bodies: Budget,
     stop: watch::Receiver<bool>,
 }
 
 impl Server {
-    /// One that serves what is built in.
+    /// Creates a server for the built-in resources.
     #[must_use]
     pub fn new(
         cache: Arc<Cache>,
@@ -88,13 +88,13 @@ impl Server {
         self
     }
 
-    /// What is served now.
+    /// Returns the currently served resources.
     #[must_use]
     pub fn served(&self) -> Arc<Served> {
         self.shared.served()
     }
 
-    /// Whether it is about to end.
+    /// Returns whether the server is shutting down.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         *self.stop.borrow()
@@ -106,7 +106,7 @@ impl Server {
         &self.shared
     }
 
-    /// Answers a request whose body is `read` when it is needed.
+    /// Handles a request. Its body is read only when it is needed.
     pub(crate) async fn handle<B>(&self, parts: Parts, mut body: B) -> Response<Body>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
@@ -157,7 +157,7 @@ impl Server {
         response
     }
 
-    /// What a request is, for the metrics.
+    /// Returns the metric labels of a request.
     fn request_labels(&self, parts: &Parts, query: &Query, info: &Info) -> metrics::RequestLabels {
         let served = self.served();
         match served.find(&info.group, &info.version, &info.resource) {
@@ -170,8 +170,8 @@ impl Server {
         }
     }
 
-    /// How long a request may take, if it is one that ends by itself; what the query says, if that is less
-    /// (upstream's `WithRequestDeadline`).
+    /// Returns the timeout of a request that is not long-running: the server's, or the query's if that is shorter
+    /// (Kubernetes' `WithRequestDeadline`).
     fn longest(&self, info: &Info, query: &Query) -> Result<Option<Duration>> {
         if is_long(info) {
             return Ok(None);
@@ -190,7 +190,7 @@ impl Server {
         }))
     }
 
-    /// The filters, in the order in which a request meets them.
+    /// Runs the filter chain in order, then dispatches the request.
     async fn filtered<B>(
         &self,
         parts: Parts,
@@ -280,7 +280,7 @@ impl Server {
         outcome
     }
 
-    /// Who makes a request.
+    /// Authenticates a request.
     async fn authenticate(&self, peer: &Peer, parts: &Parts) -> Result<User> {
         let gate = &self.shared.gate;
         let authenticate = || gate.authenticate(peer, &parts.headers, parts.uri.path());
@@ -294,7 +294,7 @@ impl Server {
         }
     }
 
-    /// As whom the request is made (`Impersonate-User` and the like).
+    /// Returns the effective user after impersonation (`Impersonate-User` and related headers).
     fn impersonated(&self, user: User, headers: &http::HeaderMap) -> Result<User> {
         let wanted = impersonation(headers).map_err(Status::bad_request)?;
         let Some(wanted) = wanted else {

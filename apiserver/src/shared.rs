@@ -18,23 +18,23 @@ use crate::registry::Served;
 
 /// The state and settings that all requests share.
 pub struct Shared {
-    /// Who asks, and may they.
+    /// The authentication and authorization chain.
     pub gate: Arc<AuthChain>,
-    /// What is done to objects, and what is refused.
+    /// The admission chain.
     pub admission: Chain,
-    /// What services are given.
+    /// The service CIDRs and node port range.
     pub ranges: Ranges,
-    /// How kubelets are reached.
+    /// The client settings for connections to kubelets.
     pub kubelets: Arc<Kubelets>,
-    /// What others answer for.
+    /// The aggregation layer.
     pub aggregation: Aggregation,
-    /// How much is done at once.
+    /// The max-in-flight limits.
     pub limits: Limits,
     /// The server's Prometheus metrics.
     pub metrics: Metrics,
-    /// What was made at the start.
+    /// Which bootstrap objects have been created.
     pub made: Made,
-    /// What list responses hold until they are sent.
+    /// The memory budget of list responses.
     pub(crate) lists: Budget,
     served: watch::Sender<Arc<Served>>,
 }
@@ -46,7 +46,7 @@ impl std::fmt::Debug for Shared {
 }
 
 impl Shared {
-    /// With what is built in.
+    /// Creates the shared state, serving only the built-in resources.
     #[must_use]
     pub fn new(
         gate: Arc<AuthChain>,
@@ -71,7 +71,7 @@ impl Shared {
         }
     }
 
-    /// What is served now.
+    /// Returns the currently served resources.
     #[must_use]
     pub fn served(&self) -> Arc<Served> {
         self.served.borrow().clone()
@@ -83,7 +83,7 @@ impl Shared {
         self.served.subscribe()
     }
 
-    /// Serves other resources from now on; what others answer for stays.
+    /// Replaces the served resources, keeping the routes to aggregated APIs.
     pub fn serve(&self, served: Served) {
         self.served.send_modify(|now| {
             let routes = now.routes.clone();
@@ -91,7 +91,7 @@ impl Shared {
         });
     }
 
-    /// Has others answer for these group versions from now on, and for no more.
+    /// Replaces the routes to aggregated APIs.
     pub fn route(&self, routes: Vec<Arc<Route>>) {
         self.served.send_if_modified(|now| {
             let is_new = now.routes != routes;

@@ -26,7 +26,7 @@ pub(crate) enum Kind {
     Int,
     /// A number that is not negative, in 64 bits.
     Unsigned,
-    /// Any bytes.
+    /// An arbitrary byte string.
     Text,
     /// A Go duration.
     Duration,
@@ -76,7 +76,7 @@ impl Flag {
         }
     }
 
-    /// The same flag with a letter.
+    /// Adds a one-letter shorthand.
     pub(crate) const fn short(mut self, letter: char) -> Self {
         self.short = Some(letter);
         self

@@ -15,23 +15,23 @@ use super::{
 use crate::fault::Result;
 use crate::object;
 
-/// Why there is no chain of such names; the texts are upstream's.
+/// Why the admission plugin flags are invalid. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChainError {
-    /// The first one is no plugin.
+    /// `--enable-admission-plugins` names an unknown plugin.
     #[error("enable-admission-plugins plugin {} is unknown", api::status::text::quote(.0))]
     Enabled(String),
-    /// The first one is no plugin.
+    /// `--disable-admission-plugins` names an unknown plugin.
     #[error("disable-admission-plugins plugin {} is unknown", api::status::text::quote(.0))]
     Disabled(String),
-    /// These are to be on and off.
+    /// These plugins are both enabled and disabled.
     #[error("[{}] in enable-admission-plugins and disable-admission-plugins overlapped", .0.join(" "))]
     Both(Vec<String>),
 }
 
 type Make = fn() -> Box<dyn Plugin>;
 
-/// A name that the flags know.
+/// A plugin name that the flags accept.
 struct Known {
     name: &'static str,
     is_default: bool,
@@ -153,7 +153,7 @@ static KNOWN: [Known; 39] = [
     }),
 ];
 
-/// What every write runs through.
+/// The enabled admission plugins, which every write passes through.
 #[derive(Debug)]
 pub struct Chain {
     plugins: Vec<Box<dyn Plugin>>,
@@ -161,12 +161,11 @@ pub struct Chain {
 }
 
 impl Chain {
-    /// The plugins that are on by default, those enabled, and without those disabled; the order of the
-    /// lists does not matter. Names of upstream's plugins that are not there are taken, too: see
-    /// [`Self::absent`].
+    /// Builds the chain of the default and enabled plugins, minus the disabled ones; the order of the lists does not
+    /// matter. Kubernetes plugins that are not implemented are accepted too: see [`Self::absent`].
     ///
     /// # Errors
-    /// A name is none, or stands in both lists.
+    /// A name is unknown, or is in both lists.
     pub fn new(enabled: &[String], disabled: &[String]) -> std::result::Result<Self, ChainError> {
         let unknown = |names: &[String]| {
             let is_known = |name: &str| KNOWN.iter().any(|known| known.name == name);
@@ -254,10 +253,10 @@ impl Chain {
         self.names().any(|name| name == super::quota::NAME)
     }
 
-    /// Changes an object before the rules of its kind do. DELETE brings `null`: see [`Self::delete`].
+    /// Runs the mutating phase, before the kind's strategy. For DELETE the object is `null`: see [`Self::delete`].
     ///
     /// # Errors
-    /// The request is refused.
+    /// A plugin rejects the request.
     pub fn admit(
         &self,
         request: &Request<'_>,
@@ -270,10 +269,10 @@ impl Chain {
         Ok(())
     }
 
-    /// Judges an object after the rules of its kind have. Quotas are not charged here.
+    /// Runs the validating phase, after the kind's strategy. Quotas are not charged here.
     ///
     /// # Errors
-    /// The request is refused.
+    /// A plugin rejects the request.
     pub fn validate(
         &self,
         request: &Request<'_>,
@@ -295,11 +294,11 @@ impl Chain {
         Ok(())
     }
 
-    /// Judges a DELETE, which brings no object: both halves of it, for some plugins refuse in the one and
-    /// some in the other. `request.old` is the object that is to go, `request.name` its name.
+    /// Admits a DELETE, which has no new object. Both phases run, because some plugins reject in one and some in the
+    /// other. `request.old` is the object being deleted and `request.name` its name.
     ///
     /// # Errors
-    /// The request is refused.
+    /// A plugin rejects the request.
     pub fn delete(&self, request: &Request<'_>, look: &dyn Lookup) -> Result<()> {
         self.admit(request, &mut Value::Null, look)?;
         self.validate(request, None, look)

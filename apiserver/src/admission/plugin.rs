@@ -7,36 +7,35 @@ use serde_json::Value;
 use super::request::{Operation, Request};
 use crate::fault::Result;
 
-/// What else there is in the cluster, as new as the server knows it. The server answers from its watch
-/// cache; an answer may be older than what is stored.
+/// Read access to other objects for plugins. The server reads from its watch cache, so results may be stale.
 pub trait Lookup {
-    /// An object; the namespace is empty for resources that lie in none.
+    /// Returns an object. The namespace is empty for cluster-scoped resources.
     fn get(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value>;
 
     /// All objects of a namespace, in the order of their names; those of all namespaces if it is empty.
     fn list(&self, group: &str, resource: &str, namespace: &str) -> Vec<Value>;
 }
 
-/// One set of rules.
+/// An admission plugin, with a mutating and a validating phase.
 pub trait Plugin: fmt::Debug + Send + Sync {
-    /// As the flags of the server call it.
+    /// Returns the plugin's name in `--enable-admission-plugins`.
     fn name(&self) -> &'static str;
 
-    /// Whether it has to do with such operations.
+    /// Returns whether the plugin applies to this operation.
     fn handles(&self, operation: Operation) -> bool;
 
-    /// Changes the object that is to be written; DELETE and some of CONNECT bring `null`.
+    /// Mutates the object to be written. It is `null` for DELETE and some CONNECT requests.
     ///
     /// # Errors
-    /// The request is refused.
+    /// A plugin rejects the request.
     fn admit(&self, _: &Request<'_>, _: &mut Value, _: &dyn Lookup) -> Result<()> {
         Ok(())
     }
 
-    /// Judges the object as it will be written; DELETE has none.
+    /// Validates the object as it will be written. DELETE has none.
     ///
     /// # Errors
-    /// The request is refused.
+    /// A plugin rejects the request.
     fn validate(&self, _: &Request<'_>, _: Option<&Value>, _: &dyn Lookup) -> Result<()> {
         Ok(())
     }

@@ -11,7 +11,7 @@ use crate::authn::User;
 use crate::fault::Status;
 use crate::object;
 
-/// What is done with an object.
+/// The operation that a request performs on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs, reason = "the names are those of the API")]
 pub enum Operation {
@@ -40,7 +40,7 @@ impl fmt::Display for Operation {
     }
 }
 
-/// A further permission that a plugin asks for, of the user of the request.
+/// An additional authorization check that a plugin makes for the requesting user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ask<'a> {
     /// The verb, `approve` for example.
@@ -57,7 +57,7 @@ pub struct Ask<'a> {
     pub name: &'a str,
 }
 
-/// What plugins say besides yes and no.
+/// The warnings and audit annotations that plugins add to a request.
 #[derive(Debug, Default)]
 pub struct Notes {
     /// What the client is warned of, in order.
@@ -66,7 +66,7 @@ pub struct Notes {
     pub audit: Mutex<BTreeMap<String, String>>,
 }
 
-/// A request, without the object that it brings (upstream's `admission.Attributes`).
+/// The attributes of a request, without its new object (Kubernetes' `admission.Attributes`).
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     /// The operation being admitted.
@@ -77,24 +77,23 @@ pub struct Request<'a> {
     pub version: &'a str,
     /// The plural resource.
     pub resource: &'a str,
-    /// The part of the resource, `status` for example, or empty.
+    /// The subresource, such as `status`, or empty.
     pub subresource: &'a str,
     /// The kind of the object that the request brings; for `pods/eviction` it is `Eviction`.
     pub kind: &'a str,
     /// The namespace of the path; of a namespace itself, its name. Empty if there is none.
     pub namespace: &'a str,
-    /// The name of the path; on CREATE that in the object. Empty while it is not made yet, of
-    /// `generateName`.
+    /// The name in the path, or in the object on CREATE. Empty until `generateName` has been applied.
     pub name: &'a str,
     /// The authenticated user making the request.
     pub user: &'a User,
-    /// Whether nothing is stored.
+    /// Whether this is a dry run.
     pub is_dry: bool,
     /// The options of the operation, a tree of `CreateOptions` for example, where they are known.
     pub options: Option<&'a Value>,
-    /// The object that is there, for UPDATE and DELETE.
+    /// The stored object, for UPDATE and DELETE.
     pub old: Option<&'a Value>,
-    /// Whether the user has a further permission.
+    /// Checks whether the user has an additional permission.
     pub may: &'a dyn Fn(&Ask<'_>) -> bool,
     /// Collects warnings and audit annotations.
     pub notes: &'a Notes,
@@ -114,13 +113,13 @@ impl fmt::Debug for Request<'_> {
 }
 
 impl<'a> Request<'a> {
-    /// Whether it is about this resource, in whatever part of it.
+    /// Returns whether the request is for this resource or any of its subresources.
     #[must_use]
     pub fn is_of(&self, group: &str, resource: &str) -> bool {
         self.group == group && self.resource == resource
     }
 
-    /// Whether it is about objects of this resource as a whole.
+    /// Returns whether the request is for this resource itself, not a subresource.
     #[must_use]
     pub fn is_whole(&self, group: &str, resource: &str) -> bool {
         self.is_of(group, resource) && self.subresource.is_empty()
@@ -132,8 +131,8 @@ impl<'a> Request<'a> {
         self.old.unwrap_or(&tree::NULL)
     }
 
-    /// 403 of the object, for the reason given. Objects without a name yet are called by what it is made
-    /// of, others `Unknown` (upstream's `admission.NewForbidden`).
+    /// Builds a 403 for the object with the given reason. An object without a name is identified by its `generateName`,
+    /// or else as `Unknown` (Kubernetes' `admission.NewForbidden`).
     #[must_use]
     pub fn forbidden(&self, object: Option<&Value>, why: impl fmt::Display) -> Status {
         let object = object.unwrap_or(&tree::NULL);

@@ -16,13 +16,13 @@ type Objects = RedBlackTreeMapSync<Box<str>, Arc<Entry>>;
 
 /// Events this young are kept, for watches that resume (upstream's `eventFreshDuration`).
 const KEPT_FOR: Duration = Duration::from_secs(75);
-/// So many are kept however old they are, and never more than that.
+/// The minimum and maximum number of events kept, whatever their age.
 const KEPT_MIN: usize = 100;
 const KEPT_MAX: usize = 100_000;
-/// Nor are more bytes of objects kept than these, but for the last event.
+/// The maximum bytes of objects in the ring. The newest event is always kept.
 const KEPT_BYTES: usize = 64 * 1024 * 1024;
 
-/// What is taken of the ring at once ends behind the event with which it comes to so many bytes.
+/// A batch taken from the ring ends with the event that brings it to this many bytes.
 pub const TAKEN_BYTES: usize = 256 * 1024;
 
 /// Events that [`Cursor::more_of`] looks at together.
@@ -54,7 +54,7 @@ struct State {
 /// What happened to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventKind {
-    /// It is there for the first time.
+    /// The object was created.
     Added,
     /// The object was modified.
     Modified,
@@ -81,7 +81,7 @@ pub struct Event {
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     objects: Objects,
-    /// What it is the state of.
+    /// The revision of this state.
     pub revision: i64,
     /// The number of the first event that is not in it.
     next: u64,
@@ -89,17 +89,17 @@ pub struct Snapshot {
     since: i64,
 }
 
-/// The events asked for are not kept any more.
+/// The requested events have left the ring buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too old resource version: {asked} ({oldest})")]
 pub struct Expired {
-    /// The revision that was asked for.
+    /// The requested revision.
     pub asked: i64,
-    /// The oldest that could have been.
+    /// The oldest revision that can still be watched from.
     pub oldest: i64,
 }
 
-/// A place in the ring of a bucket, from which a watcher reads on.
+/// A watcher's position in a bucket's ring buffer.
 #[derive(Debug)]
 pub struct Cursor {
     bucket: Arc<Bucket>,
@@ -107,8 +107,8 @@ pub struct Cursor {
     next: u64,
     /// The revision of the last event it has passed.
     passed: i64,
-    /// Events up to here are none of its: it may have been asked for what lies ahead of the cache, of a client
-    /// that comes from a server which is further.
+    /// Events up to this revision are skipped. It may be ahead of the cache, if the client comes from a server that has
+    /// progressed further.
     since: i64,
     count: watch::Receiver<u64>,
 }
@@ -124,7 +124,7 @@ impl Event {
 }
 
 impl Bucket {
-    /// One without objects, made when the list of this revision had none; a watch cannot begin before it.
+    /// Creates an empty bucket as of a list at this revision. No watch can start before it.
     pub(super) fn since(floor: i64) -> Self {
         Self {
             state: Mutex::new(State {
@@ -135,7 +135,7 @@ impl Bucket {
         }
     }
 
-    /// The objects now; `taken_in` is how far the cache said to be before this call.
+    /// Returns the current objects. `taken_in` is the cache's revision, read before this call.
     pub(super) fn snapshot(&self, taken_in: i64) -> Snapshot {
         let state = self.state.lock();
         Snapshot {
@@ -189,7 +189,8 @@ impl Bucket {
         })
     }
 
-    /// Takes in a list of a store with another history. No events lead there, so all cursors expire.
+    /// Replaces the contents with a list from a store that has another history. No events lead there, so all cursors
+    /// expire.
     pub(super) fn reset(&self, objects: Vec<Entry>, revision: i64) {
         let objects = objects.into_iter();
         let objects = objects.map(|entry| (entry.key.clone(), Arc::new(entry)));
@@ -205,7 +206,7 @@ impl Bucket {
         self.notify_watchers();
     }
 
-    /// Makes the objects that are there look otherwise. That is no event: nothing was written.
+    /// Rebuilds the cached objects for a new shape. This emits no event, because nothing was written.
     pub(super) fn remake(&self, shape: &ObjectShape) {
         let mut state = self.state.lock();
         let remade = state.objects.values().map(|entry| entry.remade(shape));
@@ -215,13 +216,13 @@ impl Bucket {
         }
     }
 
-    /// Takes in a write.
+    /// Applies a write.
     pub(super) fn put(&self, entry: Entry) {
         self.state.lock().put(entry);
         self.notify_watchers();
     }
 
-    /// Takes in a deletion.
+    /// Applies a deletion.
     pub(super) fn remove(&self, key: &str, revision: i64) {
         self.state.lock().remove(key, revision);
         self.notify_watchers();
@@ -252,10 +253,10 @@ impl Bucket {
         self.len() == 0
     }
 
-    /// Follows the bucket from behind a revision on.
+    /// Returns a cursor over the events after a revision.
     ///
     /// # Errors
-    /// Its events are not kept any more.
+    /// Those events have left the ring buffer.
     pub fn follow(self: &Arc<Self>, revision: i64) -> Result<Cursor, Expired> {
         let state = self.state.lock();
         if revision < state.floor {
@@ -276,7 +277,7 @@ impl Bucket {
         })
     }
 
-    /// Follows the bucket from behind a snapshot of it on.
+    /// Returns a cursor over the events after a snapshot of this bucket.
     #[must_use]
     pub fn follow_on(self: &Arc<Self>, snapshot: &Snapshot) -> Cursor {
         Cursor {
@@ -430,8 +431,8 @@ impl Cursor {
         Ok(events)
     }
 
-    /// How far this cursor is, given how far the cache has said to be: as far as that, if there is no
-    /// event that it has not passed; as far as its last event otherwise.
+    /// Returns the revision that this cursor has reached: the cache's if no event is pending, and otherwise that of the
+    /// last event it passed.
     #[must_use]
     pub fn reached(&self, taken_in: i64) -> i64 {
         let state = self.bucket.state.lock();
@@ -444,8 +445,7 @@ impl Cursor {
         }
     }
 
-    /// Waits for an event of an object that is meant, and passes those of others. A cursor that was left behind
-    /// may have missed one.
+    /// Waits for an event of a matching object, skipping others. A cursor that fell off the ring may have missed one.
     pub async fn more_of(&mut self, is_meant: impl Fn(&Entry) -> bool) {
         loop {
             self.more().await;

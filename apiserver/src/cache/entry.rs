@@ -12,7 +12,7 @@ pub struct Entry {
     pub key: Box<str>,
     /// The revision of its last write; in `bare` as `metadata.resourceVersion`.
     pub revision: i64,
-    /// The lease it ends with; 0 for none.
+    /// The lease attached to the key; 0 for none.
     pub lease: i64,
     /// The version that a custom object was stored in; empty of built-in kinds.
     pub version: Box<str>,
@@ -27,7 +27,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Of an object as it is decoded, without a resource version, in a folder of this look.
+    /// Creates an entry from a decoded object without a resource version, for a resource of this shape.
     #[must_use]
     pub fn new(
         key: &str,
@@ -129,7 +129,7 @@ impl Entry {
         Self::new(&self.key, self.revision, self.lease, object, shape)
     }
 
-    /// The object as a tree, without `apiVersion` and `kind`.
+    /// Decodes the object, without `apiVersion` and `kind`.
     ///
     /// # Errors
     /// It cannot be decoded.

@@ -15,17 +15,17 @@ use crate::storage::{ProgressRequester, StoreError};
 
 /// How long a read waits for a revision to be reached (upstream's `blockTimeout`).
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long the cache gets to hear of a revision by itself before it asks. Changes come by themselves;
-/// only what lies outside of the cache's keys has to be asked for.
+/// How long the cache waits for a revision before it requests a progress notification. Changes arrive unprompted; only
+/// revisions that touched no key of the cache need one.
 const PROGRESS_REQUEST_DELAY: Duration = Duration::from_millis(1);
-/// How often it asks again.
+/// The interval between repeated progress requests.
 const PROGRESS_REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The question that is about to be put, and how to ask the stream of changes.
+/// The pending revision request, and the handle for requesting watch progress.
 #[derive(Debug, Default)]
 pub(super) struct Fresh {
     next: Mutex<Option<Shared>>,
-    /// One question at a time.
+    /// Allows only one revision request in flight.
     asking: tokio::sync::Mutex<()>,
     progress_requester: Mutex<Option<ProgressRequester>>,
 }
@@ -37,9 +37,9 @@ type Shared = Arc<watch::Sender<RevisionResult>>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("Too large resource version: {asked}, current: {current}")]
 pub struct NotFresh {
-    /// What was to be reached.
+    /// The requested revision.
     pub asked: i64,
-    /// How far the cache is.
+    /// The revision that the cache has reached.
     pub current: i64,
 }
 

@@ -18,7 +18,7 @@ use crate::storage::{Change, StoreError, Stored, WatchBatch, encoding};
 
 /// Keys of one page of the list.
 const PAGE: i64 = 1000;
-/// How long the feed rests after the store has failed it.
+/// The delay before the reflector retries after a store error.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until `stop` turns true.
@@ -199,7 +199,7 @@ fn take_in(cache: &Cache, told: WatchBatch) {
     });
 }
 
-/// The folder of a key and the rest of it.
+/// Splits a key into its resource prefix and the rest.
 fn place<'a>(cache: &Cache, key: &'a [u8]) -> Option<(&'a str, &'a str)> {
     let key = std::str::from_utf8(key).ok()?;
     split(key.strip_prefix(&*cache.prefix)?)

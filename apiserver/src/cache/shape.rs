@@ -13,16 +13,16 @@ use crate::custom::Shapes;
 /// How the cache indexes and normalizes the objects of one resource.
 #[derive(Clone, Debug)]
 pub struct ObjectShape {
-    /// What they can be selected by.
+    /// The fields that field selectors can use.
     pub selectable: Arc<Selectable>,
-    /// Whether they are of no built-in kind. Then each keeps the version that it was stored in.
+    /// Whether the objects are custom resources, each of which keeps the version it was stored in.
     pub is_custom: bool,
-    /// The form of custom objects; nothing as long as their definition is not known.
+    /// The schemas of a custom resource; `None` until its CRD is known.
     pub shapes: Option<Arc<Shapes>>,
 }
 
 impl ObjectShape {
-    /// That of a kind.
+    /// Returns the shape for a kind.
     #[must_use]
     pub fn of(kind: &Gvk) -> Self {
         Self {
@@ -35,17 +35,16 @@ impl ObjectShape {
 
 type Table = HashMap<Box<str>, ObjectShape>;
 
-/// The looks of all folders.
+/// The shapes of all resources, by resource prefix.
 #[derive(Debug, Default)]
 pub(super) struct ShapeTable {
-    /// What was said of them.
+    /// The shapes that were set explicitly.
     set: RwLock<Table>,
-    /// What objects themselves said, where nothing else is known.
+    /// The shapes inferred from stored objects, used where none was set.
     learned: RwLock<Table>,
 }
 
-/// The looks while objects are taken in: none changes meanwhile, or an object would slip through as it was
-/// before.
+/// A lock on the shapes, held while objects are added, so that none is built with a shape that is being replaced.
 pub(super) struct Held<'a> {
     set: RwLockReadGuard<'a, Table>,
     learned: &'a RwLock<Table>,
@@ -59,7 +58,7 @@ impl ShapeTable {
         }
     }
 
-    /// Sets that of a folder; `then` makes the objects that are there so.
+    /// Sets a resource's shape. `then` rebuilds the objects already cached.
     pub(super) fn set(&self, folder: &str, shape: ObjectShape, then: impl FnOnce(&ObjectShape)) {
         let mut set = self.set.write();
         then(&shape);
@@ -68,7 +67,7 @@ impl ShapeTable {
 }
 
 impl Held<'_> {
-    /// That of a folder in which this object lies.
+    /// Returns the shape of the resource that this object belongs to.
     pub(super) fn of(&self, folder: &str, object: Option<&Value>) -> ObjectShape {
         if let Some(known) = self.set.get(folder) {
             return known.clone();

@@ -6,13 +6,13 @@ use serde_json::Value;
 
 use super::Custom;
 
-/// What is wrong with a definition that is written.
+/// Validates a CRD that is being created or updated.
 #[must_use]
 pub fn validate_crd(new: &Value, old: Option<&Value>) -> Vec<Error> {
     crd::validate_definition(new, old)
 }
 
-/// What is wrong with a custom object that is written; with its status alone if `is_status`.
+/// Validates a custom resource that is being written; only its status if `is_status`.
 #[must_use]
 pub fn check(custom: &Custom, new: &Value, old: Option<&Value>, is_status: bool) -> Vec<Error> {
     let version = custom.declared["name"].as_str().unwrap_or_default();

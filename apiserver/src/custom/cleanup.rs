@@ -14,10 +14,10 @@ use crate::object;
 use crate::server::{Gvr, Server};
 use crate::verb::deletion::time;
 
-/// How long it waits after the store has not taken something, or an object has not gone.
+/// The delay before a retry, after a failed write or while objects remain.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A definition that is about to be deleted, with what holds it until its objects are gone.
+/// Returns a CRD marked for deletion, with the finalizer that holds it until its objects are deleted.
 #[must_use]
 pub fn marked(definition: &Value, now: Timestamp) -> Value {
     let mut marked = definition.clone();
@@ -33,12 +33,12 @@ pub fn marked(definition: &Value, now: Timestamp) -> Value {
     marked
 }
 
-/// Whether the objects of a definition have to go now.
+/// Returns whether a CRD's objects are due to be deleted.
 pub(super) fn is_due(definition: &Value) -> bool {
     object::is_deleting(definition) && object::finalizers(definition).any(|name| name == FINALIZER)
 }
 
-/// Deletes the objects of a definition and lets it go; again and again until that is done.
+/// Deletes a CRD's objects and removes its finalizer, retrying until that succeeds.
 pub(super) async fn run(server: Arc<Server>, definition: Arc<Value>) {
     let name = object::name(&definition);
     let failures = failures::FailureLog::default();

@@ -18,17 +18,17 @@ use crate::registry::{Served, ServedResource};
 use crate::server::{Gvr, Server};
 use crate::verb::deletion::time;
 
-/// How long it waits when the store does not take something.
+/// The delay before retrying a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A definition with the status that it should have.
+/// A CRD with its desired status.
 struct Judged {
     definition: Arc<Value>,
     /// The status is not the one that is stored.
     is_changed: bool,
 }
 
-/// What a definition has been made into.
+/// The served resources built from a CRD.
 struct Made {
     spec: Value,
     names: Value,
@@ -39,7 +39,7 @@ struct Made {
 #[derive(Default)]
 struct State {
     made: HashMap<String, Made>,
-    /// Definitions whose status was right at this revision.
+    /// The CRDs whose status was up to date at this revision.
     settled: HashMap<String, i64>,
     /// UIDs of those whose objects are being deleted.
     ending: HashSet<String>,
@@ -88,7 +88,7 @@ async fn follow(server: &Arc<Server>) {
     }
 }
 
-/// The definitions with the status they should have, the oldest first: it gets the names that two want.
+/// Returns the CRDs with their desired status, oldest first, because the oldest wins a name conflict.
 fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
     let now = time(Timestamp::now());
     let mut all: Vec<(i64, Value)> = Vec::new();
@@ -139,7 +139,7 @@ fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
         .collect()
 }
 
-/// Puts what the definitions define in the place of what they defined before.
+/// Replaces the served custom resources with those that the CRDs now define.
 fn serve(server: &Server, state: &mut State, judged: &[Judged]) {
     let mut made = HashMap::new();
     let mut is_same = true;
@@ -180,7 +180,7 @@ impl Made {
         }
     }
 
-    /// Whether it is still what the definition makes.
+    /// Returns whether this is still up to date with the CRD.
     fn fits(&self, definition: &Value) -> bool {
         self.spec == definition["spec"]
             && self.names == definition["status"]["acceptedNames"]
@@ -225,7 +225,7 @@ fn endpoints(
     made.collect()
 }
 
-/// Writes the status that a definition should have, unless it has changed meanwhile.
+/// Writes a CRD's desired status, unless the CRD has changed meanwhile.
 async fn write_status(server: &Server, definition: &Value) -> Result<()> {
     let revision = object::text(definition, "resourceVersion");
     server

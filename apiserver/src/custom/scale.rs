@@ -6,10 +6,10 @@ use serde_json::Value;
 use super::Custom;
 use crate::fault::{Result, Status};
 
-/// The scale of an object; for a write that changes it if `for_update`.
+/// Returns an object's `Scale`; `for_update` is set when it is about to be changed.
 ///
 /// # Errors
-/// Something else than a number stands where it says how many it wants.
+/// The value at the replicas path is not a number.
 pub fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Value> {
     let paths = custom.scale.as_ref().ok_or_else(Status::no_such_resource)?;
     let made = if for_update {
@@ -20,10 +20,10 @@ pub fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Val
     made.map_err(refuse)
 }
 
-/// Puts the replicas of a scale into an object.
+/// Copies the replicas of a `Scale` into an object.
 ///
 /// # Errors
-/// It says none, or there is no room for them.
+/// The `Scale` has no replicas, or they cannot be set at the replicas path.
 pub fn set_scale(custom: &Custom, object: &mut Value, scale: &Value) -> Result<()> {
     let paths = custom.scale.as_ref().ok_or_else(Status::no_such_resource)?;
     paths.write(object, scale).map_err(refuse)

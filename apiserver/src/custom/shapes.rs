@@ -8,7 +8,7 @@ use api::schema::{Schema, TypeId};
 use api::wire::{self, DecodeError};
 use serde_json::Value;
 
-/// The schemas of all versions of a definition, and which of them is stored.
+/// The schemas of all versions of a CRD, and its storage version.
 #[derive(Debug)]
 pub struct Shapes {
     /// Group and version that are stored.
@@ -51,7 +51,7 @@ impl Shapes {
             .map_or(&self.stored, |(_, version)| version)
     }
 
-    /// Brings an object that was stored into its version's form.
+    /// Prunes and defaults a stored object by its version's schema.
     pub fn shape(&self, object: &mut Value) {
         let version = object["apiVersion"].as_str().unwrap_or_default();
         let found = self.schemas.get(version);
@@ -66,7 +66,7 @@ impl Shapes {
         crd::defaults(schema, *id, object);
     }
 
-    /// Takes the fields away that the stored version does not know.
+    /// Prunes the fields that the storage version does not define.
     pub fn prune(&self, object: &mut Value) {
         if let Some((schema, id)) = self.schemas.get(&self.stored)
             && let Ok(made) = pruned(schema, *id, object)

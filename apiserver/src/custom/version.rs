@@ -11,19 +11,19 @@ use super::Shapes;
 /// The CRD-specific part of a served resource.
 #[derive(Debug)]
 pub struct Custom {
-    /// How its objects are read.
+    /// The schema that its objects are decoded by.
     pub schema: Schema,
     /// Their type in the schema.
     pub id: TypeId,
-    /// What their values have to be.
+    /// The validator of its OpenAPI schema.
     pub validator: Validator,
     /// The CRD that defines it.
     pub definition: Arc<Value>,
-    /// This version within the definition.
+    /// This version's entry in the CRD.
     pub declared: Value,
     /// The kind of a list of them.
     pub list_kind: String,
-    /// Where they keep how many replicas there shall be.
+    /// The paths of the `scale` subresource, if it has one.
     pub scale: Option<ScalePaths>,
     /// The pruning and defaulting rules of the CRD's versions.
     pub shapes: Arc<Shapes>,
@@ -34,7 +34,7 @@ pub struct Custom {
 }
 
 impl Custom {
-    /// A version of a definition.
+    /// Builds one version of a CRD.
     ///
     /// # Errors
     /// It has no such version, or its schema nests too deeply.
@@ -90,7 +90,7 @@ impl Custom {
         ))
     }
 
-    /// Makes an object as the cache has it one of this version. Its `apiVersion` is not touched.
+    /// Converts a cached object to this version, leaving `apiVersion` unchanged.
     pub fn convert(&self, object: &mut Value) {
         if !self.is_stored_form {
             // What cannot be read by this version's schema is shown as it is.
@@ -100,7 +100,7 @@ impl Custom {
         }
     }
 
-    /// Makes an object of this version one that is stored.
+    /// Converts an object of this version to the storage version.
     pub fn store(&self, object: &mut Value) {
         if !self.is_stored_form {
             self.shapes.prune(object);
@@ -108,7 +108,7 @@ impl Custom {
         object["apiVersion"] = self.shapes.stored.clone().into();
     }
 
-    /// Whether the status is a part of its own.
+    /// Returns whether the version has the `status` subresource.
     #[must_use]
     pub fn has_status(&self) -> bool {
         self.declared["subresources"]["status"].is_object()

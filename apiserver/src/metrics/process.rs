@@ -34,7 +34,7 @@ impl Process {
         })
     }
 
-    /// Reads all figures anew. What cannot be read keeps its value.
+    /// Refreshes all process metrics. One that cannot be read keeps its value.
     pub(super) fn refresh(&self) {
         if let Some(stat) = Stat::read() {
             let increase = stat.cpu.as_secs_f64() - self.cpu_seconds.get();

@@ -38,7 +38,7 @@ impl<'a> Gvr<'a> {
 }
 
 impl Server {
-    /// A call of the server's own.
+    /// Builds the request context for a loopback write.
     fn own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<RequestContext> {
         let Gvr {
             group,
@@ -83,20 +83,20 @@ impl Server {
         Ok(object)
     }
 
-    /// Creates an object in the server's own name, without asking whether it may.
+    /// Creates an object as the server itself, bypassing authorization.
     ///
     /// # Errors
-    /// It is refused, or there already.
+    /// The object is rejected or already exists.
     pub async fn create_own(&self, resource: Gvr<'_>, object: Value) -> Result<Value> {
         let ctx = self.own(resource, object::namespace(&object), "")?;
         let object = Self::canonical(&ctx, object)?;
         create::insert(&self.cache, &ctx, object).await
     }
 
-    /// Replaces an object in the server's own name.
+    /// Replaces an object as the server itself.
     ///
     /// # Errors
-    /// It is refused, has changed meanwhile, or is not there.
+    /// The update is rejected or conflicts, or the object does not exist.
     pub async fn replace_own(&self, resource: Gvr<'_>, object: Value) -> Result<()> {
         let (namespace, name) = (object::namespace(&object), object::name(&object));
         let ctx = self.own(resource, namespace, name)?;
@@ -109,11 +109,10 @@ impl Server {
         written.await.map(|_| ())
     }
 
-    /// Changes an object, or the part of it that `part` names, in the server's own name. `change` may be
-    /// asked several times.
+    /// Updates an object, or its subresource `part`, as the server itself. `change` is called again on conflict.
     ///
     /// # Errors
-    /// It is refused, or is not there.
+    /// The write is rejected, or the object does not exist.
     pub async fn change_own(
         &self,
         resource: Gvr<'_>,
@@ -134,10 +133,10 @@ impl Server {
         written.await.map(|_| ())
     }
 
-    /// Deletes an object in the server's own name.
+    /// Deletes an object as the server itself.
     ///
     /// # Errors
-    /// It is refused, or is not there.
+    /// The write is rejected, or the object does not exist.
     pub async fn delete_own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<()> {
         let ctx = self.own(resource, namespace, name)?;
         let options = Options::default();

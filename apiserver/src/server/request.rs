@@ -10,8 +10,8 @@ use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 
-/// A path says a namespace just where the resource lies in one. What was authorised by it would otherwise be
-/// something else than what is done.
+/// Checks that the path has a namespace only where the resource is namespaced. Otherwise the request that was
+/// authorized would differ from the one executed.
 pub(super) fn is_in_place(info: &Info, endpoint: &ServedResource) -> Result<()> {
     let is_collection = matches!(info.verb, "list" | "watch" | "deletecollection");
     let is_itself = &*endpoint.plural == "namespaces" && info.namespace == info.name;
@@ -31,7 +31,7 @@ pub(super) fn is_in_place(info: &Info, endpoint: &ServedResource) -> Result<()> 
     }
 }
 
-/// What its method, path and query ask for.
+/// Returns the `RequestInfo` of a request's method, path and query.
 pub(super) fn info(parts: &Parts, query: &Query) -> Info {
     let required = api::selector::requirements(query.text("fieldSelector")).unwrap_or_default();
     let name = required
@@ -62,7 +62,7 @@ pub(super) fn is_apply(parts: &Parts) -> bool {
         && media.is_some_and(|media| media.as_bytes().starts_with(b"application/apply-patch"))
 }
 
-/// Whether a name can be one step of a path.
+/// Returns whether a name is a valid path segment.
 fn is_step(name: &str) -> bool {
     !matches!(name, "." | "..") && !name.contains(['/', '%'])
 }

@@ -19,7 +19,7 @@ const ENCRYPTED: &[u8] = b"k8s:enc:";
 /// The tag that self-described CBOR begins with.
 const CBOR: &[u8] = b"\xd9\xd9\xf7";
 
-/// An object that cannot be kept.
+/// An object cannot be encoded for storage.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct EncodeError(String);
@@ -54,7 +54,7 @@ pub fn is_protobuf(group: &str) -> bool {
     !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
 }
 
-/// What is kept of an object: all but its resource version, which the store knows and which the object loses.
+/// Encodes an object for storage. Its resource version, which the store tracks, is removed from it.
 ///
 /// # Errors
 /// It has no such form, which means that it is not canonical; it nests too deeply to be read back.
@@ -73,8 +73,8 @@ pub fn encode(object: &mut Value, as_protobuf: bool) -> Result<Bytes, EncodeErro
     Ok(bytes.into())
 }
 
-/// An object that was kept, with `apiVersion` and `kind`, without a resource version. An object of a built-in kind
-/// is of the version that is kept now, whichever it was stored in, and has its defaults.
+/// Decodes a stored object, with `apiVersion` and `kind` and without a resource version. An object of a built-in kind
+/// is converted to the current storage version and defaulted.
 ///
 /// # Errors
 /// The bytes are damaged, or in an encoding or version that cannot be read.

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 /// What all keys begin with unless `--etcd-prefix` says otherwise.
 pub const PREFIX: &str = "/registry";
 
-/// The part of the key that stands for a resource, without slashes at its ends.
+/// Returns the part of a key that identifies a resource, without leading or trailing slash.
 ///
 /// The odd ones out have their names from Kubernetes' first days (upstream's
 /// `SpecialDefaultResourcePrefixes`); events are the same objects in both of their groups.
@@ -35,8 +35,8 @@ fn is_builtin(group: &str) -> bool {
     !group.contains('.') || GROUPS.contains(group)
 }
 
-/// The folder a key lies in and the rest of it, `<namespace>/<name>` or `<name>`; the key without the
-/// prefix and its slash. Nothing if it is no object's.
+/// Splits a key (without the global prefix and its slash) into the resource prefix and `<namespace>/<name>` or
+/// `<name>`. Returns `None` if it is not an object's key.
 #[must_use]
 pub fn split(key: &str) -> Option<(&str, &str)> {
     let (first, rest) = key.split_once('/')?;

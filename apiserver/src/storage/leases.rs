@@ -6,7 +6,7 @@ use tokio::time::{Duration, Instant};
 
 use super::{Store, StoreError};
 
-/// How long a lease is given to new objects; it lasts by as much longer than it has to.
+/// How long a lease is reused for new objects. Its TTL is extended by as much.
 const REUSED_FOR: Duration = Duration::from_secs(60);
 /// The most objects of one lease.
 const OBJECTS_MAX: usize = 1000;

@@ -18,14 +18,14 @@ const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time limit for connecting to one server, including the TLS handshake.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
-/// What the store may send before it was read.
+/// The HTTP/2 flow-control window of a stream from the store.
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 
 /// A route to the first of these servers that can be reached; when its connection is lost, to the next.
 ///
 /// # Errors
-/// An address is none.
+/// A URL is invalid.
 pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route, Lost> {
     let targets: Vec<Target> = servers.iter().map(|server| Target::parse(server)).collect();
     let first = servers
@@ -71,7 +71,7 @@ fn of_channel(channel: Channel) -> Route {
     BoxCloneSyncService::new(channel.map_err(|error| Lost(error_chain(&error))))
 }
 
-/// An error with all that led to it.
+/// Formats an error with its chain of causes.
 fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -21,26 +21,26 @@ use tower::util::BoxCloneSyncService;
 
 use crate::metrics::{Operation, Timings};
 
-/// Whatever answers gRPC: a connection, or the store of this process.
+/// A gRPC transport: a network connection, or the in-process store.
 pub type Route =
     BoxCloneSyncService<http::Request<tonic::body::Body>, http::Response<tonic::body::Body>, Lost>;
 
-/// The way to the store does not carry a call.
+/// A transport failure between the API server and the store.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Lost(pub String);
 
-/// The largest answer that is taken: a page of large objects.
+/// The maximum response size, enough for a page of large objects.
 const ANSWER_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// An etcd. Cheap to clone.
+/// An etcd client. Cheap to clone.
 #[derive(Clone)]
 pub struct Store {
     kv: KvClient<Route>,
     lease: LeaseClient<Route>,
     maintenance: MaintenanceClient<Route>,
     pub(super) watch: WatchClient<Route>,
-    /// Where it is written down how long calls take.
+    /// The metrics that record requests, if any.
     timings: Option<Arc<Timings>>,
     /// Writes check their condition and change nothing.
     is_dry_run: bool,
@@ -52,19 +52,19 @@ impl std::fmt::Debug for Store {
     }
 }
 
-/// What goes wrong between the API server and its store.
+/// An error from the store.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     /// The requested revision has been compacted.
     #[error("etcdserver: mvcc: required revision has been compacted")]
     Compacted,
-    /// The revision asked for is not there yet.
+    /// The requested revision is in the future.
     #[error("etcdserver: mvcc: required revision is a future revision")]
     Future,
-    /// The object does not fit.
+    /// The request is too large.
     #[error("etcdserver: request is too large")]
     TooLarge,
-    /// It cannot be reached, or does not answer in time.
+    /// The store is unreachable or timed out.
     #[error("{0}")]
     Unavailable(String),
     /// Any other error.
@@ -96,33 +96,33 @@ pub struct Stored {
     pub value: Bytes,
     /// The revision of its last write.
     pub revision: i64,
-    /// The lease it ends with; 0 for none.
+    /// The lease attached to the key; 0 for none.
     pub lease: i64,
 }
 
-/// Some keys in order.
+/// One page of a range, in key order.
 #[derive(Clone, Debug)]
 pub struct Page {
     /// The key-value pairs of this page.
     pub items: Vec<Stored>,
-    /// The revision that the answer is of.
+    /// The revision that the range was read at.
     pub revision: i64,
     /// How many keys the range holds, of which `items` may be the first.
     pub total: i64,
 }
 
-/// What is there instead of what a write expected.
+/// The key's current state, returned when a conditional write fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Current {
     /// The key's value, if it is there.
     pub stored: Option<Stored>,
 }
 
-/// How a write ended that was bound to a condition.
+/// The result of a conditional write: its revision, or the key's current state.
 pub type Outcome = Result<i64, Current>;
 
 impl Store {
-    /// One behind this route.
+    /// Creates a client on this transport.
     #[must_use]
     pub fn new(route: Route) -> Self {
         Self {
@@ -155,7 +155,7 @@ impl Store {
         }
     }
 
-    /// Waits for a call, and writes down how long it took.
+    /// Awaits a request and records its latency.
     async fn timed<T>(
         &self,
         operation: Operation,
@@ -242,7 +242,7 @@ impl Store {
         Ok(page(answer))
     }
 
-    /// Writes a key that is not there.
+    /// Creates a key that must not exist yet.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -332,7 +332,7 @@ impl Store {
         Ok(outcome(answer))
     }
 
-    /// A lease of so many seconds.
+    /// Grants a lease with a TTL in seconds.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -375,10 +375,10 @@ impl Store {
         }
     }
 
-    /// Forgets what was before `revision`.
+    /// Compacts the history before `revision`.
     ///
     /// # Errors
-    /// The store cannot be written; it was forgotten already.
+    /// The store cannot be written, or the revision is already compacted.
     pub async fn compact(&self, revision: i64) -> Result<(), StoreError> {
         let request = CompactionRequest {
             revision,
@@ -388,7 +388,7 @@ impl Store {
         Ok(())
     }
 
-    /// How many bytes it takes, for the metrics.
+    /// Returns the database size in bytes, for the metrics.
     ///
     /// # Errors
     /// It cannot be reached.

@@ -9,13 +9,13 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{Store, StoreError, Stored};
 
-/// Requests that wait to be sent on one stream: its own creation, and questions how far it is.
+/// The maximum of queued requests on one stream: the create request and progress requests.
 const REQUESTS_MAX: usize = 16;
 
 /// A key was written or deleted.
 #[derive(Clone, Debug)]
 pub enum Change {
-    /// It has this value now.
+    /// The key was put.
     Put(Stored),
     /// The key was deleted.
     Delete {
@@ -41,7 +41,7 @@ pub struct Watching {
     answers: tonic::Streaming<WatchResponse>,
 }
 
-/// Asks a stream how far it is. Cheap to clone.
+/// A handle for requesting progress notifications on a watch stream. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ProgressRequester(mpsc::Sender<WatchRequest>);
 
@@ -90,7 +90,7 @@ impl Store {
 }
 
 impl Watching {
-    /// To ask it how far it is.
+    /// Returns a handle for requesting progress notifications.
     #[must_use]
     pub fn progress_requester(&self) -> ProgressRequester {
         ProgressRequester(self.requests.clone())

@@ -13,10 +13,10 @@ use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::storage::keys;
 
-/// How often quotas are charged whose usage changes meanwhile.
+/// How many times a quota charge is tried when its status update conflicts.
 const TRIES: usize = 16;
 
-/// Other objects, as the cache has them.
+/// Looks up objects for admission plugins in the watch cache.
 struct CacheLookup<'a>(&'a Cache);
 
 impl Lookup for CacheLookup<'_> {
@@ -51,7 +51,7 @@ pub struct Admission<'a> {
 }
 
 impl<'a> Admission<'a> {
-    /// Of a call that does this.
+    /// Binds the admission chain to a request and its operation.
     #[must_use]
     pub fn new(cache: &'a Cache, ctx: &'a RequestContext, operation: Operation) -> Self {
         Self {
@@ -116,7 +116,7 @@ impl<'a> Admission<'a> {
         outcome
     }
 
-    /// Judges a deletion of what is there.
+    /// Admits the deletion of an existing object.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
@@ -127,7 +127,7 @@ impl<'a> Admission<'a> {
         })
     }
 
-    /// Changes an object before the rules of its kind do.
+    /// Runs the mutating phase, before the kind's strategy.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
@@ -139,7 +139,7 @@ impl<'a> Admission<'a> {
         })
     }
 
-    /// Judges what is created on an object that the path names, a token for example.
+    /// Admits a create on a subresource of the addressed object, such as a token.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
@@ -162,7 +162,7 @@ impl<'a> Admission<'a> {
         })
     }
 
-    /// Judges an object after the rules of its kind have; nothing of one that is deleted.
+    /// Runs the validating phase, after the kind's strategy. A deletion has no new object.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
@@ -210,9 +210,9 @@ impl<'a> Admission<'a> {
         ))
     }
 
-    /// Writes what a quota has come to; whether it had not changed meanwhile.
+    /// Writes a quota's new usage. Returns `false` if the quota has changed meanwhile.
     ///
-    /// Boxed, for a write of an object charges, and this is one.
+    /// The future is boxed because the call is recursive: writes charge quotas, and this is a write.
     fn write<'b>(
         &'b self,
         charge: &'b Charge,

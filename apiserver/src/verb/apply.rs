@@ -18,13 +18,13 @@ use crate::serve::Body;
 /// The content type of a server-side apply patch.
 pub const YAML: &str = "application/apply-patch+yaml";
 
-/// How often it is tried to change an object that comes and goes meanwhile.
+/// How many times an apply is tried when the object is created and deleted concurrently.
 const TRIES: usize = 8;
 
-/// Applies a body to the object that the path names; makes it if it is not there.
+/// Applies a body to the addressed object, creating it if it does not exist.
 ///
 /// # Errors
-/// Others own what would change; the object is refused.
+/// The apply conflicts with another field manager, or the object is rejected.
 pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let force = ctx.query.flag("force");
     let read = api::wire::yaml::read_any(body);

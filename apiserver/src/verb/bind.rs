@@ -26,15 +26,15 @@ fn expected(kind: Gvk) -> Result<Expected<'static>> {
     })
 }
 
-/// That it was done.
+/// Builds the success `Status`.
 fn done() -> Value {
     json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201})
 }
 
-/// Gives a pod its node.
+/// Binds a pod to a node.
 ///
 /// # Errors
-/// It has one already, is going, or is not there.
+/// The pod is already bound, is terminating, or does not exist.
 pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let mut binding = decode::object(ctx, body, &expected(Gvk::new("", "v1", "Binding"))?)?;
     Admission::new(cache, ctx, Operation::Create)
@@ -106,7 +106,7 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
     Ok(answer::encoded(201, ctx.accepted.encoding, &done()))
 }
 
-/// A pod that has a node is scheduled.
+/// Sets the pod's `PodScheduled` condition.
 fn set_condition(pod: &mut Value, ctx: &RequestContext) {
     let mut conditions = pod["status"]["conditions"]
         .as_array()

@@ -20,7 +20,7 @@ use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
 
-/// How often another name is tried for an object that wants one made.
+/// How many names are tried for an object with `generateName`.
 const NAME_TRIES: usize = 8;
 /// Letters of made names: none that could spell a word (upstream's `utilrand`).
 const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
@@ -31,7 +31,7 @@ const BASE_MAX: usize = 63 - ADDED;
 /// Creates the object of a body.
 ///
 /// # Errors
-/// It is none, is refused, or is there already.
+/// The body is invalid, or the object is rejected or already exists.
 pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
         kind: ctx.endpoint.gvk(),
@@ -45,7 +45,7 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
 /// Writes a new object.
 ///
 /// # Errors
-/// It is refused, or is there already.
+/// The object is rejected or already exists.
 pub async fn insert(cache: &Cache, ctx: &RequestContext, mut object: Value) -> Result<Value> {
     if !object::text(&object, "resourceVersion").is_empty() {
         // Upstream's store says so, and nobody makes more of it.
@@ -110,10 +110,10 @@ pub async fn create_with_managed_fields(
     ))
 }
 
-/// The namespace in the object is that of the path.
+/// Checks that the object's namespace matches that of the path.
 ///
 /// # Errors
-/// It is another one.
+/// The namespaces differ.
 pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     let asked = if ctx.endpoint.namespaced {
         ctx.info.namespace.as_str()
@@ -137,7 +137,7 @@ pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
-/// What the server alone says of an object.
+/// Sets the metadata fields that only the server may set.
 fn fill(ctx: &RequestContext, object: &mut Value) {
     for field in [
         "deletionTimestamp",
@@ -150,7 +150,7 @@ fn fill(ctx: &RequestContext, object: &mut Value) {
     object::set(object, "uid", Some(uuid::Uuid::new_v4().to_string().into()));
 }
 
-/// A name that begins as asked and has five random letters more.
+/// Generates a name from a prefix and five random characters.
 #[must_use]
 pub fn generate(base: &str) -> String {
     let mut end = base.len().min(BASE_MAX);

@@ -12,10 +12,10 @@ use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 use crate::kind::stateful_set;
 
-/// What a body is to hold.
+/// The kind and schema that a request body must have.
 #[derive(Debug, Clone)]
 pub struct Expected<'a> {
-    /// The kind, for those who do not say it.
+    /// The kind to assume if the body names none.
     pub kind: Gvk,
     /// Its schema, and the type in it.
     pub schema: (&'a Schema, TypeId),
@@ -24,7 +24,7 @@ pub struct Expected<'a> {
 /// The encoding that a body is in.
 ///
 /// # Errors
-/// It is in none that is known.
+/// The media type is unsupported.
 pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
     let header = ctx
         .headers
@@ -171,7 +171,7 @@ pub fn apply_field_validation(
     Ok(())
 }
 
-/// A body that cannot be read as what it should be.
+/// Builds the error for a body that cannot be decoded as the expected kind.
 pub fn refuse(expected: &Expected<'_>, error: &DecodeError) -> Status {
     let kind = &expected.kind;
     Status::bad_request(format!(

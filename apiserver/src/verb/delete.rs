@@ -27,7 +27,7 @@ const JOB_ORPHANS: &str = "child pods are preserved by default when jobs are del
 /// Deletes the object that the path names.
 ///
 /// # Errors
-/// It is not there, or not the one that is meant.
+/// The object does not exist, or a precondition fails.
 pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let options = write_options::delete(ctx, body)?;
     let gone = remove(cache, ctx, &ctx.rest(), &ctx.info.name, &options).await?;
@@ -53,10 +53,10 @@ pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     answer::object(ctx, if is_accepted { 202 } else { 200 }, &object)
 }
 
-/// Deletes one object, or marks it.
+/// Deletes one object, or marks it for deletion.
 ///
 /// # Errors
-/// It is not there, or not the one that is meant.
+/// The object does not exist, or a precondition fails.
 pub async fn remove(
     cache: &Cache,
     ctx: &RequestContext,
@@ -74,7 +74,7 @@ pub async fn remove(
 /// Deletes an object whose deletion has already passed admission.
 ///
 /// # Errors
-/// It is not there, or not the one that is meant.
+/// The object does not exist, or a precondition fails.
 pub async fn remove_judged(
     cache: &Cache,
     ctx: &RequestContext,
@@ -160,8 +160,8 @@ fn is_namespace(ctx: &RequestContext) -> bool {
     ctx.endpoint.group.is_empty() && &*ctx.endpoint.plural == "namespaces"
 }
 
-/// A namespace is marked, and goes when what is in it has gone: when neither of its lists of finalizers
-/// holds it any more.
+/// Decides the deletion step of a namespace: it is marked first, and removed once both of its finalizer lists are
+/// empty.
 fn namespace_step(found: &store::Found, now: jiff::Timestamp) -> Change {
     let mut marked = found.object.clone();
     if !object::is_deleting(&marked) {
@@ -185,7 +185,7 @@ fn namespace_step(found: &store::Found, now: jiff::Timestamp) -> Change {
     }
 }
 
-/// How objects of a resource go.
+/// Returns the deletion strategy for an object of this resource.
 fn delete_strategy(ctx: &RequestContext, object: &Value) -> DeleteStrategy {
     let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
     DeleteStrategy {
@@ -234,10 +234,10 @@ fn pod_grace(pod: &Value) -> i64 {
     if asked < 0 { 1 } else { asked }
 }
 
-/// Deletes the objects of a collection that are meant.
+/// Deletes the objects of a collection that match the selectors.
 ///
 /// # Errors
-/// The options are none; an object cannot be deleted.
+/// The options are invalid, or an object cannot be deleted.
 pub async fn delete_collection(
     cache: &Cache,
     ctx: &RequestContext,

@@ -6,12 +6,12 @@ use serde_json::Value;
 
 use crate::object;
 
-/// Dependents stay and lose their owner.
+/// The finalizer of orphaning deletion: dependents are kept and lose their owner reference.
 pub const ORPHAN: &str = "orphan";
 /// The finalizer of foreground deletion: dependents are deleted first.
 pub const FOREGROUND: &str = "foregroundDeletion";
 
-/// What becomes of dependents.
+/// The propagation policy, which decides what happens to dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Propagation {
     /// Dependents are kept.
@@ -25,11 +25,11 @@ pub enum Propagation {
 /// Validated `DeleteOptions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// How long the object may take, in seconds.
+    /// The grace period, in seconds.
     pub grace: Option<i64>,
-    /// What becomes of dependents.
+    /// The propagation policy, which decides what happens to dependents.
     pub propagation: Option<Propagation>,
-    /// The old form of `propagation`.
+    /// `orphanDependents`, the deprecated form of `propagation`.
     pub orphans: Option<bool>,
     /// The object has to have this UID.
     pub uid: Option<String>,
@@ -39,7 +39,7 @@ pub struct Options {
     pub is_dry: bool,
 }
 
-/// How objects of a kind go.
+/// How objects of a kind are deleted: with a grace period, and with garbage collection of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeleteStrategy {
     /// The object's default grace period in seconds, or `None` if its kind has no graceful deletion.
@@ -48,31 +48,31 @@ pub struct DeleteStrategy {
     pub is_collected: bool,
 }
 
-/// What is to be done.
+/// The action that a deletion takes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
     /// Remove the object now.
     Delete,
-    /// It is written with its marks; and goes right after that if `then_delete`.
+    /// Write the object marked for deletion, and remove it right after that if `then_delete`.
     Mark {
-        /// The object with its marks.
+        /// The object with its `deletionTimestamp` and finalizers.
         object: Value,
-        /// Its time is up with that.
+        /// Whether the object is removed right after the write.
         then_delete: bool,
     },
-    /// It is on its way; nothing changes.
+    /// The object is already terminating; nothing changes.
     Pending,
 }
 
 /// A precondition of the options that the object does not meet. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unmet {
-    /// Another object of the same name.
+    /// The UID differs: this is another object of the same name.
     #[error(
         "the UID in the precondition ({asked}) does not match the UID in record ({found}). The object might have been deleted and then recreated"
     )]
     Uid {
-        /// What was asked for.
+        /// The value in the precondition.
         asked: String,
         /// The stored object's UID.
         found: String,
@@ -82,14 +82,14 @@ pub enum Unmet {
         "the ResourceVersion in the precondition ({asked}) does not match the ResourceVersion in record ({found}). The object might have been modified"
     )]
     Revision {
-        /// What was asked for.
+        /// The value in the precondition.
         asked: String,
         /// The stored object's resource version.
         found: String,
     },
 }
 
-/// Sees whether an object is the one that is meant.
+/// Checks the UID and resource version preconditions.
 ///
 /// # Errors
 /// A UID or resource version precondition is not met.
@@ -111,7 +111,7 @@ pub fn check(current: &Value, options: &Options) -> Result<(), Unmet> {
     Ok(())
 }
 
-/// What is to be done with an object that shall go.
+/// Decides which action a deletion takes.
 #[must_use]
 pub fn step(
     current: &Value,
@@ -145,11 +145,11 @@ pub fn step(
 }
 
 enum Grace {
-    /// The kind, or this object, goes without any.
+    /// The kind, or this object, has no grace period.
     None,
-    /// It is running already, and does not get shorter.
+    /// The grace period has already begun and is not shortened.
     Pending,
-    /// It has been set, in seconds.
+    /// The grace period was set, in seconds.
     Set(i64),
 }
 

@@ -13,18 +13,18 @@ use crate::call::RequestContext;
 use crate::chain::media::{Encoding, Form};
 use crate::storage::encoding::seal;
 
-/// Makes frames as a call's client accepts them.
+/// Encodes watch frames in the form that a request accepts.
 #[derive(Debug)]
 pub struct Frames {
     ctx: Arc<RequestContext>,
     /// The columns of a table have been described.
     has_headers: bool,
-    /// How many there were, of all watches of the resource.
+    /// The counter of events sent by all watches of the resource.
     count: IntCounter,
 }
 
 impl Frames {
-    /// For the client of this call.
+    /// Creates the encoder for a request.
     #[must_use]
     pub fn new(ctx: Arc<RequestContext>) -> Self {
         Self {
@@ -60,7 +60,7 @@ impl Frames {
         }
     }
 
-    /// An object that is nothing but how far the server is.
+    /// Builds a bookmark object, which holds only a resource version.
     fn bookmark(&self, revision: i64, is_initial_end: bool) -> Value {
         let endpoint = &self.ctx.endpoint;
         let mut object = json!({"metadata": {"resourceVersion": revision.to_string()}});

@@ -13,7 +13,7 @@ use crate::serve::Body;
 /// The object that the path names.
 ///
 /// # Errors
-/// It is not there; the store cannot be reached.
+/// The object does not exist, or the store is unreachable.
 pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
     freshen(cache, get_version(&ctx.query)?).await?;
     let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());

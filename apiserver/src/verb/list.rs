@@ -28,7 +28,7 @@ pub struct Listed {
     pub remaining: Option<usize>,
 }
 
-/// Which objects are meant.
+/// The namespace, label selector and field selector of a list or watch.
 #[derive(Debug)]
 pub struct Selector {
     labels: LabelSelector,
@@ -38,7 +38,7 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Of a request to a collection.
+    /// Parses the selectors of a collection request.
     ///
     /// # Errors
     /// A selector cannot be read, or asks for a field that the kind does not offer.
@@ -76,13 +76,13 @@ impl Selector {
         })
     }
 
-    /// Whether all objects under the prefix are meant.
+    /// Returns whether every object under the prefix matches.
     #[must_use]
     pub fn is_everything(&self) -> bool {
         self.labels.is_empty() && self.fields.is_empty()
     }
 
-    /// The one key that can be meant, if the selector says its name and namespace.
+    /// Returns the only key that can match, if the selector fixes name and namespace.
     fn only(&self, namespaced: bool) -> Option<String> {
         let name = self.fields.exact("metadata.name")?;
         match (namespaced, self.prefix.is_empty()) {
@@ -91,8 +91,8 @@ impl Selector {
         }
     }
 
-    /// Whether an object is meant. One that cannot be decoded may be, unless its name rules it out: the client gets an
-    /// error instead of a list that silently lacks it.
+    /// Returns whether an object matches. One that cannot be decoded does, unless its name rules it out: the client
+    /// gets an error instead of a list that silently lacks it.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
         if entry.bare.is_err() {
@@ -158,7 +158,7 @@ impl Token {
 /// Waits until the cache is as fresh as a version asks for.
 ///
 /// # Errors
-/// The store cannot be reached; the version lies in the future.
+/// The store is unreachable, or the resource version is in the future.
 pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
     match version {
         Version::Latest => {

@@ -15,7 +15,7 @@ use super::{decode, strategy};
 use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 
-/// The versions of a kind that has two of different shapes.
+/// Converts between the two differently shaped versions of a kind.
 struct VersionConverter<'a> {
     /// The version that objects are of here.
     own: &'a str,
@@ -43,7 +43,7 @@ impl Versions for VersionConverter<'_> {
     }
 }
 
-/// Gives `then` what a request says of fields.
+/// Calls `then` with the field management settings of a request.
 fn with<T>(ctx: &RequestContext, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
     let (schema, id) = ctx.schema()?;
     let reset = match (strategy::splits_status(ctx), ctx.info.subresource.as_str()) {
@@ -78,7 +78,7 @@ fn with<T>(ctx: &RequestContext, then: impl FnOnce(&Request<'_>) -> T) -> Result
     }))
 }
 
-/// An object after a write that is no apply; of nothing, if it is being created.
+/// Returns an object with its `managedFields` updated for a write other than apply. `live` is `None` on create.
 ///
 /// # Errors
 /// The resource holds no objects of its own; the object nests too deeply.
@@ -95,10 +95,10 @@ pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result
     })
 }
 
-/// An object with what is applied in it.
+/// Merges an applied configuration into the live object.
 ///
 /// # Errors
-/// Others own what would change; it does not follow the schema.
+/// The apply conflicts with another field manager, or does not match the schema.
 pub fn applied(
     ctx: &RequestContext,
     live: Option<&Value>,

@@ -5,7 +5,7 @@ use api::status::field::{Error, Path};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 
-/// How fresh an answer has to be.
+/// The `resourceVersion` semantics of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
     /// As fresh as the store is now (no version given).
@@ -23,7 +23,7 @@ pub enum Version {
 pub struct ListOptions {
     /// How fresh; of a watch, from where.
     pub version: Version,
-    /// The most items of one answer; 0 for all.
+    /// The maximum number of items in one response; 0 for no limit.
     pub limit: usize,
     /// The continue token.
     pub next: String,
@@ -40,10 +40,10 @@ pub struct ListOptions {
 }
 
 impl ListOptions {
-    /// Reads and checks them.
+    /// Parses and validates the options.
     ///
     /// # Errors
-    /// A value is none; values contradict each other. Upstream's texts.
+    /// A value is invalid, or two conflict. The messages match Kubernetes.
     pub fn read(query: &Query, is_watch: bool) -> Result<Self> {
         let bad = |why: String| Status::bad_request(why);
         let revision = revision(query)?;
@@ -89,7 +89,7 @@ impl ListOptions {
 /// How fresh one object has to be.
 ///
 /// # Errors
-/// The version is none.
+/// The resource version is invalid.
 pub fn get_version(query: &Query) -> Result<Version> {
     Ok(match (query.text("resourceVersion"), revision(query)?) {
         ("", _) => Version::Latest,

@@ -17,14 +17,14 @@ use crate::call::{FieldValidation, RequestContext};
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 
-/// How a body changes an object.
+/// The type of a patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     /// JSON patch (RFC 6902).
     Json,
     /// JSON merge patch (RFC 7396).
     Merge,
-    /// Kubernetes' own, by the schema.
+    /// Strategic merge patch, which follows the schema's merge keys.
     Strategic,
 }
 
@@ -32,10 +32,10 @@ const JSON: &str = "application/json-patch+json";
 const MERGE: &str = "application/merge-patch+json";
 const STRATEGIC: &str = "application/strategic-merge-patch+json";
 
-/// Changes an object as the body says.
+/// Patches the addressed object.
 ///
 /// # Errors
-/// It is no patch, does not fit the object, or makes one that is refused; the object is not there.
+/// The patch is invalid or does not apply, its result is rejected, or the object does not exist.
 pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     if media(ctx) == apply::YAML {
         return apply::apply(cache, ctx, body).await;
@@ -86,7 +86,7 @@ fn kind(ctx: &RequestContext) -> Result<Kind> {
 /// The object that a patch makes of another, which is of the kind that is expected.
 ///
 /// # Errors
-/// It is no patch, or does not fit.
+/// The patch is invalid or does not apply.
 pub fn changed(
     ctx: &RequestContext,
     object: &Value,
@@ -141,7 +141,7 @@ fn strategic(
     patch::strategic::apply(schema, id, object, patch)
 }
 
-/// A patch that is an object, with what is in it twice.
+/// Parses a patch that is a JSON object, and returns it with its duplicate fields.
 fn tree(body: &Bytes) -> Result<(Value, Vec<String>)> {
     let read = api::wire::json::read_any(body);
     let read =
@@ -154,7 +154,7 @@ fn tree(body: &Bytes) -> Result<(Value, Vec<String>)> {
     Ok((read.value, read.problems))
 }
 
-/// A patch that cannot be applied.
+/// Builds the error for a patch that cannot be applied.
 fn refuse(error: &PatchError) -> Status {
     let text = error.to_string();
     match error.status() {

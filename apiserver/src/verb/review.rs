@@ -20,7 +20,7 @@ use crate::fault::{Result, Status};
 use crate::serve::Body;
 use crate::tokens::RequestError;
 
-/// Whether objects of a resource are answers rather than kept.
+/// Returns whether a resource is a review, which is evaluated and never stored.
 #[must_use]
 pub fn is_review(group: &str, plural: &str) -> bool {
     match group {
@@ -86,7 +86,7 @@ fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
 /// A token for the service account that the path names.
 ///
 /// # Errors
-/// It is refused; there is no key to sign with.
+/// The request is rejected, or there is no signing key.
 pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let part = ctx.part.as_ref().ok_or_else(Status::no_such_resource)?;
     let kind = api::schema::Gvk::new(&part.group, &part.version, &part.kind);

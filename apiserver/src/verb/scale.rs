@@ -19,7 +19,7 @@ use crate::fault::{Result, Status};
 use crate::object;
 use crate::serve::Body;
 
-/// The kind that stands for all of them.
+/// Returns the `Scale` kind, which all scalable resources share.
 fn expected() -> Result<Expected<'static>> {
     let kind = Gvk::new("autoscaling", "v1", "Scale");
     let id = builtin().kind(&kind).ok_or_else(Status::no_such_resource)?;
@@ -29,7 +29,7 @@ fn expected() -> Result<Expected<'static>> {
     })
 }
 
-/// The scale of an object; for a write that changes it if `for_update`.
+/// Returns an object's `Scale`; `for_update` is set when it is about to be changed.
 fn scale_of(ctx: &RequestContext, whole: &Value, for_update: bool) -> Result<Value> {
     if let Some(custom) = &ctx.endpoint.custom {
         return custom::scale_of(custom, whole, for_update);
@@ -67,7 +67,7 @@ fn scale_of(ctx: &RequestContext, whole: &Value, for_update: bool) -> Result<Val
 /// Reads, replaces or patches a scale.
 ///
 /// # Errors
-/// It is none, is refused, or the object is not there.
+/// The `Scale` is invalid or rejected, or the object does not exist.
 pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let rest = ctx.rest();
     if ctx.info.verb == "get" {

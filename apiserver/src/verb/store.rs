@@ -18,40 +18,40 @@ use crate::storage::{Current, Stored, encoding};
 /// writer made progress.
 const TRIES: usize = 64;
 
-/// An object of the store.
+/// A stored object with its revision and lease.
 #[derive(Clone, Debug)]
 pub struct Found {
     /// With `apiVersion`, `kind` and its resource version.
     pub object: Value,
     /// The revision of its last write.
     pub revision: i64,
-    /// The lease it ends with; 0 for none.
+    /// The lease attached to the key; 0 for none.
     pub lease: i64,
 }
 
-/// What is to become of an object.
+/// The change to make to an object.
 #[derive(Debug)]
 pub enum Change {
-    /// It gets this form.
+    /// Write this new state.
     Write(Value),
     /// Delete the object.
     Delete,
-    /// It stays as it is; the answer is this.
+    /// Leave the object unchanged, and return this.
     Keep(Value),
 }
 
-/// How a write has ended.
+/// The result of a write.
 #[derive(Debug)]
 pub struct Written {
     /// The object with the resource version of the write; of a deletion, its last form.
     pub object: Value,
     /// Whether the object was deleted.
     pub is_deleted: bool,
-    /// Whether it was not there before.
+    /// Whether the write created the object.
     pub is_created: bool,
 }
 
-/// The key of the object that a call names.
+/// Returns the key of the addressed object.
 fn key(cache: &Cache, ctx: &RequestContext, rest: &str) -> String {
     format!("{}{}/{rest}", cache.prefix(), ctx.endpoint.folder)
 }
@@ -59,7 +59,7 @@ fn key(cache: &Cache, ctx: &RequestContext, rest: &str) -> String {
 /// Writes an object that is not there yet.
 ///
 /// # Errors
-/// It is there; the store cannot be written.
+/// The object already exists, or the store cannot be written.
 pub async fn create(
     cache: &Cache,
     ctx: &RequestContext,
@@ -118,11 +118,11 @@ fn encode(ctx: &RequestContext, object: &mut Value) -> Result<Bytes> {
     encoding::encode(object, is_protobuf).map_err(|error| Status::internal(error.to_string()))
 }
 
-/// Changes an object as `decide` says, which may be asked several times: once of what the cache has, then
-/// of what the store has.
+/// Updates an object as `decide` says. It may be called several times: first with the cached object, then with the
+/// stored one.
 ///
 /// # Errors
-/// What `decide` says; it changes too fast; the store cannot be written.
+/// `decide` fails, there are too many conflicts, or the store cannot be written.
 pub async fn update(
     cache: &Cache,
     ctx: &RequestContext,
@@ -250,7 +250,7 @@ fn cached(cache: &Cache, ctx: &RequestContext, rest: &str) -> Result<Option<Foun
     entry.map(|entry| of_entry(ctx, &entry)).transpose()
 }
 
-/// An object of the cache with what its endpoint calls it.
+/// Decodes a cached object and presents it in the requested API version.
 ///
 /// # Errors
 /// It cannot be decoded.

@@ -21,7 +21,7 @@ use crate::fault::{Result, Status};
 use crate::kind::{pod, service};
 use crate::object;
 
-/// Before an object is written for the first time.
+/// Prepares and validates a new object (`PrepareForCreate`).
 ///
 /// # Errors
 /// The object fails validation.
@@ -101,14 +101,14 @@ fn subject(ctx: &RequestContext) -> Subject<'_> {
     }
 }
 
-/// Refuses what is wrong with a built-in object.
+/// Validates an update of a built-in object.
 fn check_update(ctx: &RequestContext, new: &Value, old: &Value) -> Result<()> {
     refuse(ctx, new, &validate::update(subject(ctx), new, old))?;
     warn(ctx, new, old);
     Ok(())
 }
 
-/// Refuses what is wrong with a custom object.
+/// Validates a custom resource.
 fn check_custom(ctx: &RequestContext, custom: &Custom, new: &Value, old: &Value) -> Result<()> {
     let is_status = ctx.info.subresource == "status";
     let mut errors = meta::update(&new["metadata"], &old["metadata"], &Path::new("metadata"));
@@ -116,7 +116,7 @@ fn check_custom(ctx: &RequestContext, custom: &Custom, new: &Value, old: &Value)
     refuse(ctx, new, &errors)
 }
 
-/// Refuses what is wrong.
+/// Converts validation errors, if any, to an `Invalid` status.
 fn refuse(ctx: &RequestContext, object: &Value, errors: &[Error]) -> Result<()> {
     if errors.is_empty() {
         return Ok(());
@@ -160,7 +160,8 @@ fn is_csr(ctx: &RequestContext) -> bool {
         == ("certificates.k8s.io", "CertificateSigningRequest")
 }
 
-/// Whether the status is written by itself, and kept by all other writes. Nodes say theirs when they come.
+/// Returns whether the status is written only through its subresource and kept by other writes. A Node may set its
+/// status on create.
 #[must_use]
 pub fn splits_status(ctx: &RequestContext) -> bool {
     let is_node = (&*ctx.endpoint.group, &*ctx.endpoint.kind) == ("", "Node");
@@ -196,10 +197,10 @@ pub fn normalize(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
-/// Before a write of an object that is there. `new` becomes what is written.
+/// Prepares and validates an update (`PrepareForUpdate`). `new` becomes the object to write.
 ///
 /// # Errors
-/// It is wrong, or not what may be written over what is there.
+/// The object fails validation, or may not replace the stored one.
 pub fn prepare_update(ctx: &RequestContext, new: &mut Value, old: &Found) -> Result<()> {
     grant(ctx, new, Some(&old.object))?;
     let endpoint = &ctx.endpoint;
@@ -313,7 +314,7 @@ pub(super) fn check_uid(ctx: &RequestContext, new: &Value, stored: &str) -> Resu
     ))
 }
 
-/// Another generation, if something else is asked for.
+/// Increments `metadata.generation` if the desired state has changed.
 fn count(ctx: &RequestContext, new: &mut Value, old: &Value) {
     if counts_generations(ctx, new) && new["spec"] != old["spec"] {
         let generation = old["metadata"]["generation"].as_i64().unwrap_or(0);
@@ -321,7 +322,7 @@ fn count(ctx: &RequestContext, new: &mut Value, old: &Value) {
     }
 }
 
-/// The status is written by itself.
+/// Keeps the stored status, which only its subresource may change.
 fn keep_status(new: &mut Value, old: &Value) {
     if let Some(new) = new.as_object_mut() {
         match old.get("status") {
@@ -331,7 +332,7 @@ fn keep_status(new: &mut Value, old: &Value) {
     }
 }
 
-/// Another generation, if anything else is asked for: whatever is neither metadata nor a status of its own.
+/// Increments a custom resource's generation if anything has changed besides its metadata and its status subresource.
 fn count_custom(custom: &Custom, new: &mut Value, old: &Value) {
     let is_asked = |key: &&String| match key.as_str() {
         "metadata" | "apiVersion" | "kind" => false,
@@ -350,10 +351,10 @@ fn count_custom(custom: &Custom, new: &mut Value, old: &Value) {
     }
 }
 
-/// The name in an object is that of the path.
+/// Checks that the object's name matches that of the path.
 ///
 /// # Errors
-/// It is another one, or none.
+/// The name differs or is missing.
 pub fn match_name(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     let found = object::name(object);
     if found.is_empty() {
@@ -378,7 +379,7 @@ pub fn match_name(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
-/// Whether a write takes away the last thing that held an object that is being deleted.
+/// Returns whether a write removes the last finalizer of a terminating object.
 #[must_use]
 pub fn is_released(object: &Value) -> bool {
     let grace = object["metadata"]["deletionGracePeriodSeconds"]

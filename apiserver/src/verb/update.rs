@@ -22,7 +22,7 @@ const TRIES: usize = 8;
 /// Replaces an object by that of the body. Some resources create it if it does not exist.
 ///
 /// # Errors
-/// It is none, is refused, has changed meanwhile, or is not there.
+/// The body is invalid, the update is rejected or conflicts, or the object does not exist.
 pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
         kind: ctx.endpoint.gvk(),
@@ -57,7 +57,7 @@ pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     Err(ctx.stale())
 }
 
-/// What a new form of an object comes to.
+/// Returns the change that an update makes to the stored object.
 ///
 /// # Errors
 /// Admission or validation rejects the update.

@@ -19,7 +19,7 @@ use crate::fault::{Result, Status};
 
 /// Events that are made into frames at once.
 const BATCH: usize = 64;
-/// How often a watcher that has nothing to see hears how far the server is.
+/// The interval between bookmarks for an idle watcher.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
 const LASTS_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
@@ -27,13 +27,13 @@ const LASTS_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// The type of a watch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The object is there, or has come to be meant.
+    /// The object was created, or now matches the selector.
     Added,
     /// The object was modified.
     Modified,
     /// The object was deleted, or no longer matches the selector.
     Deleted,
-    /// Nothing but how far the server is.
+    /// A bookmark, which only reports the current revision.
     Bookmark,
     /// The watch ends with an error.
     Error,
@@ -58,7 +58,7 @@ impl Kind {
 pub enum Content<'a> {
     /// An object of the cache.
     Object(&'a Entry),
-    /// How far the server is, and whether the watcher has now seen all that was there.
+    /// A bookmark, which may also mark the end of the initial events.
     Bookmark {
         /// The revision that the bookmark reports.
         revision: i64,
@@ -99,7 +99,7 @@ struct Watch<F> {
 /// Begins to watch a collection.
 ///
 /// # Errors
-/// The version asked for lies ahead; the store cannot be reached.
+/// The store is unreachable, or the resource version is in the future.
 pub async fn watch<F: Framer>(
     cache: &Arc<Cache>,
     ctx: &RequestContext,
@@ -167,7 +167,7 @@ pub async fn watch<F: Framer>(
 }
 
 impl<F: Framer> Watch<F> {
-    /// The next frames, in one piece; nothing at the end.
+    /// Returns the next frames as one chunk, or `None` when the watch has ended.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             if self.is_over {
@@ -256,8 +256,8 @@ impl<F: Framer> Watch<F> {
         joined(frames)
     }
 
-    /// What an event is to this watcher: an object that comes to be meant is added, one that is not any
-    /// more is deleted.
+    /// Returns an event's type for this watcher: an object that starts to match is added, and one that stops matching
+    /// is deleted.
     fn kind(&self, event: &Event) -> Option<Kind> {
         let was = event
             .before

@@ -13,7 +13,7 @@ pub(crate) enum Kind {
     Switch,
     /// A signed number of 64 bits, also with the prefixes of other bases.
     Int,
-    /// Any bytes.
+    /// An arbitrary byte string.
     Text,
     /// A Go duration.
     Duration,
@@ -86,7 +86,7 @@ enum Value {
 }
 
 impl Value {
-    /// In Go's words, which do not tell much.
+    /// Parses a flag value. The terse error messages match Go's.
     fn parse(kind: Kind, text: &[u8]) -> Result<Self, &'static str> {
         Ok(match kind {
             Kind::Switch => Self::Switch(flag::parse_bool(text)?),
@@ -191,7 +191,7 @@ impl Set {
         matches!(self.value(name), Some(Value::Switch(true)))
     }
 
-    /// A number.
+    /// Returns the value of an integer flag.
     pub(crate) fn int(&self, name: &str) -> i64 {
         match self.value(name) {
             Some(Value::Int(number)) => number,
@@ -199,7 +199,7 @@ impl Set {
         }
     }
 
-    /// A text.
+    /// Returns the value of a string flag.
     pub(crate) fn text(&self, name: &str) -> Vec<u8> {
         match self.value(name) {
             Some(Value::Text(text)) => text,
@@ -215,7 +215,7 @@ impl Set {
         }
     }
 
-    /// All texts given.
+    /// Returns all values of a repeatable flag.
     pub(crate) fn texts(&self, name: &str) -> Vec<Vec<u8>> {
         match self.value(name) {
             Some(Value::Texts(texts)) => texts,

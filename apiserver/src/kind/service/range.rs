@@ -17,15 +17,15 @@ pub struct Cidr(IpNet);
 pub struct Ranges {
     /// The blocks of addresses, the one of the first family first.
     pub cidrs: Vec<Cidr>,
-    /// The ports.
+    /// The node port range.
     pub ports: RangeInclusive<u16>,
 }
 
 impl Ranges {
-    /// Reads the flags.
+    /// Parses the ranges from their flags.
     ///
     /// # Errors
-    /// They are none, in upstream's words.
+    /// A range is invalid. The messages match Kubernetes.
     pub fn read(cidrs: &[String], ports: &str) -> Result<Self, String> {
         let cidrs: Vec<Cidr> = cidrs
             .iter()

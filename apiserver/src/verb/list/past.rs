@@ -20,7 +20,7 @@ const KEYS: i64 = 1000;
 /// Values that are read from the store at once; each may take more than a megabyte.
 const VALUES: i64 = 16;
 
-/// A page of a past state, from the key `start` within the folder on.
+/// Reads a page of a past revision, starting at the key `start` within the resource prefix.
 pub(super) async fn past(
     cache: &Cache,
     ctx: &RequestContext,
@@ -108,7 +108,7 @@ impl Changed<'_> {
         found.ok_or_else(|| Status::internal("the store listed a key but returned no value for it"))
     }
 
-    /// Counts an object against the budget for as long as it lives; 429 if there is no room.
+    /// Counts an object against the budget for as long as it lives. Returns 429 if the budget is exhausted.
     fn charge(&mut self, mut entry: Entry) -> Result<Entry> {
         self.bytes += entry.size();
         self.held.lock().grow_required(self.bytes)?;

@@ -61,7 +61,7 @@ pub(super) fn of_status(endpoint: &ServedResource) -> &'static [&'static str] {
     }
 }
 
-/// A write of a part changes that part, and who owns it; nothing else.
+/// Restores everything but a subresource's fields and the `managedFields`, which are all that its write may change.
 pub(super) fn keep_all_but(new: &mut Value, old: &Value, part: &[&str]) {
     let written = std::mem::replace(new, old.clone());
     for pointer in part {

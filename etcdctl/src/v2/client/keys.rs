@@ -129,7 +129,7 @@ pub(crate) struct Node {
     pub(crate) modified_index: u64,
     /// When it goes, in RFC 3339.
     pub(crate) expiration: Option<String>,
-    /// Seconds until then.
+    /// The remaining time to live, in seconds.
     #[serde(deserialize_with = "or_default")]
     pub(crate) ttl: i64,
 }
