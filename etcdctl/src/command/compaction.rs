@@ -1,4 +1,4 @@
-//! `compaction`.
+//! The `compaction` command: compacts the key history up to a revision.
 
 use std::io::Write;
 

@@ -1,4 +1,4 @@
-//! `lease grant`, `revoke`, `timetolive`, `list`, `keep-alive`.
+//! The `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive` commands.
 
 use std::io::Write;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `member add`, `remove`, `update`, `list`, `promote`.
+//! The `member add`, `remove`, `update`, `list` and `promote` commands.
 
 use std::io::Write;
 
@@ -17,7 +17,7 @@ use crate::session::Session;
 
 pub(super) const COMMAND: Command = group(
     "member",
-    "Shows and changes the members of the cluster",
+    "Manages cluster membership",
     Group::Maintenance,
     &[ADD, REMOVE, UPDATE, LIST, PROMOTE],
 );
@@ -27,12 +27,12 @@ const ADD: Command = Command {
     usage: "<name> --peer-urls <urls> [flags]",
     short: "Adds a member to the cluster",
     long: "\
-Adds a member to the cluster, and shows with which settings it is to be started. The cluster knows
-the new member by its peer addresses; its name is only for those settings.",
+Adds a member to the cluster and prints the settings to start it with. The cluster identifies the
+new member by its peer URLs; the name is used only in the printed settings.",
     group: Group::Sub,
     flags: &[
         PEER_URLS,
-        Flag::switch("learner", "the new member has no vote until it is promoted"),
+        Flag::switch("learner", "add the member as a learner, which does not vote until promoted"),
     ],
     shared: &[],
     commands: &[],
@@ -42,7 +42,7 @@ the new member by its peer addresses; its name is only for those settings.",
 const REMOVE: Command = Command {
     name: "remove",
     usage: "<member id>",
-    short: "Removes a member from the cluster, for good",
+    short: "Permanently removes a member from the cluster",
     long: "",
     group: Group::Sub,
     flags: &[],
@@ -54,7 +54,7 @@ const REMOVE: Command = Command {
 const UPDATE: Command = Command {
     name: "update",
     usage: "<member id> --peer-urls <urls>",
-    short: "Changes a member's peer addresses",
+    short: "Updates a member's peer URLs",
     long: "",
     group: Group::Sub,
     flags: &[PEER_URLS],
@@ -75,7 +75,7 @@ ID, status, name, peer addresses, client addresses, is learner.",
         "consistency",
         Kind::Text,
         "l",
-        "l: the newest list; s: what the asked member has",
+        "read consistency: l (linearizable) or s (serializable, may be stale)",
     )],
     shared: &[],
     commands: &[],
@@ -85,8 +85,8 @@ ID, status, name, peer addresses, client addresses, is learner.",
 const PROMOTE: Command = Command {
     name: "promote",
     usage: "<member id>",
-    short: "Gives a learner a vote",
-    long: "Gives a learner a vote, once it holds nearly all of the leader's log.",
+    short: "Promotes a learner to a voting member",
+    long: "Promotes a learner to a voting member. The learner must have caught up with the leader's log.",
     group: Group::Sub,
     flags: &[],
     shared: &[],
@@ -98,7 +98,7 @@ const PEER_URLS: Flag = Flag::new(
     "peer-urls",
     Kind::Text,
     "",
-    "where other members reach it, separated by commas",
+    "comma-separated peer URLs of the member",
 );
 
 fn add(session: &mut Session<'_>, mut flags: Parsed) -> Done {

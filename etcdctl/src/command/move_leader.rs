@@ -1,4 +1,4 @@
-//! `move-leader`.
+//! The `move-leader` command: transfers Raft leadership to another member.
 
 use gocompat::strconv;
 use proto::etcdserverpb as pb;

@@ -1,4 +1,4 @@
-//! `put`.
+//! The `put` command: writes a key.
 
 use std::io::Read;
 

@@ -1,4 +1,4 @@
-//! The ranges that addresses and ports are given from.
+//! The service CIDRs and the node port range from which ClusterIPs and node ports are allocated.
 
 #[cfg(test)]
 mod tests;

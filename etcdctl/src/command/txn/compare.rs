@@ -1,4 +1,4 @@
-//! One condition of a transaction: `mod("key") > "0"`.
+//! Parser for one comparison of a transaction, such as `mod("key") > "0"`.
 
 use gocompat::quote::quote;
 use gocompat::strconv;

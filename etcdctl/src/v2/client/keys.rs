@@ -1,4 +1,4 @@
-//! Keys: what is asked about them, and what the answers hold.
+//! Requests and responses of the v2 keys API.
 
 use http::{Method, StatusCode};
 use serde::Deserialize;
