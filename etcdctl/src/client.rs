@@ -33,7 +33,7 @@ const ATTEMPTS_MAX: u32 = 100;
 /// What a learner says to all but a few calls.
 const LEARNER: &str = "etcdserver: rpc not supported for learner";
 /// The delay between retries.
-const RETRY_PAUSE: Duration = Duration::from_millis(25);
+const RETRY_DELAY: Duration = Duration::from_millis(25);
 
 /// A client of one cluster; clones share the connection.
 #[derive(Clone)]
@@ -138,7 +138,7 @@ impl Client {
             } else if !(method.repeatable && why.code() == Code::Unavailable) {
                 return Err(why);
             }
-            sleep(RETRY_PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 

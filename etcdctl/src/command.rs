@@ -150,7 +150,7 @@ where
     R: prost::Message + Default + 'static,
 {
     let mut context = session.connect(&mut flags)?;
-    let header = header(context.ask_patiently(method, request)?);
+    let header = header(context.request_without_timeout(method, request)?);
     let reply = Reply::Done(said.into(), header.as_ref());
     context.print(|printer, out| printer.access(out, &reply))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// How often a spinner turns.
-const TURN: Duration = Duration::from_millis(100);
+const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A bar for so many bytes.
 pub(crate) fn of_bytes(total: u64) -> ProgressBar {
@@ -17,7 +17,7 @@ pub(crate) fn of_bytes(total: u64) -> ProgressBar {
 pub(crate) fn of_unknown(what: String) -> ProgressBar {
     let spinner =
         styled(ProgressBar::new_spinner(), "{spinner} {msg} {elapsed}").with_message(what);
-    spinner.enable_steady_tick(TURN);
+    spinner.enable_steady_tick(TICK_INTERVAL);
     spinner
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn of_unknown(what: String) -> ProgressBar {
 pub(crate) fn of_keys(what: String) -> ProgressBar {
     let template = "{spinner} {msg} {pos} keys {elapsed}";
     let spinner = styled(ProgressBar::new_spinner(), template).with_message(what);
-    spinner.enable_steady_tick(TURN);
+    spinner.enable_steady_tick(TICK_INTERVAL);
     spinner
 }
 

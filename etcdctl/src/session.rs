@@ -124,7 +124,7 @@ impl Context<'_> {
     }
 
     /// [`Context::ask`] without a time-out: calls about users and roles have none.
-    pub(crate) fn ask_patiently<Q, R>(
+    pub(crate) fn request_without_timeout<Q, R>(
         &mut self,
         method: &Method<Q, R>,
         request: Q,
@@ -136,8 +136,8 @@ impl Context<'_> {
         self.call(method, request, None).map_err(refused)
     }
 
-    /// [`Context::ask_patiently`] of another cluster.
-    pub(crate) fn ask_of<Q, R>(
+    /// [`Context::request_without_timeout`] of another cluster.
+    pub(crate) fn request_on<Q, R>(
         &mut self,
         client: &mut Client,
         method: &Method<Q, R>,

@@ -7,7 +7,7 @@ mod completion;
 mod defrag;
 mod hashkv;
 mod migrate;
-mod moment;
+mod point_in_time;
 mod printer;
 mod restore;
 mod status;
@@ -45,7 +45,7 @@ static ROOT: Command = Command {
             run: None,
         },
         migrate::COMMAND,
-        moment::COMMAND,
+        point_in_time::COMMAND,
         Command {
             name: "snapshot",
             synopsis: "snapshot",

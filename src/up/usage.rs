@@ -44,7 +44,7 @@ fn inner(usage: Usage) -> Inner {
     let usage = Arc::new(usage);
     Inner {
         api: usage::extension(),
-        answer: Arc::new(move |asked: aggregate::Asked| {
+        answer: Arc::new(move |asked: aggregate::ReadRequest| {
             let usage = usage.clone();
             Box::pin(async move {
                 let asked = Query {

@@ -12,8 +12,8 @@ use super::status;
 use crate::globals::Globals;
 
 /// First and longest pause between rounds over all endpoints.
-const PAUSE_FIRST: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(3);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(3);
 
 /// Dials all targets at once, round after round, until one answers or the deadline has come.
 pub(crate) async fn first(
@@ -23,14 +23,14 @@ pub(crate) async fn first(
 ) -> Result<Connection, Status> {
     let mut latest = String::new();
     let search = async {
-        let mut pause = PAUSE_FIRST;
+        let mut pause = INITIAL_BACKOFF;
         loop {
             match round(targets, globals).await {
                 Ok(live) => return live,
                 Err(why) => latest = why,
             }
             sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            pause = (pause * 2).min(MAX_BACKOFF);
         }
     };
     let Some(deadline) = deadline else {

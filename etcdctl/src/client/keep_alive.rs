@@ -11,7 +11,7 @@ use tonic::{Code, Status, Streaming};
 use super::{Client, method};
 
 /// Pause before a broken stream is opened again.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(500);
+const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 struct Open {
     requests: mpsc::Sender<pb::LeaseKeepAliveRequest>,
@@ -31,13 +31,13 @@ pub(crate) struct KeepAlive {
 
 impl KeepAlive {
     /// Starts renewing lease `id`. It counts as lost if no response arrives within `timeout`.
-    pub(crate) fn new(client: Client, id: i64, patience: Duration) -> Self {
+    pub(crate) fn new(client: Client, id: i64, timeout: Duration) -> Self {
         let now = Instant::now();
         Self {
             client,
             id,
             due: now,
-            deadline: now + patience,
+            deadline: now + timeout,
             open: None,
         }
     }
@@ -59,7 +59,7 @@ impl KeepAlive {
                 }
                 Err(why) if why.code() == Code::Unavailable => {
                     self.open = None;
-                    self.due = self.deadline.min(now + RECONNECT_PAUSE);
+                    self.due = self.deadline.min(now + RECONNECT_DELAY);
                     if now >= self.deadline {
                         return Ok(None);
                     }

@@ -15,7 +15,7 @@ use super::{Client, method, status};
 /// progress requests, which would be redundant.
 const REQUESTS_MAX: usize = 8;
 /// Pause before a broken stream is opened again.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
+const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// What a watch gives out.
 pub(crate) enum Event {
@@ -31,7 +31,7 @@ struct Open {
 }
 
 impl Open {
-    fn ask_progress(&self) {
+    fn request_progress(&self) {
         let request = RequestUnion::ProgressRequest(pb::WatchProgressRequest {});
         // See REQUESTS_MAX.
         let _ = self.requests.try_send(wrap(request));
@@ -59,9 +59,9 @@ impl Watch {
     }
 
     /// Asks the server how far the watch is; answered by a response without events.
-    pub(crate) fn ask_progress(&mut self) {
+    pub(crate) fn request_progress(&mut self) {
         match &self.open {
-            Some(open) => open.ask_progress(),
+            Some(open) => open.request_progress(),
             None => self.progress_asked = true,
         }
     }
@@ -92,7 +92,7 @@ impl Watch {
                 Err(_) => {
                     self.open = None;
                     self.client.live = None;
-                    sleep(RECONNECT_PAUSE).await;
+                    sleep(RECONNECT_DELAY).await;
                 }
             }
         }
@@ -110,7 +110,7 @@ impl Watch {
             responses,
         };
         if std::mem::take(&mut self.progress_asked) {
-            open.ask_progress();
+            open.request_progress();
         }
         self.open = Some(open);
         Ok(())

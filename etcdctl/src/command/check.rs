@@ -27,7 +27,7 @@ pub(super) const COMMAND: Command = group(
 );
 
 /// How long it may take to clear up afterwards.
-const CLEAR_WITHIN: Option<Duration> = Some(Duration::from_secs(30));
+const CLEANUP_TIMEOUT: Option<Duration> = Some(Duration::from_secs(30));
 
 /// The flags of both, which differ in what their keys begin with.
 const fn flags(prefix: &'static str) -> [Flag; 4] {
@@ -70,7 +70,7 @@ fn is_free(context: &mut Context<'_>, prefix: &[u8], hint: impl FnOnce(&str) -> 
         limit: 1,
         ..Default::default()
     };
-    let found = context.ask_patiently(&method::RANGE, request)?;
+    let found = context.request_without_timeout(&method::RANGE, request)?;
     if found.kvs.is_empty() {
         return Ok(());
     }
@@ -87,7 +87,7 @@ fn delete(context: &mut Context<'_>, prefix: &[u8]) -> Result<i64, String> {
         range_end,
         prev_kv: false,
     };
-    match context.call(&method::DELETE_RANGE, request, CLEAR_WITHIN) {
+    match context.call(&method::DELETE_RANGE, request, CLEANUP_TIMEOUT) {
         Ok(reply) => Ok(reply.header.map_or(0, |header| header.revision)),
         Err(why) => Err(status::text(&why)),
     }
@@ -100,7 +100,7 @@ fn compact(context: &mut Context<'_>, revision: i64) -> Done {
         revision,
         physical: true,
     };
-    let compacted = context.call(&method::COMPACT, request, CLEAR_WITHIN);
+    let compacted = context.call(&method::COMPACT, request, CLEANUP_TIMEOUT);
     compacted.map_err(|why| Failure::new(exit::ERROR, status::text(&why)))?;
     writeln!(context.io.stdout, "Compacted with revision {revision}")?;
     Ok(())
@@ -113,7 +113,7 @@ fn defragment(context: &mut Context<'_>) -> Done {
         writeln!(context.io.stdout, "Defragmenting {shown}")?;
         context.switch_to(&endpoint)?;
         let request = pb::DefragmentRequest {};
-        let done = context.call(&method::DEFRAGMENT, request, CLEAR_WITHIN);
+        let done = context.call(&method::DEFRAGMENT, request, CLEANUP_TIMEOUT);
         done.map_err(|why| Failure::new(exit::ERROR, status::text(&why)))?;
         writeln!(context.io.stdout, "Defragmented {shown}")?;
     }
@@ -121,7 +121,7 @@ fn defragment(context: &mut Context<'_>) -> Done {
 }
 
 /// Prints each distinct error with its count.
-fn tell_errors(out: &mut dyn Write, statistics: &statistics::Statistics) -> Done {
+fn print_errors(out: &mut dyn Write, statistics: &statistics::Statistics) -> Done {
     writeln!(out, "FAIL: too many errors")?;
     for (text, count) in &statistics.errors {
         writeln!(out, "FAIL: ERROR({text}) -> {count}")?;

@@ -42,7 +42,7 @@ pub(super) const FLAGS: &[Flag] = &[
 ];
 
 /// How long a range stays, unless `--range` says that it is meant.
-const SECOND_THOUGHTS: Duration = Duration::from_secs(2);
+const CONFIRMATION_DELAY: Duration = Duration::from_secs(2);
 
 /// The range end that means "no end".
 pub(super) const OPEN_END: &[u8] = &[0];
@@ -85,7 +85,7 @@ pub(super) fn request(
                 "Warning: Keys between {from} and {to} will be deleted. Please interrupt the command within next 2 seconds to cancel. You can provide `--range` flag to avoid the delay."
             )?;
             stderr.flush()?;
-            std::thread::sleep(SECOND_THOUGHTS);
+            std::thread::sleep(CONFIRMATION_DELAY);
         }
     }
     let (key, range_end) = span(key, end, prefix, from_key);

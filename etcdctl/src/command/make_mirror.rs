@@ -101,7 +101,7 @@ const FLAGS: &[Flag] = &[
 /// Keys in one slice.
 const SLICE_KEYS: i64 = 1_000;
 /// How often the number of copied keys is printed.
-const TELL_EVERY: Duration = Duration::from_secs(30);
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [destination] = arguments(&flags, "make-mirror takes one destination argument")?;
@@ -146,7 +146,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         ops_max: usize::try_from(ops_max).unwrap_or(usize::MAX),
         copied: 0,
         shown: progress::of_keys("mirrored".to_owned()),
-        tell_at: Instant::now() + TELL_EVERY,
+        tell_at: Instant::now() + REPORT_INTERVAL,
         prefix,
         renamed,
     };
@@ -180,7 +180,7 @@ impl Mirror {
             key: Bytes::from_static(b"foo"),
             ..Default::default()
         };
-        let reply = context.ask_patiently(&method::RANGE, request)?;
+        let reply = context.request_without_timeout(&method::RANGE, request)?;
         let revision = reply.header.map_or(0, |header| header.revision);
         let (mut key, range_end) = span(&self.prefix, None, true, false);
         loop {
@@ -191,7 +191,7 @@ impl Mirror {
                 revision,
                 ..Default::default()
             };
-            let reply = context.ask_patiently(&method::RANGE, request)?;
+            let reply = context.request_without_timeout(&method::RANGE, request)?;
             let last = reply.kvs.last().map(|kv| [&kv.key, &b"\0"[..]].concat());
             for kv in reply.kvs {
                 let request = pb::PutRequest {
@@ -199,7 +199,7 @@ impl Mirror {
                     value: kv.value,
                     ..Default::default()
                 };
-                context.ask_of(&mut self.there, &method::PUT, request)?;
+                context.request_on(&mut self.there, &method::PUT, request)?;
                 self.count(context)?;
             }
             match last {
@@ -229,7 +229,7 @@ impl Mirror {
             };
             let response = match context.runtime.block_on(next) {
                 None => {
-                    self.tell(context)?;
+                    self.report_progress(context)?;
                     continue;
                 }
                 // As in etcdctl, a watch that ends is no error, unless history is gone.
@@ -286,7 +286,7 @@ impl Mirror {
             success: wrapped.collect(),
             ..Default::default()
         };
-        context.ask_of(&mut self.there, &method::TXN, request)?;
+        context.request_on(&mut self.there, &method::TXN, request)?;
         Ok(())
     }
 
@@ -299,13 +299,13 @@ impl Mirror {
         self.copied += 1;
         self.shown.inc(1);
         match Instant::now() >= self.tell_at {
-            true => self.tell(context),
+            true => self.report_progress(context),
             false => Ok(()),
         }
     }
 
-    fn tell(&mut self, context: &mut Context<'_>) -> Done {
-        self.tell_at += TELL_EVERY;
+    fn report_progress(&mut self, context: &mut Context<'_>) -> Done {
+        self.tell_at += REPORT_INTERVAL;
         writeln!(context.io.stdout, "{}", self.copied)?;
         Ok(context.io.stdout.flush()?)
     }

@@ -32,7 +32,10 @@ new member by its peer URLs; the name is used only in the printed settings.",
     group: Group::Sub,
     flags: &[
         PEER_URLS,
-        Flag::switch("learner", "add the member as a learner, which does not vote until promoted"),
+        Flag::switch(
+            "learner",
+            "add the member as a learner, which does not vote until promoted",
+        ),
     ],
     shared: &[],
     commands: &[],

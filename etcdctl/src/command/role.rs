@@ -86,14 +86,14 @@ fn get(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     )?;
     let mut context = session.connect(&mut flags)?;
     let request = pb::AuthRoleGetRequest { role: lossy(&name) };
-    let reply = context.ask_patiently(&method::ROLE_GET, request)?;
+    let reply = context.request_without_timeout(&method::ROLE_GET, request)?;
     context.print(|printer, out| printer.access(out, &Reply::Role(&name, &reply)))
 }
 
 fn list(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [] = arguments(&flags, "role list command requires no arguments")?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask_patiently(&method::ROLE_LIST, pb::AuthRoleListRequest {})?;
+    let reply = context.request_without_timeout(&method::ROLE_LIST, pb::AuthRoleListRequest {})?;
     context.print(|printer, out| printer.access(out, &Reply::Roles(&reply)))
 }
 

@@ -142,7 +142,7 @@ fn get(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let is_detailed = flags.switch("detail");
     let mut context = session.connect(&mut flags)?;
     let request = pb::AuthUserGetRequest { name: lossy(&name) };
-    let user = context.ask_patiently(&method::USER_GET, request)?;
+    let user = context.request_without_timeout(&method::USER_GET, request)?;
     if !is_detailed {
         return context.print(|printer, out| printer.access(out, &Reply::User(&name, &user)));
     }
@@ -150,7 +150,7 @@ fn get(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     for role in user.roles {
         context.io.stdout.write_all(b"\n")?;
         let request = pb::AuthRoleGetRequest { role: role.clone() };
-        let reply = context.ask_patiently(&method::ROLE_GET, request)?;
+        let reply = context.request_without_timeout(&method::ROLE_GET, request)?;
         let shown = Reply::Role(role.as_bytes(), &reply);
         context.print(|printer, out| printer.access(out, &shown))?;
     }
@@ -160,7 +160,7 @@ fn get(session: &mut Session<'_>, mut flags: Parsed) -> Done {
 fn list(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [] = arguments(&flags, "user list command requires no arguments")?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask_patiently(&method::USER_LIST, pb::AuthUserListRequest {})?;
+    let reply = context.request_without_timeout(&method::USER_LIST, pb::AuthUserListRequest {})?;
     context.print(|printer, out| printer.access(out, &Reply::Users(&reply)))
 }
 

@@ -303,7 +303,7 @@ impl<'a> Interactive<'a> {
                 let event = tokio::select! {
                     event = watch.next() => event,
                     Some(()) = asked.recv() => {
-                        watch.ask_progress();
+                        watch.request_progress();
                         continue;
                     }
                 };

@@ -94,14 +94,14 @@ pub(super) static HELP: Command = Command {
 
 /// Where a command stands: `etcdctl`, or `etcdctl member`, and the commands there.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct CommandScope {
     /// The group, or none for `etcdctl` itself.
     pub(super) group: Option<&'static Command>,
     /// The commands at this level, without `help`.
     pub(super) commands: &'static [Command],
 }
 
-impl Place {
+impl CommandScope {
     /// Returns the full name, such as `etcdctl member`.
     pub(super) fn name(self) -> String {
         let group = self.group.map(|group| format!(" {}", group.name));
@@ -118,7 +118,7 @@ impl Place {
 
 /// Runs the command line `args` (without the program's name).
 pub(crate) fn execute(args: &[Vec<u8>], env: &Env, io: &mut Io) -> Done {
-    let place = Place {
+    let scope = CommandScope {
         group: None,
         commands: command::ALL,
     };
@@ -128,16 +128,16 @@ pub(crate) fn execute(args: &[Vec<u8>], env: &Env, io: &mut Io) -> Done {
     let parsed = globals.parse(args);
     if let Some(why) = globals.doubled() {
         writeln!(io.stdout, "{why}")?;
-        help::place(place, &mut io.stdout)?;
+        help::scope(scope, &mut io.stdout)?;
         return fault::plain(io, &why);
     }
     if let Err(why) = parsed {
         writeln!(io.stdout, "Incorrect Usage. {why}\n")?;
-        help::place(place, &mut io.stdout)?;
+        help::scope(scope, &mut io.stdout)?;
         return fault::plain(io, &why);
     }
     if globals.switch("help") {
-        return Ok(help::place(place, &mut io.stdout)?);
+        return Ok(help::scope(scope, &mut io.stdout)?);
     }
     if globals.switch("version") {
         writeln!(io.stdout, "etcdctl version: {VERSION}\nAPI version: 2")?;
@@ -145,25 +145,25 @@ pub(crate) fn execute(args: &[Vec<u8>], env: &Env, io: &mut Io) -> Done {
     }
     let args = std::mem::take(&mut globals.args);
     let mut session = Session::new(io, env, globals)?;
-    enter(&mut session, place, &args)
+    enter(&mut session, scope, &args)
 }
 
 /// Runs what the words at a place name; without any the place's help is shown.
-fn enter(session: &mut Session<'_>, place: Place, args: &[Vec<u8>]) -> Done {
+fn enter(session: &mut Session<'_>, scope: CommandScope, args: &[Vec<u8>]) -> Done {
     let Some((name, rest)) = args.split_first() else {
-        return Ok(help::place(place, &mut session.io.stdout)?);
+        return Ok(help::scope(scope, &mut session.io.stdout)?);
     };
-    match place.find(name) {
+    match scope.find(name) {
         None => no_topic(session.io, name),
         Some(command) => match command.action {
             Action::Group(commands) => {
-                let place = Place {
+                let scope = CommandScope {
                     group: Some(command),
                     commands,
                 };
-                descend(session, place, rest)
+                descend(session, scope, rest)
             }
-            Action::Run(_) | Action::Help => run(session, place, command, rest),
+            Action::Run(_) | Action::Help => run(session, scope, command, rest),
         },
     }
 }
@@ -174,28 +174,28 @@ fn no_topic(io: &mut Io, name: &[u8]) -> Done {
 }
 
 /// Dispatches within a command group, whose only flag is `--help`.
-fn descend(session: &mut Session<'_>, place: Place, args: &[Vec<u8>]) -> Done {
+fn descend(session: &mut Session<'_>, scope: CommandScope, args: &[Vec<u8>]) -> Done {
     let mut flags = Set::new(vec![&flag::HELP]);
     let parsed = flags.parse(args);
     if let Some(why) = flags.doubled() {
         writeln!(session.io.stdout, "{why}\n")?;
-        help::place(place, &mut session.io.stdout)?;
+        help::scope(scope, &mut session.io.stdout)?;
         return fault::plain(session.io, &why);
     }
     if let Err(why) = parsed {
         writeln!(session.io.stdout, "Incorrect Usage. {why}\n")?;
-        help::place(place, &mut session.io.stdout)?;
+        help::scope(scope, &mut session.io.stdout)?;
         return fault::plain(session.io, &why);
     }
     if flags.switch("help") {
-        return Ok(help::place(place, &mut session.io.stdout)?);
+        return Ok(help::scope(scope, &mut session.io.stdout)?);
     }
-    enter(session, place, &flags.args)
+    enter(session, scope, &flags.args)
 }
 
 fn run(
     session: &mut Session<'_>,
-    place: Place,
+    scope: CommandScope,
     command: &'static Command,
     args: &[Vec<u8>],
 ) -> Done {
@@ -204,25 +204,25 @@ fn run(
     let parsed = flags.parse_mixed(args, command.keeps_dashes);
     if let Some(why) = parsed.err().or_else(|| flags.doubled()) {
         writeln!(session.io.stdout, "Incorrect Usage: {why}\n")?;
-        help::command(place, command, &mut session.io.stdout)?;
+        help::command(scope, command, &mut session.io.stdout)?;
         return fault::plain(session.io, &why);
     }
     if flags.switch("help") {
-        return Ok(help::command(place, command, &mut session.io.stdout)?);
+        return Ok(help::command(scope, command, &mut session.io.stdout)?);
     }
     session.flags = flags;
     match command.action {
         Action::Run(run) => run(session),
-        Action::Group(_) | Action::Help => help_about(session, place),
+        Action::Group(_) | Action::Help => help_about(session, scope),
     }
 }
 
-fn help_about(session: &mut Session<'_>, place: Place) -> Done {
+fn help_about(session: &mut Session<'_>, scope: CommandScope) -> Done {
     let Some(name) = session.flags.args.first() else {
-        return Ok(help::place(place, &mut session.io.stdout)?);
+        return Ok(help::scope(scope, &mut session.io.stdout)?);
     };
-    match place.find(name) {
-        Some(command) => Ok(help::command(place, command, &mut session.io.stdout)?),
+    match scope.find(name) {
+        Some(command) => Ok(help::command(scope, command, &mut session.io.stdout)?),
         None => no_topic(session.io, &name.clone()),
     }
 }

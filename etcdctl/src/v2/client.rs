@@ -17,7 +17,7 @@ use http::StatusCode;
 use http::header::LOCATION;
 use tokio::time::Instant;
 
-pub(super) use self::action::{Action, Answer};
+pub(super) use self::action::{Action, HttpResponse};
 pub(super) use self::error::Error;
 pub(super) use self::url::Url;
 pub(super) use self::wire::Secure;
@@ -49,7 +49,7 @@ pub(super) struct Client {
     secure: Secure,
     login: Option<Login>,
     /// How long one endpoint may take until its answer begins.
-    patience: Option<Duration>,
+    header_timeout: Option<Duration>,
     /// Whether requests are printed.
     pub(super) is_debug: bool,
 }
@@ -60,7 +60,7 @@ impl Client {
         endpoints: Vec<Url>,
         secure: Secure,
         login: Option<Login>,
-        patience: Option<Duration>,
+        header_timeout: Option<Duration>,
         is_debug: bool,
     ) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl Client {
             pinned: 0,
             secure,
             login,
-            patience,
+            header_timeout,
             is_debug,
         }
     }
@@ -111,7 +111,7 @@ impl Client {
         action: &Action,
         deadline: Option<Instant>,
         stderr: &mut (dyn Write + Send),
-    ) -> Result<Answer, Error> {
+    ) -> Result<HttpResponse, Error> {
         let count = self.endpoints.len();
         let mut errors = Vec::new();
         for at in self.pinned..self.pinned + count {
@@ -145,7 +145,7 @@ impl Client {
         action: &Action,
         deadline: Option<Instant>,
         stderr: &mut (dyn Write + Send),
-    ) -> Result<Answer, Error> {
+    ) -> Result<HttpResponse, Error> {
         let mut url = action.url(endpoint);
         let mut hops = 0;
         loop {
@@ -174,13 +174,13 @@ impl Client {
         url: &Url,
         action: &Action,
         deadline: Option<Instant>,
-    ) -> Result<Answer, Error> {
-        let patience = self.patience.filter(|_| !action.is_wait);
+    ) -> Result<HttpResponse, Error> {
+        let header_timeout = self.header_timeout.filter(|_| !action.is_wait);
         let request = action.request(url, self.login.as_ref())?;
         let secure = &mut self.secure;
         let exchange = async {
             let sent = wire::send(url, secure, request);
-            let head = match patience {
+            let head = match header_timeout {
                 Some(limit) => match tokio::time::timeout(limit, sent).await {
                     Ok(head) => head?,
                     Err(_) => {
@@ -204,7 +204,7 @@ impl Client {
     }
 
     /// GETs a URL that is none of the API's.
-    pub(super) async fn get(&mut self, url: &str) -> Result<Answer, Error> {
+    pub(super) async fn get(&mut self, url: &str) -> Result<HttpResponse, Error> {
         let url = Url::parse(url).map_err(Error::Other)?;
         let action = Action::get();
         let request = action.request(&url, None)?;

@@ -205,7 +205,7 @@ pub(super) fn asked(prompt: &str, io: &mut Io) -> Result<Vec<u8>, String> {
 }
 
 /// How long one server may take to answer; without limit if that is not positive.
-pub(super) fn patience(globals: &Set) -> Option<Duration> {
+pub(super) fn header_timeout(globals: &Set) -> Option<Duration> {
     let nanos = u64::try_from(globals.duration("timeout")).ok();
     nanos.filter(|nanos| *nanos > 0).map(Duration::from_nanos)
 }

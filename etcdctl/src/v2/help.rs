@@ -2,14 +2,14 @@
 
 use std::io::{self, Write};
 
-use super::cli::{Action, Command, HELP, Place};
+use super::cli::{Action, Command, CommandScope, HELP};
 use super::flag::{self, Flag, Kind};
 use super::globals;
 
 /// The help of `etcdctl` itself, or of a group of commands.
-pub(super) fn place(place: Place, out: &mut dyn Write) -> io::Result<()> {
-    let name = place.name();
-    let Some(group) = place.group else {
+pub(super) fn scope(scope: CommandScope, out: &mut dyn Write) -> io::Result<()> {
+    let name = scope.name();
+    let Some(group) = scope.group else {
         writeln!(out, "Usage:")?;
         writeln!(
             out,
@@ -19,7 +19,7 @@ pub(super) fn place(place: Place, out: &mut dyn Write) -> io::Result<()> {
             out,
             "Manages keys, members, users and roles through the etcd v2 API.\n"
         )?;
-        commands(place.commands, out)?;
+        commands(scope.commands, out)?;
         let flags = globals::FLAGS.iter();
         return flag_list(
             "Global flags",
@@ -27,12 +27,16 @@ pub(super) fn place(place: Place, out: &mut dyn Write) -> io::Result<()> {
             out,
         );
     };
-    group_help(&name, group, place.commands, out)
+    group_help(&name, group, scope.commands, out)
 }
 
 /// The help of one command.
-pub(super) fn command(place: Place, command: &Command, out: &mut dyn Write) -> io::Result<()> {
-    let name = format!("{} {}", place.name(), command.name);
+pub(super) fn command(
+    scope: CommandScope,
+    command: &Command,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let name = format!("{} {}", scope.name(), command.name);
     if let Action::Group(commands) = command.action {
         return group_help(&name, command, commands, out);
     }

@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 
-use super::client::{Action, Answer, Client, Error, keys};
+use super::client::{Action, Client, Error, HttpResponse, keys};
 use super::fault::{self, BAD_CONNECTION, SERVER};
 use super::flag::Set;
 use super::globals;
@@ -58,9 +58,15 @@ impl<'a> Session<'a> {
         let endpoints = globals::endpoints(&self.globals, self.env, self.io, &self.runtime)?;
         let secure = globals::secure(&self.globals, self.env)?;
         let login = globals::login(&self.globals, self.env, self.io)?;
-        let patience = globals::patience(&self.globals);
+        let header_timeout = globals::header_timeout(&self.globals);
         let is_debug = self.globals.switch("debug");
-        Ok(Client::new(endpoints, secure, login, patience, is_debug))
+        Ok(Client::new(
+            endpoints,
+            secure,
+            login,
+            header_timeout,
+            is_debug,
+        ))
     }
 
     /// A client of all members, as the endpoints given name them.
@@ -131,7 +137,7 @@ impl<'a> Session<'a> {
         client: &mut Client,
         action: &Action,
         deadline: Option<Instant>,
-    ) -> Result<Answer, Error> {
+    ) -> Result<HttpResponse, Error> {
         let request = client.request(action, deadline, &mut *self.io.stderr);
         self.runtime.block_on(request)
     }
@@ -142,7 +148,7 @@ impl<'a> Session<'a> {
         client: &mut Client,
         deadline: Instant,
         action: Result<Action, Error>,
-        read: impl FnOnce(&Answer) -> Result<T, Error>,
+        read: impl FnOnce(&HttpResponse) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let answer = self.request(client, &action?, Some(deadline))?;
         read(&answer)
@@ -163,7 +169,7 @@ impl<'a> Session<'a> {
     }
 
     /// One request about keys, and its answer in the format that is asked for.
-    pub(super) fn ask_and_show(&mut self, client: &mut Client, action: Action) -> Done {
+    pub(super) fn request_and_print(&mut self, client: &mut Client, action: Action) -> Done {
         let response = self.ask(client, action)?;
         let format = self.format();
         print::response(self.io, &format, &response)

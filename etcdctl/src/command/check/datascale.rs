@@ -5,7 +5,7 @@ use std::io::Write;
 use dial::Target;
 use indicatif::ProgressBar;
 
-use super::load::{Pace, Shape, run as load};
+use super::load::{Shape, Workload, run as load};
 use super::{chosen, compact, defragment, delete, flags, is_free};
 use crate::cli::{Action, Command, Group};
 use crate::exit::{self, Done, Failure};
@@ -61,8 +61,10 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     // Shown on a terminal only.
     let bar = ProgressBar::new(count);
     let shown = bar.clone();
-    let pace = Pace::Count(count);
-    let statistics = load(&mut context, clients, pace, &shape, move || shown.inc(1));
+    let workload = Workload::Count(count);
+    let statistics = load(&mut context, clients, workload, &shape, move || {
+        shown.inc(1)
+    });
     bar.finish_and_clear();
     let after = memory(&mut context, "after")?;
     let deleted = delete(&mut context, &prefix);
@@ -75,7 +77,7 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     }
     let out = &mut context.io.stdout;
     if !statistics.errors.is_empty() {
-        super::tell_errors(out, &statistics)?;
+        super::print_errors(out, &statistics)?;
         return Err(Failure::Silent(exit::ERROR));
     }
     let megabytes = (after - before) / (1024.0 * 1024.0);

@@ -20,7 +20,7 @@ const TICK: Duration = Duration::from_millis(1);
 
 /// How much, and how fast.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Pace {
+pub(super) enum Workload {
     /// So many a second, for so long.
     Rate(u64, Duration),
     /// So many, as fast as they go.
@@ -41,7 +41,7 @@ pub(super) struct Shape {
 pub(super) fn run(
     context: &mut Context<'_>,
     clients: usize,
-    pace: Pace,
+    workload: Workload,
     shape: &Shape,
     done: impl Fn() + Send + Sync + 'static,
 ) -> Statistics {
@@ -62,7 +62,7 @@ pub(super) fn run(
         }
         let began = Instant::now();
         tokio::select! {
-            () = fill(&due, clients, pace) => {}
+            () = fill(&due, clients, workload) => {}
             _ = tokio::signal::ctrl_c() => {}
         }
         due.close();
@@ -76,23 +76,25 @@ pub(super) fn run(
 }
 
 /// Lets requests go as the pace says, never more at once than there are clients.
-async fn fill(due: &Semaphore, clients: usize, pace: Pace) {
+async fn fill(due: &Semaphore, clients: usize, workload: Workload) {
     let began = Instant::now();
     let mut ticks = interval(TICK);
     let mut given: u64 = 0;
     loop {
-        let wanted = match pace {
-            Pace::Rate(rate, time) if began.elapsed() < time => {
+        let wanted = match workload {
+            Workload::Rate(rate, time) if began.elapsed() < time => {
                 (began.elapsed().as_secs_f64() * rate as f64) as u64
             }
-            Pace::Rate(_, time) => return sleep_until(began + time).await,
-            Pace::Count(count) => count,
+            Workload::Rate(_, time) => return sleep_until(began + time).await,
+            Workload::Count(count) => count,
         };
         let room = clients.saturating_sub(due.available_permits());
         let more = wanted.saturating_sub(given).min(room as u64);
         due.add_permits(usize::try_from(more).unwrap_or(room));
         given += more;
-        if matches!(pace, Pace::Count(count) if given == count) && due.available_permits() == 0 {
+        if matches!(workload, Workload::Count(count) if given == count)
+            && due.available_permits() == 0
+        {
             return;
         }
         ticks.tick().await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 
-use super::load::{Pace, Shape, run as load};
+use super::load::{Shape, Workload, run as load};
 use super::{chosen, compact, defragment, delete, flags, is_free};
 use crate::cli::{Action, Command, Group};
 use crate::exit::{self, Done, Failure};
@@ -53,8 +53,10 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     // Shown on a terminal only.
     let bar = ProgressBar::new(rate * TIME.as_secs());
     let shown = bar.clone();
-    let pace = Pace::Rate(rate, TIME);
-    let statistics = load(&mut context, clients, pace, &shape, move || shown.inc(1));
+    let workload = Workload::Rate(rate, TIME);
+    let statistics = load(&mut context, clients, workload, &shape, move || {
+        shown.inc(1)
+    });
     bar.finish_and_clear();
     match delete(&mut context, &prefix) {
         Ok(revision) if parsed.switch("auto-compact") => compact(&mut context, revision)?,
@@ -70,7 +72,7 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     let out = &mut context.io.stdout;
     let mut passed = statistics.errors.is_empty();
     if !passed {
-        super::tell_errors(out, &statistics)?;
+        super::print_errors(out, &statistics)?;
     }
     let writes = statistics.rate as u64 + 1;
     if statistics.rate / rate as f64 <= RATE_MIN {

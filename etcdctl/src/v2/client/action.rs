@@ -162,13 +162,13 @@ fn encode(fields: &[(&'static str, Vec<u8>)]) -> String {
 
 /// What a server answers.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
 }
 
-impl Answer {
+impl HttpResponse {
     /// What its body says.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
         json::read(&self.body)

@@ -6,7 +6,7 @@ use http::{Method, StatusCode};
 use serde::Deserialize;
 
 use super::json::or_default;
-use super::{Action, Answer, Error, members};
+use super::{Action, Error, HttpResponse, members};
 use crate::flag::lossy;
 use crate::print::Out;
 use crate::print::json_text::{Object, string};
@@ -154,17 +154,17 @@ fn permissions_json(out: Out<'_>, read: &[&[u8]], write: &[&[u8]]) -> io::Result
 }
 
 /// An answer that only says whether something was done.
-pub(crate) fn done(answer: &Answer) -> Result<(), Error> {
+pub(crate) fn done(answer: &HttpResponse) -> Result<(), Error> {
     check(answer, &[StatusCode::OK, StatusCode::CREATED])
 }
 
-fn check(answer: &Answer, wanted: &[StatusCode]) -> Result<(), Error> {
+fn check(answer: &HttpResponse, wanted: &[StatusCode]) -> Result<(), Error> {
     let outcome = answer.expect(wanted);
     outcome.map_err(|_| members::refused(answer))
 }
 
 /// The names of all users.
-pub(crate) fn user_names(answer: &Answer) -> Result<Vec<String>, Error> {
+pub(crate) fn user_names(answer: &HttpResponse) -> Result<Vec<String>, Error> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Entry {
@@ -183,7 +183,7 @@ pub(crate) fn user_names(answer: &Answer) -> Result<Vec<String>, Error> {
 }
 
 /// The names of all roles.
-pub(crate) fn role_names(answer: &Answer) -> Result<Vec<String>, Error> {
+pub(crate) fn role_names(answer: &HttpResponse) -> Result<Vec<String>, Error> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Roles {
@@ -196,7 +196,7 @@ pub(crate) fn role_names(answer: &Answer) -> Result<Vec<String>, Error> {
 }
 
 /// A user: its roles come by name, or as they are.
-pub(crate) fn user(answer: &Answer) -> Result<User, Error> {
+pub(crate) fn user(answer: &HttpResponse) -> Result<User, Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum Either {
@@ -233,7 +233,7 @@ pub(crate) fn user(answer: &Answer) -> Result<User, Error> {
 }
 
 /// Parses a role from a response.
-pub(crate) fn role(answer: &Answer) -> Result<Role, Error> {
+pub(crate) fn role(answer: &HttpResponse) -> Result<Role, Error> {
     check(answer, &[StatusCode::OK])?;
     answer.json()
 }

@@ -9,7 +9,7 @@ use super::json::or_default;
 /// What the server says of a request about keys that it refuses.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Refusal {
+pub(crate) struct ApiError {
     #[serde(rename = "errorCode", deserialize_with = "or_default")]
     code: i64,
     #[serde(deserialize_with = "or_default")]
@@ -24,7 +24,7 @@ pub(crate) struct Refusal {
 #[derive(Debug)]
 pub(crate) enum Error {
     /// The server refuses a request about keys.
-    Refused(Refusal),
+    Refused(ApiError),
     /// None of the endpoints answered.
     Cluster(Vec<Error>),
     /// No connection, or one that was cut.
@@ -65,7 +65,7 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(Refusal {
+            Self::Refused(ApiError {
                 code,
                 message,
                 cause,

@@ -4,7 +4,7 @@ use http::{Method, StatusCode};
 use serde::Deserialize;
 
 use super::json::or_default;
-use super::{Action, Answer, Error};
+use super::{Action, Error, HttpResponse};
 
 /// What `set` and its kin say of a key.
 #[derive(Clone, Debug, Default)]
@@ -151,7 +151,7 @@ pub(crate) struct Response {
 }
 
 /// Reads an answer about keys.
-pub(crate) fn response(answer: &Answer) -> Result<Response, Error> {
+pub(crate) fn response(answer: &HttpResponse) -> Result<Response, Error> {
     if !matches!(answer.status, StatusCode::OK | StatusCode::CREATED) {
         let refusal = serde_json::from_slice(&answer.body);
         return Err(refusal.map_or_else(|_| Error::invalid_json(), Error::Refused));

@@ -4,7 +4,7 @@ use http::{Method, StatusCode};
 use serde::Deserialize;
 
 use super::json::or_default;
-use super::{Action, Answer, Error, Url};
+use super::{Action, Error, HttpResponse, Url};
 use crate::print::json_text::{Object, array, string};
 
 const MEMBERS: &[u8] = b"v2/members";
@@ -34,7 +34,7 @@ struct Members {
 /// What the server says of a request that it refuses.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Refusal {
+pub(super) struct ApiError {
     #[serde(deserialize_with = "or_default")]
     pub(super) message: String,
 }
@@ -45,7 +45,7 @@ pub(crate) fn list() -> Action {
 }
 
 /// The answer to [`list`].
-pub(crate) fn listed(answer: &Answer) -> Result<Vec<Member>, Error> {
+pub(crate) fn listed(answer: &HttpResponse) -> Result<Vec<Member>, Error> {
     answer.expect(&[StatusCode::OK])?;
     let members: Members = answer.json()?;
     Ok(members.members)
@@ -57,7 +57,7 @@ pub(crate) fn leader() -> Action {
 }
 
 /// The answer to [`leader`].
-pub(crate) fn led(answer: &Answer) -> Result<Member, Error> {
+pub(crate) fn led(answer: &HttpResponse) -> Result<Member, Error> {
     answer.expect(&[StatusCode::OK])?;
     answer.json()
 }
@@ -69,7 +69,7 @@ pub(crate) fn add(url: &str) -> Result<Action, Error> {
 }
 
 /// The answer to [`add`].
-pub(crate) fn added(answer: &Answer) -> Result<Member, Error> {
+pub(crate) fn added(answer: &HttpResponse) -> Result<Member, Error> {
     answer.expect(&[StatusCode::CREATED, StatusCode::CONFLICT])?;
     match answer.status {
         StatusCode::CREATED => answer.json(),
@@ -84,7 +84,7 @@ pub(crate) fn update(id: &[u8], urls: &[&str]) -> Result<Action, Error> {
 }
 
 /// The answer to [`update`].
-pub(crate) fn updated(answer: &Answer) -> Result<(), Error> {
+pub(crate) fn updated(answer: &HttpResponse) -> Result<(), Error> {
     let (done, missing) = (StatusCode::NO_CONTENT, StatusCode::NOT_FOUND);
     answer.expect(&[done, missing, StatusCode::CONFLICT])?;
     match answer.status {
@@ -99,12 +99,12 @@ pub(crate) fn remove(id: &[u8]) -> Action {
 }
 
 /// The answer to [`remove`].
-pub(crate) fn removed(answer: &Answer) -> Result<(), Error> {
+pub(crate) fn removed(answer: &HttpResponse) -> Result<(), Error> {
     answer.expect(&[StatusCode::NO_CONTENT, StatusCode::GONE])
 }
 
-pub(super) fn refused(answer: &Answer) -> Error {
-    match answer.json::<Refusal>() {
+pub(super) fn refused(answer: &HttpResponse) -> Error {
+    match answer.json::<ApiError>() {
         Ok(refusal) => Error::Other(refusal.message),
         Err(why) => why,
     }

@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use tls::{Settings, Trust};
 
-use super::{Answer, Error, Url};
+use super::{Error, HttpResponse, Url};
 
 /// What TLS is set up from.
 pub(crate) struct Secure {
@@ -102,11 +102,11 @@ async fn connect(url: &Url, secure: &mut Secure) -> Result<Stream, Error> {
 }
 
 /// Reads the rest of an answer.
-pub(super) async fn read(response: Response<Incoming>) -> Result<Answer, Error> {
+pub(super) async fn read(response: Response<Incoming>) -> Result<HttpResponse, Error> {
     let (head, body) = response.into_parts();
     let body = body.collect().await;
     let body = body.map_err(|why| broken(&why, "unexpected EOF"))?;
-    Ok(Answer {
+    Ok(HttpResponse {
         status: head.status,
         headers: head.headers,
         body: body.to_bytes(),

@@ -27,7 +27,7 @@ pub(super) const COMMAND: Command = Command::new(
 );
 
 /// Between one round and the next.
-const PAUSE: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 fn run(session: &mut Session<'_>) -> Done {
     let mut client = session.client()?;
@@ -55,7 +55,7 @@ fn run(session: &mut Session<'_>) -> Done {
             round(session.io, &mut client, &members).await?;
             writeln!(session.io.stdout, "\nnext check after 10 second...\n")?;
             session.io.stdout.flush()?;
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     };
     session.runtime.block_on(async {

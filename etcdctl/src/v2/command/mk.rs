@@ -37,5 +37,5 @@ fn run(session: &mut Session<'_>) -> Done {
             keys::set(&key, &set)
         }
     };
-    session.ask_and_show(&mut client, action)
+    session.request_and_print(&mut client, action)
 }

@@ -38,5 +38,5 @@ fn run(session: &mut Session<'_>) -> Done {
         prev_index: session.flags.int("swap-with-index").cast_unsigned(),
         prev_exist: None,
     };
-    session.ask_and_show(&mut client, keys::set(&key, &set))
+    session.request_and_print(&mut client, keys::set(&key, &set))
 }

@@ -23,5 +23,5 @@ fn run(session: &mut Session<'_>) -> Done {
         prev_exist: Some(true),
         ..Set::default()
     };
-    session.ask_and_show(&mut client, keys::set(&key, &set))
+    session.request_and_print(&mut client, keys::set(&key, &set))
 }

@@ -7,7 +7,7 @@ use http::Method;
 use crate::exit::{Done, Failure};
 use crate::v2::cli::Command;
 use crate::v2::client::auth::{self, UserChange};
-use crate::v2::client::{Action, Answer, Client, Error};
+use crate::v2::client::{Action, Client, Error, HttpResponse};
 use crate::v2::fault;
 use crate::v2::flag::{Flag, Kind};
 use crate::v2::globals::{asked, user_and_password};
@@ -73,7 +73,7 @@ fn send<T>(
     session: &mut Session<'_>,
     client: &mut Client,
     action: Result<Action, Error>,
-    read: impl FnOnce(&Answer) -> Result<T, Error>,
+    read: impl FnOnce(&HttpResponse) -> Result<T, Error>,
 ) -> Result<T, Failure> {
     let deadline = session.deadline();
     let outcome = session.exchange(client, deadline, action, read);
