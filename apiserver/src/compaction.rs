@@ -31,7 +31,7 @@ pub async fn run(store: Store, interval: Duration, mut stop: watch::Receiver<boo
     }
 }
 
-/// What was found out an interval ago.
+/// The state recorded one interval ago.
 #[derive(Clone, Copy, Debug, Default)]
 struct Round {
     /// The revision of the key's last write; 0 before there is any.

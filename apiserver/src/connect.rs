@@ -35,7 +35,7 @@ use crate::serve::Body;
 use crate::verb::list::freshen;
 use crate::verb::options::Version;
 
-/// A request for something that others answer.
+/// A request for a connect subresource.
 pub struct Request<'a> {
     /// What its path says.
     pub info: &'a Info,
@@ -45,7 +45,7 @@ pub struct Request<'a> {
     pub parts: Parts,
 }
 
-/// Whether a part of a resource is answered by others.
+/// Returns whether a subresource is proxied to a kubelet, pod or Service.
 #[must_use]
 pub fn is_elsewhere(resource: &str, part: &str) -> bool {
     matches!(
@@ -55,7 +55,7 @@ pub fn is_elsewhere(resource: &str, part: &str) -> bool {
     )
 }
 
-/// Whether a request of this part has to be one for a stream, which takes the right to create.
+/// Returns whether a subresource requires a connection upgrade, which needs the `create` permission.
 #[must_use]
 pub fn is_stream(resource: &str, part: &str) -> bool {
     resource == "pods" && matches!(part, "exec" | "attach" | "portforward")

@@ -16,10 +16,10 @@ use crate::fault::{Result, Status};
 use crate::registry::Served;
 use crate::serve::Body;
 
-/// The version of Kubernetes that is spoken.
+/// The Kubernetes version that the server implements.
 pub const VERSION: &str = "v1.37.2";
 
-/// Answers a path that names no resource.
+/// Handles a non-resource path.
 ///
 /// # Errors
 /// There is no such path.

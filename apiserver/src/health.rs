@@ -15,12 +15,12 @@ use crate::fault::{Result, Status};
 use crate::serve::Body;
 use crate::server::Server;
 
-/// How long the store may take to answer.
+/// The timeout of the etcd health check.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const TEXT: &str = "text/plain; charset=utf-8";
 
-/// What a server has made that every cluster has.
+/// Which of the bootstrap objects have been created.
 #[derive(Debug, Default)]
 pub struct Made {
     /// Whether the system namespaces exist.
@@ -29,7 +29,7 @@ pub struct Made {
     pub roles: AtomicBool,
 }
 
-/// Something that has to hold.
+/// The condition that a health check tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Check {
     /// Passes whenever the process responds.
@@ -87,7 +87,7 @@ pub fn named(path: &str) -> Option<(&'static str, &str)> {
     })
 }
 
-/// Answers the path of one of them, or of one check of it.
+/// Handles a health endpoint, or one of its checks.
 ///
 /// # Errors
 /// There is no such check.

@@ -20,7 +20,7 @@ pub struct Published {
 }
 
 impl Published {
-    /// As the flags say; nothing where there are no keys, or the issuer is none that could be asked.
+    /// Builds the documents from the flags; `None` if there are no keys or the issuer is not a usable URL.
     ///
     /// # Errors
     /// The JWKS URI is not an https URL.

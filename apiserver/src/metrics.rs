@@ -21,7 +21,7 @@ use crate::server::Server;
 /// The content type of `/metrics`.
 pub const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 
-/// The bounds of times, in seconds.
+/// The buckets of the latency histograms, in seconds.
 const SECONDS: [f64; 23] = [
     0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0,
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0,
@@ -62,7 +62,7 @@ impl Metrics {
     /// Creates and registers all metrics.
     ///
     /// # Errors
-    /// Two have the same name, which no test lets pass.
+    /// Two metrics have the same name.
     pub fn new() -> prometheus::Result<Self> {
         let register = Register(Registry::new());
         let made = Self {

@@ -37,7 +37,7 @@ fn with<T>(
 }
 
 impl Documents {
-    /// The document of this name, made if nobody has asked for it yet.
+    /// Returns the named document, building it on first use.
     pub fn get(&self, name: &str, make: impl FnOnce() -> Option<Vec<u8>>) -> Option<Bytes> {
         // Whoever asks for the same meanwhile waits for it instead of making it twice.
         let mut made = self.made.lock();
@@ -87,7 +87,7 @@ impl Documents {
         })
     }
 
-    /// The same as protobuf.
+    /// Returns the OpenAPI v2 document as protobuf.
     pub fn v2_protobuf(&self, served: &Served) -> Option<Bytes> {
         self.get("v2.pb", || {
             Some(openapi::v2_protobuf(&with(

@@ -13,13 +13,13 @@ use crate::fault::Status;
 use crate::object;
 use crate::server::{Gvr, Server};
 
-/// Those every cluster has.
+/// The system namespaces.
 const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
-/// How long it waits when the store does not take something.
+/// The delay before retrying a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Makes what is missing; again and again until it is all there.
+/// Creates the missing bootstrap objects, retrying until all exist.
 pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
     let making = async {
         server.cache.filled().await;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::registration::Registration;
 use crate::object;
 
-/// By this label a server knows those that it looks after.
+/// The label that marks an APIService as auto-registered.
 const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// When an auto-registered APIService is reconciled.
@@ -31,7 +31,7 @@ impl SyncPolicy {
     }
 }
 
-/// An APIService that there should be.
+/// An APIService that should exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Desired {
     pub(super) name: String,
@@ -74,7 +74,7 @@ impl Desired {
         object
     }
 
-    /// Whether an object says the same.
+    /// Returns whether an existing APIService already matches.
     fn fits(&self, object: &Value) -> bool {
         let found = Registration::of(object);
         let same = (&found.group, &found.version, found.priorities);
@@ -82,7 +82,7 @@ impl Desired {
     }
 }
 
-/// Those for what a server has.
+/// Returns the desired APIServices for the group versions in a registry.
 pub(super) fn wanted(registry: &Registry) -> Vec<Desired> {
     let versions = registry.groups().iter().flat_map(|group| {
         let each = group.versions.iter();
@@ -101,7 +101,7 @@ pub(super) fn wanted(registry: &Registry) -> Vec<Desired> {
     made.collect()
 }
 
-/// What there is to do.
+/// A write that reconciliation requires.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Step {
     /// Create this object.
@@ -112,7 +112,7 @@ pub(super) enum Step {
     Delete(String),
 }
 
-/// What makes of the objects that are there those that there should be. Objects without the label are left alone.
+/// Returns the writes that turn the existing APIServices into the desired ones. Those without the label are left alone.
 pub(super) fn steps(wanted: &[Desired], found: &[Value], is_start: bool) -> Vec<Step> {
     let label = |object: &Value| {
         let label = object["metadata"]["labels"][LABEL].as_str();

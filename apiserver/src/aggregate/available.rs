@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::registration::Reference;
 use super::resolver;
 
-/// What the condition `Available` says.
+/// The status, reason and message of the `Available` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Availability {
     pub(super) is_available: bool,
@@ -15,7 +15,7 @@ pub(super) struct Availability {
 }
 
 impl Availability {
-    /// Of what this server serves itself.
+    /// The condition of a locally served group version.
     pub(super) fn local() -> Self {
         Self {
             is_available: true,
@@ -24,7 +24,7 @@ impl Availability {
         }
     }
 
-    /// Of a server that has answered.
+    /// The condition of a server that passed its probe.
     pub(super) fn passed() -> Self {
         Self {
             is_available: true,
@@ -33,7 +33,7 @@ impl Availability {
         }
     }
 
-    /// Of a server that cannot be asked.
+    /// The condition of an unavailable server.
     pub(super) fn not(reason: &'static str, message: String) -> Self {
         Self {
             is_available: false,
@@ -50,7 +50,7 @@ impl Availability {
     }
 }
 
-/// What speaks against asking the server, before it is asked.
+/// Checks the Service and its EndpointSlices for a reason that the server cannot be reached, before it is probed.
 pub(super) fn precheck(
     reference: &Reference,
     service: Option<&Value>,
@@ -99,7 +99,7 @@ pub(super) fn is_available(object: &Value) -> bool {
     condition(object).is_some_and(|it| it["status"] == "True")
 }
 
-/// Whether an APIService says this already.
+/// Returns whether an APIService already has this condition.
 pub(super) fn says(object: &Value, verdict: &Availability) -> bool {
     let same = |it: &Value| {
         it["status"] == verdict.status()
@@ -109,7 +109,7 @@ pub(super) fn says(object: &Value, verdict: &Availability) -> bool {
     condition(object).is_some_and(same)
 }
 
-/// Has an APIService say this, which turned so at `now` if it was otherwise before.
+/// Sets an APIService's condition, with `now` as its transition time if the status changes.
 pub(super) fn set(object: &mut Value, verdict: &Availability, now: &str) {
     let before = condition(object).filter(|it| it["status"] == verdict.status());
     let since = before.map_or_else(|| now.into(), |it| it["lastTransitionTime"].clone());

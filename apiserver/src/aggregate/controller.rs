@@ -24,7 +24,7 @@ use crate::object;
 use crate::server::Server;
 use crate::verb::deletion::time;
 
-/// How long it waits when the store does not take something.
+/// The delay before retrying a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An extension API server that is being probed.
@@ -126,7 +126,7 @@ async fn take(server: &Server, step: Step) -> Result<()> {
     }
 }
 
-/// Has an APIService say that this server serves it.
+/// Marks an APIService as local and available.
 async fn localize(server: &Server, name: &str) -> Result<()> {
     let now = time(Timestamp::now());
     let change = |found: &mut Value| available::set(found, &Availability::local(), &now);
@@ -135,7 +135,7 @@ async fn localize(server: &Server, name: &str) -> Result<()> {
         .await
 }
 
-/// Looks after the servers that APIServices name now, and no more after others.
+/// Starts a probe for each server that an APIService now names, and stops the others.
 fn sync_probes(
     server: &Arc<Server>,
     watched: &mut HashMap<String, Watched>,

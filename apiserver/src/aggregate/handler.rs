@@ -18,7 +18,7 @@ use crate::serve::Body;
 /// plain text.
 ///
 /// # Errors
-/// A part of this process refuses.
+/// The in-process handler returns an error.
 pub(crate) async fn answer<B>(
     cache: &Cache,
     route: &Route,

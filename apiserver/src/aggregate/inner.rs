@@ -20,7 +20,7 @@ use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 
-/// What is asked for: objects, to be read.
+/// A get or list request for an in-process API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadRequest {
     /// The resource, `pods` for example.
@@ -54,10 +54,10 @@ impl fmt::Debug for Inner {
 }
 
 impl Inner {
-    /// Answers a request below the path of the group version, in the form that its client accepts.
+    /// Handles a request under the group version's path, in the form that the client accepts.
     ///
     /// # Errors
-    /// There is nothing like it, or it cannot be done.
+    /// The resource does not exist, or the verb is unsupported.
     pub(super) async fn answer(
         &self,
         info: &Info,

@@ -21,16 +21,17 @@ use crate::connect::dial;
 use crate::server::Server;
 use crate::verb::deletion::time;
 
-/// How often a server is looked at.
+/// The interval between probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// The first pause after it has not answered; each further one is twice as long.
+/// The delay after the first failed probe; it doubles with each further failure.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
-/// How long an answer may take.
+/// The timeout of one probe request.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often it is asked again, all at once, before it counts as gone: it may have several endpoints.
+/// How many concurrent retries follow a failed request before the server counts as unavailable. It may have several
+/// endpoints.
 const PARALLEL_RETRIES: usize = 4;
 
-/// What a server has.
+/// The discovery and OpenAPI information of one server.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Found {
     /// What it lists (`APIResource`); nothing if it does not answer.
@@ -39,10 +40,10 @@ pub(super) struct Found {
     pub(super) open_api: Option<Value>,
 }
 
-/// What all servers have, by the names of their APIServices.
+/// The probe results of all servers, by APIService name.
 pub(super) type ProbeResults = watch::Sender<BTreeMap<String, Found>>;
 
-/// Looks after the server of an APIService, for as long as it is polled. `path` is that of the group version:
+/// Probes the server of an APIService for as long as the future is polled. `path` is that of the group version:
 /// `apis/<group>/<version>`.
 pub(super) async fn run(
     server: Arc<Server>,
@@ -95,7 +96,7 @@ pub(super) async fn run(
     }
 }
 
-/// The reason of a server that does not answer as it should.
+/// The condition reason for a failed probe.
 const FAILED: &str = "FailedDiscoveryCheck";
 
 async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Availability> {
@@ -118,7 +119,7 @@ async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Avai
     })
 }
 
-/// What the server says below the path of the group version.
+/// Fetches the server's discovery document for the group version.
 async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, String> {
     let place = remote.place(cache).map_err(|why| why.to_string())?;
     let url = format!("https://{}/{path}", dial::authority(&place.0, place.1));
@@ -144,7 +145,7 @@ async fn open_api(cache: &Cache, remote: &Remote, path: &str) -> Option<Value> {
     index["paths"].get(path).cloned()
 }
 
-/// Writes what the APIService should say, unless it does.
+/// Updates the APIService's condition, unless it is current.
 async fn write(server: &Server, name: &str, verdict: &Availability) {
     let known = server.cache.bucket(STORAGE_PREFIX).get(name);
     let known = known.and_then(|entry| entry.tree().ok());

@@ -59,8 +59,8 @@ impl Registration {
         }
     }
 
-    /// Whether requests for it can leave this server. Those for the core group and for APIServices themselves never
-    /// do, so that whatever an APIService says can be mended.
+    /// Returns whether requests for it may be proxied. Those for the core group and for APIServices themselves never
+    /// are, so that a bad APIService can always be fixed.
     pub(super) fn is_movable(&self) -> bool {
         !self.group.is_empty() && self.group != super::GROUP
     }

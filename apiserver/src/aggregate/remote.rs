@@ -31,7 +31,7 @@ pub struct Remote {
     by_endpoint: bool,
 }
 
-/// Why there is no answer.
+/// Why a proxied request got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ProxyError {
     /// The connection cannot be set up: what the APIService says of it is wrong.
@@ -111,7 +111,7 @@ impl Remote {
     /// Proxies a request as the given user, replacing any identity headers it carries.
     ///
     /// # Errors
-    /// There is no answer.
+    /// The backend did not respond.
     pub(super) async fn pass<B>(
         &self,
         cache: &Cache,
@@ -138,10 +138,10 @@ impl Remote {
         answer.map_err(ProxyError::Broken)
     }
 
-    /// Reads a document in this server's own name, who may everything: its code, and what it says.
+    /// Fetches a document as this server's own superuser, and returns the status code and body.
     ///
     /// # Errors
-    /// There is no answer.
+    /// The backend did not respond.
     pub(super) async fn get(
         &self,
         place: &resolver::HostPort,

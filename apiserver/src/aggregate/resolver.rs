@@ -30,7 +30,7 @@ fn port(service: &Value, port: u16) -> Result<&Value, String> {
     })
 }
 
-/// By the address of the service.
+/// Resolves a Service to its ClusterIP.
 ///
 /// # Errors
 /// It has none, or no such port.
@@ -50,7 +50,7 @@ pub(super) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String
     }
 }
 
-/// Any of the endpoints that are ready.
+/// Resolves a Service to any of its ready endpoints.
 ///
 /// # Errors
 /// The Service has no usable endpoint for the port.

@@ -31,7 +31,7 @@ const GRACE: i64 = 5 * 60;
 /// What is published: texts by their keys.
 type Data = BTreeMap<String, String>;
 
-/// What this server knows.
+/// The CA bundles and header names that this server contributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trust {
     /// CA bundles in PEM, by ConfigMap key.
@@ -69,7 +69,7 @@ impl Trust {
         Ok(made)
     }
 
-    /// What is published, with what this server knows; `now` in seconds since 1970.
+    /// Merges this server's settings into the published data. `now` is in seconds since 1970.
     pub(super) fn combined(&self, published: &Data, now: i64) -> Data {
         let mut made = published.clone();
         for (key, own) in &self.authorities {
@@ -90,7 +90,7 @@ impl Trust {
     }
 }
 
-/// The certificates of PEM texts, each once, without those whose time is over.
+/// Merges PEM bundles, dropping duplicate and expired certificates.
 fn certificates(texts: [&str; 2], now: i64) -> String {
     let mut seen: Vec<CertificateDer<'static>> = Vec::new();
     let mut made = String::new();

@@ -2,7 +2,7 @@
 
 use super::{ANONYMOUS, UNAUTHENTICATED, User};
 
-/// Lets in those who show nothing (`--anonymous-auth`).
+/// Admits requests without credentials (`--anonymous-auth`).
 #[derive(Clone, Debug, Default)]
 pub struct Anonymous {
     /// The paths that are open to them; none is all.

@@ -17,7 +17,7 @@ use super::{
     UNAUTHENTICATED, User,
 };
 
-/// What a request shows.
+/// The credentials that a request presents.
 #[derive(Clone, Copy, Debug)]
 pub struct Credentials<'a> {
     /// The request's headers.
@@ -30,7 +30,7 @@ pub struct Credentials<'a> {
     pub now: SystemTime,
 }
 
-/// Who it is, and for whom the credentials are meant.
+/// An authenticated user, and the audiences of the credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authenticated {
     /// The authenticated user.
@@ -40,7 +40,7 @@ pub struct Authenticated {
     pub audiences: Vec<String>,
 }
 
-/// All ways to authenticate; those that are not set up are passed over.
+/// The authenticator chain. Methods that are not configured are skipped.
 #[derive(Clone, Debug, Default)]
 pub struct Authenticators {
     /// The front-proxy authenticator, if configured.
@@ -71,8 +71,7 @@ impl Authenticators {
         Ok(found.map(|found| found.user))
     }
 
-    /// Whose token it is, for these audiences; for those of this server if there are none. That is
-    /// what a TokenReview asks.
+    /// Authenticates a token for these audiences, or for this server's if there are none. TokenReview uses this.
     ///
     /// # Errors
     /// [`AuthnError::Rejected`]: no authenticator accepts the token.

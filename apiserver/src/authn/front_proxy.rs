@@ -10,7 +10,7 @@ use rustls_pki_types::CertificateDer;
 use super::x509::{ClientRoots, common_name};
 use super::{AuthnError, User, extra_key};
 
-/// Believes headers of those who show a certificate of a certain authority.
+/// Trusts the identity headers of clients whose certificate is signed by the front-proxy CA.
 #[derive(Clone, Debug)]
 pub struct FrontProxy {
     /// The CA bundle that signs front proxies' client certificates.
@@ -45,7 +45,7 @@ impl FrontProxy {
     /// Returns the user that a front proxy names, or `None` if there is no client certificate or no user name.
     ///
     /// # Errors
-    /// [`AuthnError::Rejected`]: the certificate does not count.
+    /// [`AuthnError::Rejected`]: the certificate is invalid or its name is not allowed.
     pub fn user(
         &self,
         chain: &[CertificateDer<'_>],

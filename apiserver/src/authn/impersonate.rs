@@ -15,7 +15,7 @@ const GROUP: &str = "impersonate-group";
 const UID: &str = "impersonate-uid";
 const EXTRA: &str = "impersonate-extra-";
 
-/// Whom a request is made as, once all checks are allowed.
+/// The identity that a request impersonates once all checks pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Impersonation {
     /// What has to be allowed, in this order; the first that is not is the 403.
@@ -50,7 +50,7 @@ impl Check {
     }
 }
 
-/// Whom a request wants to be made as; nothing if it does not.
+/// Parses the impersonation headers, if there are any.
 ///
 /// # Errors
 /// The text of a 400: groups, UID or extras without a user.

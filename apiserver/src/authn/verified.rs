@@ -8,7 +8,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// So many are remembered; then all are forgotten, and verified again when they are shown again.
+/// The capacity of the cache. When it is full it is cleared, and chains are verified again on use.
 const MAX_ENTRIES: usize = 1024;
 
 /// A chain, by the digest of all that it holds.

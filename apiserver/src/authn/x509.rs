@@ -15,8 +15,7 @@ use super::{AuthnError, CREDENTIAL_ID, User};
 /// The attribute of a subject that holds the user's UID.
 const UID: &str = "1.3.6.1.4.1.57683.2";
 
-/// The authorities whose client certificates count (`--client-ca-file`,
-/// `--requestheader-client-ca-file`).
+/// The CA bundle that client certificates must chain to (`--client-ca-file`, `--requestheader-client-ca-file`).
 #[derive(Clone, Debug)]
 pub struct ClientRoots {
     anchors: Vec<TrustAnchor<'static>>,
@@ -25,7 +24,7 @@ pub struct ClientRoots {
 }
 
 impl ClientRoots {
-    /// Reads authorities from a PEM text.
+    /// Parses a CA bundle in PEM.
     ///
     /// # Errors
     /// There is none, or one cannot be read.
@@ -49,8 +48,7 @@ impl ClientRoots {
         }
     }
 
-    /// Whether a chain, the client's own certificate first, leads to an authority and may be used by
-    /// clients at `now`.
+    /// Verifies that a chain, leaf first, leads to one of the CAs and is valid for client authentication at `now`.
     ///
     /// # Errors
     /// [`AuthnError::Rejected`] says which certificate, by upstream's identifiers, and why.
@@ -178,7 +176,7 @@ fn hex(bytes: &[u8]) -> String {
     pairs.join(":")
 }
 
-/// Go's words for why a certificate does not count, where it has some.
+/// Returns Go's message for a verification error, where Go has one.
 fn reason(why: &webpki::Error) -> String {
     use webpki::Error;
     let why = match why {

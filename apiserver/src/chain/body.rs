@@ -12,7 +12,7 @@ use super::budget::Held;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 
-/// The most that a request may hold (upstream's `MaxRequestBodyBytes`).
+/// The maximum size of a request body (Kubernetes' `MaxRequestBodyBytes`).
 pub const BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// How much of an unneeded request body is drained (as Go does), and for how long.
@@ -22,7 +22,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The whole of a request's body.
 ///
 /// # Errors
-/// It is too large, by itself or together with those of other requests; it does not come.
+/// The body is too large, exceeds the shared budget, or cannot be read.
 pub async fn read<B>(mut body: B, held: &mut Held) -> Result<Bytes>
 where
     B: http_body::Body<Data = Bytes> + Unpin,

@@ -20,7 +20,7 @@ const RETRY: u32 = 1;
 #[derive(Clone, Debug, Default)]
 pub struct Budget(Arc<AtomicUsize>);
 
-/// What one body holds of it, until this goes.
+/// One body's share of the budget, released on drop.
 #[derive(Debug)]
 pub struct Held {
     all: Arc<AtomicUsize>,
@@ -39,10 +39,10 @@ impl Budget {
 }
 
 impl Held {
-    /// The body comes to so many bytes.
+    /// Grows the reservation to this many bytes.
     ///
     /// # Errors
-    /// All together are too much: 429.
+    /// The budget is exhausted (429).
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
         self.grow_if(bytes, |others| others.saturating_add(bytes) <= ALL)
     }

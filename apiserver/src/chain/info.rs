@@ -2,7 +2,7 @@
 
 use http::Method;
 
-/// What a request is for.
+/// The verb, resource, namespace and name of a request (Kubernetes' `RequestInfo`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Info {
     /// Whether the path names a resource; if not, only `path` and `verb` are set.
@@ -30,7 +30,7 @@ pub struct Info {
     pub takes_selectors: bool,
 }
 
-/// What a collection's query has to say of its verb.
+/// The query parameters that decide the verb and name of a collection request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ListQuery<'a> {
     /// Whether the query has `watch=true`.

@@ -27,7 +27,7 @@ pub struct Limits {
 pub struct Full;
 
 impl Limits {
-    /// As the flags say.
+    /// Builds the settings from the flags.
     #[must_use]
     pub fn new(flags: &Flags) -> Self {
         let of =
@@ -38,7 +38,7 @@ impl Limits {
         }
     }
 
-    /// A place for a request, which it holds while it is answered; nothing where it needs none.
+    /// Acquires a permit that a request holds while it is in flight; `None` if it needs none.
     ///
     /// # Errors
     /// The limit is reached.
@@ -60,7 +60,7 @@ impl Limits {
     }
 }
 
-/// The answer to a request for which there is no place.
+/// Builds the 429 response for a request over the limit.
 #[must_use]
 pub fn full() -> Response<Body> {
     let text = "Too many requests, please try again later.\n";

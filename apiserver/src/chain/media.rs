@@ -45,7 +45,7 @@ pub enum Form {
     Metadata(&'static str),
 }
 
-/// What a client accepts.
+/// The negotiated encoding and form of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Accepted {
     /// How it is encoded.
@@ -92,7 +92,7 @@ fn clauses(header: &str) -> Vec<Clause<'_>> {
     found
 }
 
-/// What is chosen of an `Accept` header (several are one, joined by commas); nothing if nothing fits.
+/// Negotiates an `Accept` header (several are joined by commas). Returns `None` if nothing is acceptable.
 ///
 /// `protobuf` is whether the kind has a protobuf encoding, and `tables` whether the response can be a Table.
 #[must_use]

@@ -71,7 +71,7 @@ impl Query {
     /// Parses a parameter as an integer, if it is present.
     ///
     /// # Errors
-    /// It is none: Go's words for it.
+    /// The value is not an integer. The message matches Go's.
     pub fn number(&self, name: &str) -> Result<Option<i64>, String> {
         match self.get(name) {
             None | Some("") => Ok(None),

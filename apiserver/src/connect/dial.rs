@@ -9,10 +9,10 @@ use tokio::net::TcpStream;
 use super::location::{Location, Secured};
 use crate::flags::Flags;
 
-/// How long a connection may take.
+/// The timeout for establishing a connection.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How kubelets are reached.
+/// The TLS settings and address preferences for connections to kubelets.
 #[derive(Debug)]
 pub struct Kubelets {
     /// Shows this server's certificate; checks theirs if there is an authority.
@@ -31,7 +31,7 @@ pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
 impl Kubelets {
-    /// As the flags say.
+    /// Builds the settings from the flags.
     ///
     /// # Errors
     /// A file cannot be read, or does not hold what it should.
@@ -68,7 +68,7 @@ impl Kubelets {
     }
 }
 
-/// Host and port as one.
+/// Formats the host and port as a URL authority.
 pub(crate) fn authority(host: &str, port: u16) -> String {
     match host.contains(':') {
         true => format!("[{host}]:{port}"),

@@ -23,10 +23,10 @@ use crate::chain::info::Info;
 use crate::fault::{Result, Status};
 use crate::serve::{Body, Peer};
 
-/// What is read of a refusal.
+/// The maximum bytes read of an error response.
 const REFUSAL_MAX: usize = 10 * 1024;
 
-/// The log of a container.
+/// Streams a container's log from its kubelet.
 ///
 /// # Errors
 /// The kubelet cannot be reached, or refuses.
@@ -67,7 +67,7 @@ pub(super) async fn log(
     Ok(shown)
 }
 
-/// A page of a pod, service or node.
+/// Proxies a request to a pod, Service or node.
 ///
 /// # Errors
 /// It cannot be reached.
@@ -106,10 +106,10 @@ where
         .map_err(failed)
 }
 
-/// The answer of a server that stands behind a path of this one: `prepend`, and `rest` below it.
+/// Proxies a request to a backend that is exposed under this server's path `prepend`; `rest` is the path below it.
 ///
 /// # Errors
-/// Why there is none.
+/// The backend did not respond.
 pub(crate) async fn onward<B>(
     way: Way,
     (prepend, rest): (&str, &str),
@@ -205,7 +205,7 @@ fn moved(to: &str) -> Result<Response<Body>> {
     Ok(response)
 }
 
-/// What a refusal says.
+/// Reads the message of an error response.
 async fn said(body: Incoming) -> String {
     let mut body = body;
     let mut text = Vec::new();
@@ -221,7 +221,7 @@ async fn said(body: Incoming) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// A body as it comes. One that breaks off ends.
+/// Streams a backend's response body, ending it early on an error.
 pub(crate) fn shown_body(from: Incoming) -> Body {
     let frames = from.into_data_stream();
     let pieces = frames.take_while(|piece| {

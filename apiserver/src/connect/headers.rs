@@ -10,7 +10,7 @@ pub(crate) fn is_upgrade(headers: &HeaderMap) -> bool {
         .any(|value| value.to_ascii_lowercase().contains("upgrade"))
 }
 
-/// Drops what is between two ends of one connection.
+/// Removes hop-by-hop headers.
 pub(crate) fn strip_hop(headers: &mut HeaderMap) {
     let named: Vec<HeaderName> = headers
         .get_all(CONNECTION)

@@ -12,7 +12,7 @@ use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 
-/// Whose certificate is expected at the other end.
+/// How the backend's certificate is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Secured {
     /// No TLS.
@@ -38,10 +38,10 @@ pub(super) struct Location {
 }
 
 impl Location {
-    /// The place for a request; nothing if its pod has no node yet.
+    /// Resolves the backend of a request; `None` if its pod is not scheduled yet.
     ///
     /// # Errors
-    /// What is asked for is not there, or cannot be asked.
+    /// The target does not exist or may not be proxied to.
     pub(super) fn of(
         cache: &Cache,
         kubelets: &Kubelets,
@@ -82,7 +82,7 @@ impl Location {
         }
     }
 
-    /// Host and port as one.
+    /// Formats the host and port as a URL authority.
     pub(super) fn authority(&self) -> String {
         authority(&self.host, self.port)
     }
@@ -197,7 +197,7 @@ fn at(scheme: &str, host: &str, port: &str) -> Result<Location> {
     })
 }
 
-/// Whether requests may be sent to an address: not to this machine, and not to many.
+/// Returns whether an address may be proxied to: not this machine's, and not multicast.
 pub(super) fn is_allowed(address: &str) -> bool {
     let link = |ip: &IpAddr| match ip {
         IpAddr::V4(ip) => ip.is_link_local() || ip.is_broadcast(),

@@ -21,7 +21,7 @@ use super::headers;
 use crate::chain::body;
 use crate::serve::Body;
 
-/// Where a request goes.
+/// An established connection and the target to request on it.
 pub(crate) struct Way {
     /// The established connection to the backend.
     pub(crate) io: Box<dyn Io>,
@@ -51,7 +51,7 @@ fn error_text(why: impl std::fmt::Display) -> String {
 /// Sends a request, and its body as it comes.
 ///
 /// # Errors
-/// Why there is no answer.
+/// The backend did not respond.
 pub(crate) async fn send<B>(
     way: Way,
     parts: Parts,
@@ -88,10 +88,10 @@ where
     answer.map_err(error_text)
 }
 
-/// Makes a tunnel between `client` and the server that takes the upgrade; else passes its answer on.
+/// Opens a tunnel between `client` and the backend if it accepts the upgrade, and otherwise returns its response.
 ///
 /// # Errors
-/// Why there is no answer.
+/// The backend did not respond.
 pub(crate) async fn tunnel(
     way: Way,
     parts: Parts,
@@ -118,7 +118,7 @@ pub(crate) async fn tunnel(
     Ok(Response::from_parts(parts, body::full(Bytes::new())))
 }
 
-/// Passes on what comes, both ways, until both ends have ended.
+/// Copies data in both directions until both sides have closed.
 async fn join(client: Upgraded, server: Upgraded) {
     let (mut client, mut server) = (TokioIo::new(client), TokioIo::new(server));
     if let Err(error) = tokio::io::copy_bidirectional(&mut client, &mut server).await {

@@ -70,7 +70,7 @@ pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
     Ok(made.finish())
 }
 
-/// The query for a command, or for one that runs.
+/// Builds the kubelet's query for exec or attach.
 pub(super) fn run(query: &Query, part: &str) -> String {
     let mut made = Serializer::new(String::new());
     if part == "exec" {

@@ -2,8 +2,8 @@
 
 use http::Uri;
 
-/// What the `Location` of an answer becomes. `prepend` is the path of this server that stands for the root
-/// of the other one, `source` the authority that was asked, `own` that by which the client asked for it.
+/// Rewrites a response's `Location`. `prepend` is this server's path for the backend's root, `source` the backend's
+/// authority, and `own` the authority that the client requested.
 pub(super) fn rewrite(location: &str, prepend: &str, source: &str, own: &str) -> String {
     let Ok(uri) = location.parse::<Uri>() else {
         return location.to_owned();

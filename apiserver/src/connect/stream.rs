@@ -17,7 +17,7 @@ use crate::serve::Body;
 /// A stream to a kubelet.
 ///
 /// # Errors
-/// It is none; the kubelet cannot be reached.
+/// The request is not an upgrade, or the kubelet is unreachable.
 pub(super) async fn open(
     kubelets: &Arc<Kubelets>,
     place: &Location,

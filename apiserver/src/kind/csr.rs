@@ -13,7 +13,7 @@ use crate::authn::User;
 /// The conditions that only approvers may set.
 const APPROVALS: [&str; 2] = ["Approved", "Denied"];
 
-/// Writes into a new request who asks.
+/// Records the requester's identity in a new CSR.
 pub fn identify(object: &mut Value, user: &User) {
     let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut) else {
         return;
@@ -27,7 +27,7 @@ pub fn identify(object: &mut Value, user: &User) {
     }
 }
 
-/// Keeps of a request what a write of the whole, or of its status, may not change.
+/// Restores the fields of a CSR that an update, or a status update, may not change.
 pub fn keep(new: &mut Value, old: &Value, subresource: &str) {
     match subresource {
         "" => {

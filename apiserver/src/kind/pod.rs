@@ -10,7 +10,7 @@ use crate::call::RequestContext;
 use crate::registry::ServedResource;
 use crate::verb::deletion::time;
 
-/// Makes of a new pod what is kept.
+/// Prepares a new pod for storage.
 pub fn prepare_create(ctx: &RequestContext, pod: &mut Value) {
     pod["status"] = first_status(pod, &time(ctx.now));
     prepare::create(pod)
@@ -44,7 +44,7 @@ pub(crate) fn template(group: &str, kind: &str) -> Option<&'static str> {
     }
 }
 
-/// Takes what is not known here out of a template, unless it has been there before.
+/// Drops disabled fields from a pod template, unless the old object already used them.
 pub fn close_template(endpoint: &ServedResource, object: &mut Value, old: &Value) {
     let Some(at) = template(&endpoint.group, &endpoint.kind) else {
         return;

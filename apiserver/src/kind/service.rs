@@ -58,7 +58,7 @@ fn needs_health_check(spec: &Value) -> bool {
     text(&spec["type"]) == "LoadBalancer" && text(&spec["externalTrafficPolicy"]) == "Local"
 }
 
-/// The addresses that a service has been given.
+/// Returns a Service's allocated ClusterIPs.
 fn held(spec: &Value) -> impl Iterator<Item = &str> {
     items(&spec["clusterIPs"])
         .iter()
@@ -66,7 +66,7 @@ fn held(spec: &Value) -> impl Iterator<Item = &str> {
         .filter(|ip| *ip != "None" && !ip.is_empty())
 }
 
-/// The ports on nodes that a service has been given.
+/// Returns a Service's allocated node ports.
 fn held_ports(spec: &Value) -> Vec<u16> {
     let ports = items(&spec["ports"]).iter().map(|port| &port["nodePort"]);
     let all = ports.chain([&spec["healthCheckNodePort"]]);

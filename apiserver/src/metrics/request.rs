@@ -156,7 +156,7 @@ fn scope(info: &Info) -> &'static str {
     }
 }
 
-/// A figure that goes down again at the end.
+/// A guard that decrements a gauge when dropped.
 #[derive(Debug)]
 pub struct Running(IntGauge);
 
@@ -213,7 +213,7 @@ impl Requests {
         })
     }
 
-    /// A request that is being answered, for as long as this is kept.
+    /// Counts a request as in flight for as long as the returned guard is held.
     #[must_use]
     pub fn begun(&self, method: &Method) -> Running {
         let is_reading = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
@@ -225,7 +225,7 @@ impl Requests {
         Running::new(gauge.clone())
     }
 
-    /// A request was answered with this code.
+    /// Records a completed request with its status code.
     pub fn answered(&self, asked: &RequestLabels, code: u16, since: Instant) {
         let labels = asked.labels();
         let text = code.to_string();

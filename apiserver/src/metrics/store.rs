@@ -64,7 +64,7 @@ impl Timings {
         })
     }
 
-    /// A call for a key or a range that begins with it has ended.
+    /// Records a completed request for a key, or for a range that starts with it.
     pub fn ended(&self, operation: Operation, key: &[u8], since: Instant, is_well: bool) {
         let (group, resource) = resource(key);
         let labels = [group, operation.name(), resource];

@@ -18,7 +18,7 @@ pub struct Referent {
 }
 
 impl Referent {
-    /// The facts of an object.
+    /// Extracts the fields that token verification needs from an object.
     #[must_use]
     pub fn of(object: &Value) -> Self {
         let text = |part: &str, key: &str| {
@@ -36,8 +36,8 @@ impl Referent {
     }
 }
 
-/// Finds what tokens are bound to. Answers may lag behind, but should not for long: a token outlives
-/// its pod by as much.
+/// Finds the objects that tokens are bound to. Results may be stale, but not for long: a token outlives its pod by that
+/// much.
 pub trait Lookup: Send + Sync {
     /// Looks up a service account.
     fn service_account(&self, namespace: &str, name: &str) -> Option<Referent>;

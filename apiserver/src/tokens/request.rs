@@ -11,15 +11,15 @@ use super::claims::{Bound, Claims, Named};
 use super::lookup::Lookup;
 use super::{SigningKey, TokenError};
 
-/// The shortest life that may be asked for, in seconds.
+/// The minimum lifetime that may be requested, in seconds.
 const SHORTEST: i64 = 600;
-/// The longest life that may be asked for, in seconds.
+/// The maximum lifetime that may be requested, in seconds.
 const LONGEST: i64 = 1 << 32;
-/// The life that is asked for if nothing is said, in seconds.
+/// The default lifetime, in seconds.
 const DEFAULT: i64 = 3600;
-/// The life by which tokens for pods are known that clients of old may use beyond their end.
+/// The requested lifetime that marks a pod's token as extendable, for legacy clients that use it past its expiry.
 const EXTENDABLE: i64 = 3607;
-/// How long those count instead.
+/// The lifetime of an extended token, in seconds.
 const EXTENDED: i64 = 365 * 24 * 3600;
 const GROUP: &str = "authentication.k8s.io";
 
@@ -51,7 +51,7 @@ pub struct Issued {
     pub credential: String,
 }
 
-/// A token is not issued.
+/// Why a token is not issued.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// A 422 on the TokenRequest: the field, the bad value as JSON, and what is wrong with it.
@@ -91,8 +91,8 @@ pub enum RequestError {
 }
 
 impl Issuer {
-    /// Answers a TokenRequest for a service account. `id` names the token and must not be given
-    /// twice: a random UUID.
+    /// Handles a TokenRequest for a service account. `id` identifies the token and must be unique, such as a random
+    /// UUID.
     ///
     /// # Errors
     /// [`RequestError`] says why no token was issued.

@@ -41,8 +41,8 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// Whose token it is, and which of the audiences that are asked for it is meant for; nothing, if
-    /// it is of another issuer or no such token at all.
+    /// Returns a token's user and which of the requested audiences it is valid for. Returns `None` if it is from
+    /// another issuer or is not a service account token.
     ///
     /// # Errors
     /// [`TokenError::Invalid`] if the token is rejected. The messages match Kubernetes.

@@ -42,7 +42,7 @@ pub(super) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
     })
 }
 
-/// Takes an address; whether it was free.
+/// Allocates an IP. Returns whether it was free.
 ///
 /// # Errors
 /// The store cannot be written.
@@ -66,7 +66,7 @@ pub(super) async fn take(
     }
 }
 
-/// Takes any address of a range; nothing if none is free. Those at its begin are the last.
+/// Allocates any free IP of a CIDR, using its lowest addresses last. Returns `None` if the CIDR is full.
 ///
 /// # Errors
 /// The store cannot be written.
@@ -94,7 +94,7 @@ pub(super) async fn take_any(
     Ok(None)
 }
 
-/// Gives an address back.
+/// Releases an IP.
 pub(super) async fn give_back(cache: &Cache, ctx: &RequestContext, ip: &str) {
     let gone = match own(ctx, ip) {
         Ok(own) => {

@@ -16,7 +16,7 @@ use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
 
-/// What was taken for a write, and what is free after it.
+/// The allocations made for a write, and those to release after it.
 #[derive(Debug, Default)]
 pub struct Claims {
     taken: (Vec<String>, Vec<u16>),
@@ -24,7 +24,7 @@ pub struct Claims {
 }
 
 impl Claims {
-    /// The write has happened.
+    /// Releases what the Service no longer uses, after the write has succeeded.
     pub async fn settle(self, cache: &Cache, ctx: &RequestContext) {
         give_back(cache, ctx, self.freed).await;
     }
@@ -53,10 +53,11 @@ pub async fn release(cache: &Cache, ctx: &RequestContext, service: &Value) {
     }
 }
 
-/// Gives a service what it needs and does not have; nothing to what is no service.
+/// Allocates the ClusterIPs and node ports that a Service lacks. Does nothing for other kinds.
 ///
 /// # Errors
-/// What it asks for is taken, or not to be had; the store cannot be written. Nothing is taken then.
+/// A requested value is already allocated or out of range, or the store cannot be written. Nothing stays allocated
+/// then.
 pub async fn claim(
     cache: &Cache,
     ctx: &RequestContext,

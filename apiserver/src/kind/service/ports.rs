@@ -49,7 +49,7 @@ impl Bitmap {
     }
 }
 
-/// What becomes of a port.
+/// A request for a node port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PortRequest {
     /// This specific port.
@@ -69,10 +69,10 @@ pub(super) enum Taken {
     Full,
 }
 
-/// Takes ports, all or none. What services have that are there already counts as taken.
+/// Allocates node ports, all or none. Ports of existing Services count as allocated.
 ///
 /// # Errors
-/// The inner error: one cannot be had, with its place. The outer: the store cannot be written.
+/// The inner error is the port that is unavailable, with its index. The outer one is a failed write to the store.
 pub(super) async fn take(
     cache: &Cache,
     ctx: &RequestContext,

@@ -8,8 +8,8 @@ use serde_json::{Map, Value};
 
 use super::{is_headless, needs_address, needs_health_check, needs_ports};
 
-/// Before a service takes the place of another one: what was given and is not said stays, what another type
-/// cannot have goes unless it is asked for.
+/// Prepares a Service update: allocated values that it omits are kept, and fields that its new type cannot have are
+/// dropped unless explicitly set.
 pub fn prepare_update(new: &mut Value, old: &Value) {
     let before = old["spec"].clone();
     let Some(now) = new.get_mut("spec").filter(|spec| spec.is_object()) else {
@@ -29,7 +29,7 @@ pub fn prepare_update(new: &mut Value, old: &Value) {
     }
 }
 
-/// Before a service is written for the first time: one address is a list of one.
+/// Prepares a new Service: `clusterIP` becomes a one-element `clusterIPs`.
 pub fn prepare_create(service: &mut Value) {
     let spec = &mut service["spec"];
     let first = text(&spec["clusterIP"]).to_owned();

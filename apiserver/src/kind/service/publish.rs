@@ -28,7 +28,7 @@ use crate::server::Server;
 use lease::Lease;
 use objects::Objects;
 
-/// The pause after a write, so that servers with contradictory flags do not flood the store.
+/// The delay after a write, so that servers with contradictory flags do not flood the store.
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 /// How often startup checks whether the `default` namespace exists.
 const STARTUP_POLL: Duration = Duration::from_millis(10);

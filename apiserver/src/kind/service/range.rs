@@ -110,8 +110,7 @@ impl Cidr {
         self.0.contains(&ip) && offset.is_some_and(|offset| (1..=self.size()).contains(&offset))
     }
 
-    /// How many places at the begin are for those who ask for an address by themselves; others get one of
-    /// them last (KEP-3070).
+    /// Returns the size of the static band: the lowest addresses, which dynamic allocation uses last (KEP-3070).
     #[must_use]
     pub fn band(&self) -> u128 {
         let size = self.size();

@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(180);
 
 pub(super) const ADDRESSES: Gvr<'_> = Gvr::new("networking.k8s.io", "v1", "ipaddresses");
 
-/// What belonged to no service when it was last looked.
+/// The allocations that belonged to no Service in the previous pass.
 #[derive(Debug, Default)]
 struct Leaks {
     addresses: HashSet<String>,
@@ -63,7 +63,7 @@ async fn allocate(server: &Server, ip: &str, service: &Entry) -> Result<()> {
     }
 }
 
-/// Looks through all addresses and ports once.
+/// Runs one repair pass over all ClusterIPs and node ports.
 ///
 /// # Errors
 /// The store cannot be read or written.

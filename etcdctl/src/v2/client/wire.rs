@@ -59,7 +59,8 @@ impl Secure {
     }
 }
 
-/// What TLS says, in the words of Go before it told what it was doing.
+/// Converts a TLS error to the message of older Go versions, which lacks the `tls: failed to verify certificate`
+/// prefix.
 fn untrusted(text: &str) -> Error {
     let doing = "tls: failed to verify certificate: ";
     Error::other(text.strip_prefix(doing).unwrap_or(text))
