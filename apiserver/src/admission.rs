@@ -1,14 +1,14 @@
-//! Admission: what is done to an object, and what is refused, after the sender is known and may do what is
-//! asked for, and before it is stored.
+//! Admission control: mutates and validates a request after authentication and authorization, before its object is
+//! stored.
 //!
-//! A [`Chain`] holds [`Plugin`]s in upstream's fixed order. A verb calls [`Chain::admit`] before the rules
-//! of the kind fill and check the object, [`Chain::validate`] after them, and last [`quota::charge`] if
-//! [`Chain::counts`]; for DELETE it calls [`Chain::delete`] alone. The charges are written to the quotas
-//! before the object is stored, and are asked for again if one of the quotas has changed meanwhile. All of
-//! it is pure: what else there is in the cluster comes from a [`Lookup`].
+//! A [`Chain`] holds [`Plugin`]s in kube-apiserver's fixed order. A verb calls [`Chain::admit`] before the kind's
+//! strategy prepares and validates the object, [`Chain::validate`] after that, and last [`quota::charge`] if
+//! [`Chain::counts`]; for DELETE it calls only [`Chain::delete`]. Charges are written to the ResourceQuotas before the
+//! object is stored, and are recomputed if a quota has changed meanwhile. All of this is pure: other cluster state
+//! comes from a [`Lookup`].
 //!
-//! Texts are upstream's to the letter: the sources are `plugin/pkg/admission` of kubernetes and
-//! `pkg/admission/plugin` of its API server library, 1.37.2.
+//! Error messages match Kubernetes exactly. Sources: `plugin/pkg/admission` of kubernetes and `pkg/admission/plugin`
+//! of its API server library, 1.37.2.
 
 pub mod certificates;
 pub mod chain;
@@ -32,7 +32,7 @@ pub mod service_account;
 pub mod storage_class;
 pub mod storage_protection;
 pub mod tolerations;
-pub mod tree;
+pub mod unstructured;
 pub mod volume_resize;
 
 #[cfg(test)]
@@ -42,7 +42,10 @@ mod upstream;
 
 pub use chain::{Chain, ChainError};
 pub use plugin::{Lookup, Plugin};
-pub use request::{Ask, Notes, Operation, Request};
+pub use request::{Notes, Operation, PermissionCheck, Request};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_admission_resources::*;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_admission::*;

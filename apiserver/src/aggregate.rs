@@ -43,6 +43,9 @@ use crate::registry::ServedResource;
 use crate::server::{Gvr, Server};
 use crate::verb::deletion::time;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_aggregate::*;
+
 /// The group of APIServices.
 const GROUP: &str = "apiregistration.k8s.io";
 /// The storage key prefix of APIServices.

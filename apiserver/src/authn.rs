@@ -27,6 +27,9 @@ pub use front_proxy::{FrontProxy, set_identity_headers};
 pub use token_file::TokenFile;
 pub use x509::{ClientRoots, user_of};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_authn::*;
+
 /// The user name of an unauthenticated request.
 pub const ANONYMOUS: &str = "system:anonymous";
 /// The group of unauthenticated users.

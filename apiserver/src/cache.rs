@@ -32,6 +32,9 @@ pub use shape::ObjectShape;
 
 use crate::storage::{Leases, Store, StoreError};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_cache::*;
+
 /// The watch cache: one bucket per resource, and the revision they have reached.
 #[derive(Debug)]
 pub struct Cache {

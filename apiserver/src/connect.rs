@@ -88,7 +88,7 @@ where
     let place = Location::of(cache, kubelets, info, query)?;
     match (&*info.subresource, place) {
         // A pod without a node has said nothing yet.
-        ("log", None) => Ok(crate::answer::bytes(200, "text/plain", Bytes::new())),
+        ("log", None) => Ok(crate::response::bytes(200, "text/plain", Bytes::new())),
         (_, None) => Err(Status::bad_request(format!(
             "pod {} does not have a host assigned",
             info.name

@@ -27,6 +27,9 @@ pub use version::Custom;
 
 use crate::registry::ServedResource;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_custom::*;
+
 /// The group of definitions.
 pub const GROUP: &str = "apiextensions.k8s.io";
 /// Their name in paths.

@@ -89,3 +89,314 @@ pub(crate) mod in_admission_quota {
         api::quota::status_differs(quota, status)
     }
 }
+
+pub(crate) mod in_root {
+    /// Renamed to `response`.
+    #[deprecated(note = "renamed to `response`")]
+    pub mod answer {
+        pub use crate::response::*;
+    }
+
+    /// Renamed to `request_context`.
+    #[deprecated(note = "renamed to `request_context`")]
+    pub mod call {
+        pub use crate::request_context::*;
+    }
+
+    /// Renamed to `auth_chain`.
+    #[deprecated(note = "renamed to `auth_chain`")]
+    pub mod gate {
+        pub use crate::auth_chain::*;
+    }
+}
+
+pub(crate) mod in_admission {
+    /// Renamed to `unstructured`.
+    #[deprecated(note = "renamed to `unstructured`")]
+    pub mod tree {
+        pub use crate::admission::unstructured::*;
+    }
+
+    pub use super::in_admission_request::Ask;
+}
+
+pub(crate) mod in_admission_request {
+    /// Renamed to `PermissionCheck`.
+    #[deprecated(note = "renamed to `PermissionCheck`")]
+    pub type Ask<'a> = crate::admission::PermissionCheck<'a>;
+}
+
+pub(crate) mod in_aggregate {
+    /// Renamed to `ReadRequest`.
+    #[deprecated(note = "renamed to `ReadRequest`")]
+    pub type Asked = crate::aggregate::ReadRequest;
+
+    /// Renamed to `ReadHandler`.
+    #[deprecated(note = "renamed to `ReadHandler`")]
+    pub type Answerer = crate::aggregate::ReadHandler;
+}
+
+pub(crate) mod in_auth_chain {
+    use http::HeaderMap;
+
+    use crate::auth_chain::AuthChain;
+    use crate::authn::User;
+    use crate::authz::{Attributes, Decision};
+    use crate::fault::Result;
+    use crate::serve::Peer;
+
+    /// Renamed to `AuthChain`.
+    #[deprecated(note = "renamed to `AuthChain`")]
+    pub type Gate = crate::auth_chain::AuthChain;
+
+    impl AuthChain {
+        /// Renamed to `authenticate`.
+        ///
+        /// # Errors
+        /// Those of `authenticate`.
+        #[deprecated(note = "renamed to `authenticate`")]
+        pub fn who(&self, peer: &Peer, headers: &HeaderMap, path: &str) -> Result<User> {
+            self.authenticate(peer, headers, path)
+        }
+
+        /// Renamed to `authorize`.
+        #[deprecated(note = "renamed to `authorize`")]
+        #[must_use]
+        pub fn may(&self, what: &Attributes<'_>) -> Decision {
+            self.authorize(what)
+        }
+    }
+}
+
+pub(crate) mod in_authn {
+    /// Renamed to `set_identity_headers`.
+    ///
+    /// # Errors
+    /// Those of `set_identity_headers`.
+    #[deprecated(note = "renamed to `set_identity_headers`")]
+    pub fn tell(user: &crate::authn::User, headers: &mut http::HeaderMap) -> Result<(), String> {
+        crate::authn::set_identity_headers(user, headers)
+    }
+}
+
+pub(crate) mod in_authz_review {
+    /// Renamed to `FieldError`.
+    #[deprecated(note = "renamed to `FieldError`")]
+    pub type Wrong = crate::authz::review::FieldError;
+}
+
+pub(crate) mod in_cache {
+    use crate::cache::{Cache, ObjectShape};
+
+    /// Renamed to `ObjectShape`.
+    #[deprecated(note = "renamed to `ObjectShape`")]
+    pub type Look = crate::cache::ObjectShape;
+
+    impl Cache {
+        /// Renamed to `set_shape`.
+        #[deprecated(note = "renamed to `set_shape`")]
+        pub fn set_look(&self, folder: &str, look: ObjectShape) {
+            self.set_shape(folder, look);
+        }
+    }
+}
+
+pub(crate) mod in_chain_info {
+    /// Renamed to `ListQuery`.
+    #[deprecated(note = "renamed to `ListQuery`")]
+    pub type Asked<'a> = crate::chain::info::ListQuery<'a>;
+}
+
+pub(crate) mod in_custom {
+    use api::status::field::Error;
+    use serde_json::Value;
+
+    use crate::registry::ServedResource;
+
+    /// Renamed to `STORAGE_PREFIX`.
+    #[deprecated(note = "renamed to `STORAGE_PREFIX`")]
+    pub const FOLDER: &str = crate::custom::STORAGE_PREFIX;
+
+    /// Renamed to `is_crd`.
+    #[deprecated(note = "renamed to `is_crd`")]
+    #[must_use]
+    pub fn is_definition(endpoint: &ServedResource) -> bool {
+        crate::custom::is_crd(endpoint)
+    }
+
+    /// Renamed to `validate_crd`.
+    #[deprecated(note = "renamed to `validate_crd`")]
+    #[must_use]
+    pub fn check_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
+        crate::custom::validate_crd(new, old)
+    }
+}
+
+pub(crate) mod in_kind {
+    /// Renamed to `csr`.
+    #[deprecated(note = "renamed to `csr`")]
+    pub mod signing {
+        pub use crate::kind::csr::*;
+    }
+}
+
+pub(crate) mod in_metrics {
+    /// Renamed to `RequestLabels`.
+    #[deprecated(note = "renamed to `RequestLabels`")]
+    pub type Asked = crate::metrics::RequestLabels;
+}
+
+pub(crate) mod in_registry {
+    use crate::cache::ObjectShape;
+    use crate::registry::{Served, ServedResource};
+
+    /// Renamed to `ServedResource`.
+    #[deprecated(note = "renamed to `ServedResource`")]
+    pub type Endpoint = crate::registry::ServedResource;
+
+    impl ServedResource {
+        /// Renamed to `object_shape`.
+        #[deprecated(note = "renamed to `object_shape`")]
+        #[must_use]
+        pub fn look(&self) -> ObjectShape {
+            self.object_shape()
+        }
+    }
+
+    impl Served {
+        /// Renamed to `resource_prefixes`.
+        #[deprecated(note = "renamed to `resource_prefixes`")]
+        pub fn folders(&self) -> impl Iterator<Item = (&str, &ServedResource)> {
+            self.resource_prefixes()
+        }
+    }
+}
+
+pub(crate) mod in_request_context {
+    /// Renamed to `RequestContext`.
+    #[deprecated(note = "renamed to `RequestContext`")]
+    pub type Call = crate::request_context::RequestContext;
+}
+
+pub(crate) mod in_serve {
+    /// Renamed to `Handler`.
+    #[deprecated(note = "renamed to `Handler`")]
+    pub use crate::serve::Handler as Answer;
+}
+
+pub(crate) mod in_storage {
+    use crate::storage::{ProgressRequester, Watching};
+
+    /// Renamed to `WatchBatch`.
+    #[deprecated(note = "renamed to `WatchBatch`")]
+    pub type Told = crate::storage::WatchBatch;
+
+    /// Renamed to `ProgressRequester`.
+    #[deprecated(note = "renamed to `ProgressRequester`")]
+    pub type Nudge = crate::storage::ProgressRequester;
+
+    impl ProgressRequester {
+        /// Renamed to `request_progress`.
+        #[deprecated(note = "renamed to `request_progress`")]
+        pub fn ask(&self) {
+            self.request_progress();
+        }
+    }
+
+    impl Watching {
+        /// Renamed to `progress_requester`.
+        #[deprecated(note = "renamed to `progress_requester`")]
+        #[must_use]
+        pub fn nudge(&self) -> ProgressRequester {
+            self.progress_requester()
+        }
+    }
+}
+
+pub(crate) mod in_storage_keys {
+    /// Renamed to `resource_prefix`.
+    #[deprecated(note = "renamed to `resource_prefix`")]
+    #[must_use]
+    pub fn folder(group: &str, resource: &str) -> String {
+        crate::storage::keys::resource_prefix(group, resource)
+    }
+}
+
+pub(crate) mod in_verb {
+    /// Renamed to `managed_fields`.
+    #[deprecated(note = "renamed to `managed_fields`")]
+    pub mod owners {
+        pub use crate::verb::managed_fields::*;
+    }
+
+    /// Renamed to `strategy`.
+    #[deprecated(note = "renamed to `strategy`")]
+    pub mod rules {
+        pub use crate::verb::strategy::*;
+    }
+}
+
+pub(crate) mod in_verb_create {
+    use serde_json::Value;
+
+    use crate::cache::Cache;
+    use crate::fault::Result;
+    use crate::request_context::RequestContext;
+
+    /// Renamed to `create_with_managed_fields`.
+    ///
+    /// # Errors
+    /// Those of `create_with_managed_fields`.
+    #[deprecated(note = "renamed to `create_with_managed_fields`")]
+    pub async fn tracked(cache: &Cache, call: &RequestContext, object: Value) -> Result<Value> {
+        crate::verb::create::create_with_managed_fields(cache, call, object).await
+    }
+}
+
+pub(crate) mod in_verb_decode {
+    use crate::fault::Result;
+    use crate::request_context::RequestContext;
+    use crate::verb::decode::Expected;
+
+    /// Renamed to `apply_field_validation`.
+    ///
+    /// # Errors
+    /// Those of `apply_field_validation`.
+    #[deprecated(note = "renamed to `apply_field_validation`")]
+    pub fn tell(
+        call: &RequestContext,
+        expected: &Expected<'_>,
+        problems: Vec<String>,
+    ) -> Result<()> {
+        crate::verb::decode::apply_field_validation(call, expected, problems)
+    }
+}
+
+pub(crate) mod in_verb_deletion {
+    /// Renamed to `DeleteStrategy`.
+    #[deprecated(note = "renamed to `DeleteStrategy`")]
+    pub type Manners = crate::verb::deletion::DeleteStrategy;
+}
+
+pub(crate) mod in_verb_update {
+    use serde_json::Value;
+
+    use crate::cache::Cache;
+    use crate::fault::Result;
+    use crate::request_context::RequestContext;
+    use crate::verb::store::{Change, Found};
+
+    /// Renamed to `update_with_managed_fields`.
+    ///
+    /// # Errors
+    /// Those of `update_with_managed_fields`.
+    #[deprecated(note = "renamed to `update_with_managed_fields`")]
+    pub fn tracked(
+        cache: &Cache,
+        call: &RequestContext,
+        found: &Found,
+        new: Value,
+    ) -> Result<Change> {
+        crate::verb::update::update_with_managed_fields(cache, call, found, new)
+    }
+}

@@ -9,9 +9,9 @@ use api::status::text::quote;
 use http::header::X_CONTENT_TYPE_OPTIONS;
 use http::{HeaderValue, Response};
 
-use crate::answer;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
+use crate::response;
 use crate::serve::Body;
 use crate::server::Server;
 
@@ -169,7 +169,7 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
 }
 
 fn text(code: u16, text: String) -> Response<Body> {
-    let mut response = answer::bytes(code, TEXT, text);
+    let mut response = response::bytes(code, TEXT, text);
     let nosniff = HeaderValue::from_static("nosniff");
     response
         .headers_mut()

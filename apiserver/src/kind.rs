@@ -5,3 +5,6 @@ pub mod job;
 pub mod pod;
 pub mod service;
 pub(crate) mod stateful_set;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_kind::*;

@@ -1,15 +1,14 @@
-//! The Kubernetes API server: who asks, may they, what they ask for, and where it is kept.
+//! The Kubernetes API server: authentication, authorization, admission, REST verbs, watch cache and etcd storage.
 //!
-//! A request meets, in the order of the folders: `serve` (TLS, HTTP), `chain` (every filter), `authn`,
-//! `authz`, `verb`, `cache` (reads), `storage` (writes).
+//! A request passes through these modules in order: `serve` (TLS, HTTP), `chain` (filters), `authn`, `authz`, `verb`,
+//! then `cache` (reads) or `storage` (writes).
 
 pub mod admission;
 pub mod aggregate;
-pub mod answer;
+pub mod auth_chain;
 pub mod authn;
 pub mod authz;
 pub mod cache;
-pub mod call;
 pub mod chain;
 pub mod compaction;
 pub mod connect;
@@ -18,7 +17,6 @@ mod deprecated;
 pub mod documents;
 pub mod fault;
 pub mod flags;
-pub mod gate;
 pub mod go;
 pub mod health;
 pub mod issuer;
@@ -28,6 +26,8 @@ pub mod metrics;
 pub mod object;
 pub mod openapi;
 pub mod registry;
+pub mod request_context;
+pub mod response;
 mod retry;
 pub mod run;
 pub mod serve;
@@ -37,3 +37,6 @@ pub mod start;
 pub mod storage;
 pub mod tokens;
 pub mod verb;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_root::*;

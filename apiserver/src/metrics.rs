@@ -18,6 +18,9 @@ pub use store::{Operation, Timings};
 use crate::documents::VERSION;
 use crate::server::Server;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_metrics::*;
+
 /// The content type of `/metrics`.
 pub const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 

@@ -21,6 +21,9 @@ use crate::openapi::Documents;
 use crate::storage::keys;
 use crate::verb::decode;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_registry::*;
+
 /// One version of a served resource (a GVR), with its storage prefix, schema and printer.
 #[derive(Debug)]
 pub struct ServedResource {

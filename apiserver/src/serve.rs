@@ -22,6 +22,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_serve::*;
+
 /// The type of response bodies.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 

@@ -18,12 +18,10 @@ use jiff::Timestamp;
 use rand::Rng as _;
 use tokio::sync::watch;
 
-use crate::answer;
 use crate::authn::User;
 use crate::authn::impersonate::impersonation;
 use crate::authz::{Attributes, Decision, FieldRequirement};
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::chain::body;
 use crate::chain::budget::Budget;
 use crate::chain::info::Info;
@@ -33,6 +31,8 @@ use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::local::Own;
 use crate::registry::{Served, ServedResource};
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::{Body, Handler, Peer};
 use crate::shared::Shared;
 use crate::verb::frames::Frames;
@@ -144,7 +144,7 @@ impl Server {
         requests.answered(&asked, code, since);
         // Whoever still sends would otherwise be hung up on before the answer is read.
         body::drain(&mut body).await;
-        let mut response = outcome.unwrap_or_else(|status| answer::refusal(&status, encoding));
+        let mut response = outcome.unwrap_or_else(|status| response::refusal(&status, encoding));
         let headers = response.headers_mut();
         for warning in warnings {
             if let Ok(value) = HeaderValue::from_str(&chain::warning(&warning)) {
@@ -230,7 +230,7 @@ impl Server {
             }
             if info.path == "/metrics" {
                 let text = self.shared.metrics.render(self);
-                return Ok(answer::bytes(
+                return Ok(response::bytes(
                     200,
                     metrics::MEDIA,
                     text.map_err(Status::internal)?,
@@ -398,7 +398,7 @@ impl Server {
             "list" if has(Verb::List) => {
                 let options = ListOptions::read(&ctx.query, false)?;
                 let selector = Selector::of(ctx, &options)?;
-                answer::list(ctx, &list::list(cache, ctx, &options, &selector).await?)
+                response::list(ctx, &list::list(cache, ctx, &options, &selector).await?)
             }
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => {
@@ -443,7 +443,10 @@ impl Server {
             let _ = &running;
             piece
         });
-        Ok(answer::stream(ctx.accepted.encoding, body::stream(stream)))
+        Ok(response::stream(
+            ctx.accepted.encoding,
+            body::stream(stream),
+        ))
     }
 }
 
@@ -466,7 +469,7 @@ fn request_context(
     let header = chain::joined(&parts.headers, ACCEPT);
     let protobuf = endpoint.has_protobuf();
     let accepted = media::accept(&header, protobuf, true);
-    let accepted = accepted.ok_or_else(|| Status::not_acceptable(&answer::MEDIA))?;
+    let accepted = accepted.ok_or_else(|| Status::not_acceptable(&response::MEDIA))?;
     let accepted = Accepted {
         form: if part.is_some() {
             Form::Plain

@@ -6,11 +6,11 @@ use tokio::sync::watch;
 
 use crate::admission::Chain;
 use crate::aggregate::{Aggregation, Route};
+use crate::auth_chain::AuthChain;
 use crate::authn::User;
 use crate::chain::budget::Budget;
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
-use crate::gate::AuthChain;
 use crate::health::Made;
 use crate::kind::service::Ranges;
 use crate::metrics::Metrics;

@@ -16,3 +16,6 @@ mod streams;
 pub use leases::Leases;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};
 pub use streams::{Change, ProgressRequester, WatchBatch, Watching};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_storage::*;

@@ -24,3 +24,6 @@ pub mod update;
 pub mod watch;
 pub(crate) mod write_options;
 mod write_policy;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb::*;

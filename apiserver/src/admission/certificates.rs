@@ -6,7 +6,7 @@ use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::prelude::FromDer as _;
 use x509_parser::x509::X509Name;
 
-use super::request::{Ask, Request};
+use super::request::{PermissionCheck, Request};
 
 pub mod approval;
 pub mod attestation;
@@ -21,7 +21,7 @@ pub(super) const REQUESTS: &str = "certificatesigningrequests";
 /// Whether the user may do that for a signer, or for all signers of its domain.
 pub(super) fn may(request: &Request<'_>, verb: &str, signer: &str) -> bool {
     let allows = |name: &str| {
-        (request.may)(&Ask {
+        (request.may)(&PermissionCheck {
             verb,
             group: GROUP,
             version: "*",

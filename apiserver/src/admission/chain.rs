@@ -32,23 +32,23 @@ pub enum ChainError {
 type Make = fn() -> Box<dyn Plugin>;
 
 /// A plugin name that the flags accept.
-struct Known {
+struct PluginEntry {
     name: &'static str,
     is_default: bool,
     /// `None` for those that do nothing here.
     make: Option<Make>,
 }
 
-const fn on(name: &'static str, make: Make) -> Known {
-    Known {
+const fn on(name: &'static str, make: Make) -> PluginEntry {
+    PluginEntry {
         name,
         is_default: true,
         make: Some(make),
     }
 }
 
-const fn off(name: &'static str, make: Make) -> Known {
-    Known {
+const fn off(name: &'static str, make: Make) -> PluginEntry {
+    PluginEntry {
         name,
         is_default: false,
         make: Some(make),
@@ -56,8 +56,8 @@ const fn off(name: &'static str, make: Make) -> Known {
 }
 
 /// A plugin of upstream that is not there, or whose feature is off by default.
-const fn absent(name: &'static str, is_default: bool) -> Known {
-    Known {
+const fn absent(name: &'static str, is_default: bool) -> PluginEntry {
+    PluginEntry {
         name,
         is_default,
         make: None,
@@ -65,7 +65,7 @@ const fn absent(name: &'static str, is_default: bool) -> Known {
 }
 
 /// All of them, in the order they run (`AllOrderedPlugins` of kubernetes' `pkg/kubeapiserver/options`).
-static KNOWN: [Known; 39] = [
+static KNOWN: [PluginEntry; 39] = [
     off(optional::always_admit::NAME, || {
         Box::new(optional::always_admit::AlwaysAdmit)
     }),
@@ -261,10 +261,10 @@ impl Chain {
         &self,
         request: &Request<'_>,
         object: &mut Value,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         for plugin in self.concerned(request) {
-            plugin.admit(request, object, look)?;
+            plugin.admit(request, object, lookup)?;
         }
         Ok(())
     }
@@ -277,7 +277,7 @@ impl Chain {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let made = object.map(object::name).unwrap_or_default();
         let request = &Request {
@@ -289,7 +289,7 @@ impl Chain {
             ..*request
         };
         for plugin in self.concerned(request) {
-            plugin.validate(request, object, look)?;
+            plugin.validate(request, object, lookup)?;
         }
         Ok(())
     }
@@ -299,9 +299,9 @@ impl Chain {
     ///
     /// # Errors
     /// A plugin rejects the request.
-    pub fn delete(&self, request: &Request<'_>, look: &dyn Lookup) -> Result<()> {
-        self.admit(request, &mut Value::Null, look)?;
-        self.validate(request, None, look)
+    pub fn delete(&self, request: &Request<'_>, lookup: &dyn Lookup) -> Result<()> {
+        self.admit(request, &mut Value::Null, lookup)?;
+        self.validate(request, None, lookup)
     }
 
     fn concerned(&self, request: &Request<'_>) -> impl Iterator<Item = &dyn Plugin> {

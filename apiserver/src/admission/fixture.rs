@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
-use super::request::{Ask, Notes, Operation, Request};
+use super::request::{Notes, Operation, PermissionCheck, Request};
 use crate::authn::User;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -35,7 +35,7 @@ impl Lookup for Cluster {
 }
 
 /// A request to be told to plugins; by default it creates a pod `x` in the namespace `n`.
-pub(super) struct Told {
+pub(super) struct TestRequest {
     pub(super) operation: Operation,
     pub(super) group: &'static str,
     pub(super) resource: &'static str,
@@ -45,7 +45,7 @@ pub(super) struct Told {
     pub(super) name: &'static str,
     pub(super) user: User,
     pub(super) old: Option<Value>,
-    pub(super) may: fn(&Ask<'_>) -> bool,
+    pub(super) may: fn(&PermissionCheck<'_>) -> bool,
     pub(super) is_dry: bool,
     pub(super) notes: Notes,
 }
@@ -55,8 +55,8 @@ pub(super) fn told(
     group: &'static str,
     resource: &'static str,
     kind: &'static str,
-) -> Told {
-    Told {
+) -> TestRequest {
+    TestRequest {
         operation,
         group,
         resource,
@@ -72,11 +72,11 @@ pub(super) fn told(
     }
 }
 
-pub(super) fn creates_pod() -> Told {
+pub(super) fn creates_pod() -> TestRequest {
     told(Operation::Create, "", "pods", "Pod")
 }
 
-impl Told {
+impl TestRequest {
     pub(super) fn part(mut self, subresource: &'static str) -> Self {
         self.subresource = subresource;
         self
@@ -106,7 +106,7 @@ impl Told {
         self
     }
 
-    pub(super) fn may(mut self, may: fn(&Ask<'_>) -> bool) -> Self {
+    pub(super) fn may(mut self, may: fn(&PermissionCheck<'_>) -> bool) -> Self {
         self.may = may;
         self
     }
@@ -135,10 +135,10 @@ impl Told {
         &self,
         plugin: &dyn Plugin,
         mut object: Value,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<Value> {
         if plugin.handles(self.operation) {
-            plugin.admit(&self.request(), &mut object, look)?;
+            plugin.admit(&self.request(), &mut object, lookup)?;
         }
         Ok(object)
     }
@@ -147,10 +147,10 @@ impl Told {
         &self,
         plugin: &dyn Plugin,
         object: &Value,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         if plugin.handles(self.operation) {
-            plugin.validate(&self.request(), Some(object), look)?;
+            plugin.validate(&self.request(), Some(object), lookup)?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
 use super::storage_class::newest;
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 use crate::object;
 
@@ -25,18 +25,22 @@ impl Plugin for DefaultIngressClass {
         operation == Operation::Create
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         let has_class = object["spec"]["ingressClassName"].is_string()
-            || tree::annotation(object, "kubernetes.io/ingress.class").is_some();
+            || unstructured::annotation(object, "kubernetes.io/ingress.class").is_some();
         if !request.is_whole("networking.k8s.io", "ingresses") || has_class {
             return Ok(());
         }
-        let mut classes = look.list("networking.k8s.io", "ingressclasses", "");
+        let mut classes = lookup.list("networking.k8s.io", "ingressclasses", "");
         let mark = "ingressclass.kubernetes.io/is-default-class";
-        classes.retain(|class| tree::annotation(class, mark) == Some("true"));
+        classes.retain(|class| unstructured::annotation(class, mark) == Some("true"));
         if let Some(class) = newest(&classes) {
             let name = object::name(class).into();
-            tree::set(tree::field(object, "spec"), "ingressClassName", Some(name));
+            unstructured::set(
+                unstructured::field(object, "spec"),
+                "ingressClassName",
+                Some(name),
+            );
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
@@ -29,7 +29,7 @@ impl Plugin for NamespaceLifecycle {
         operation != Operation::Connect
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         let is_namespace = request.group.is_empty() && request.kind == "Namespace";
         if is_namespace {
             if request.operation == Operation::Delete && IMMORTAL.contains(&request.name) {
@@ -42,10 +42,10 @@ impl Plugin for NamespaceLifecycle {
             return Ok(());
         }
         let name = request.namespace;
-        let Some(namespace) = look.get("", "namespaces", "", name) else {
+        let Some(namespace) = lookup.get("", "namespaces", "", name) else {
             return Err(Status::not_found("", "namespaces", name));
         };
-        if tree::text(&namespace["status"]["phase"]) != "Terminating" {
+        if unstructured::text(&namespace["status"]["phase"]) != "Terminating" {
             return Ok(());
         }
         let why = format!(

@@ -1,5 +1,5 @@
-//! `LimitRanger`: the limit ranges of a namespace give containers their defaults, and bound what
-//! containers, pods and claims ask for.
+//! `LimitRanger` admission plugin: applies a namespace's LimitRange defaults to containers, and enforces its bounds on
+//! the requests and limits of containers, pods and PVCs.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -20,8 +20,8 @@ const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 /// The most whole units whose thousandths an `i64` holds (`resource.MaxMilliValue`).
 const MAX_MILLI: i64 = i64::MAX / 1000;
 
-/// See the module. Upstream asks the store as well, at most every 30 s, where its cache knows no limit
-/// range of the namespace.
+/// The `LimitRanger` admission plugin. Kubernetes also reads from etcd, at most every 30 s, when its cache has no
+/// LimitRange for the namespace.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LimitRanger;
 
@@ -34,9 +34,9 @@ impl Plugin for LimitRanger {
         matches!(operation, Operation::Create | Operation::Update)
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if is_concerned(request) && request.resource == "pods" {
-            for range in look.list("", "limitranges", request.namespace) {
+            for range in lookup.list("", "limitranges", request.namespace) {
                 fill(object, &range);
             }
         }
@@ -47,14 +47,14 @@ impl Plugin for LimitRanger {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let Some(checked) = object.filter(|_| is_concerned(request)) else {
             return Ok(());
         };
-        for range in look.list("", "limitranges", request.namespace) {
+        for range in lookup.list("", "limitranges", request.namespace) {
             let mut faults = Vec::new();
-            for limit in tree::items(&range["spec"]["limits"]) {
+            for limit in unstructured::items(&range["spec"]["limits"]) {
                 match request.resource {
                     "pods" => check_pod(checked, limit, &mut faults),
                     "persistentvolumeclaims" => check_claim(checked, limit, &mut faults),
@@ -87,12 +87,14 @@ fn fill(pod: &mut Value, range: &Value) {
         ("requests", "request", BTreeMap::new()),
         ("limits", "limit", BTreeMap::new()),
     ];
-    for limit in tree::items(&range["spec"]["limits"]) {
+    for limit in unstructured::items(&range["spec"]["limits"]) {
         if limit["type"] == "Container" {
             defaults[0]
                 .2
-                .extend(tree::entries(&limit["defaultRequest"]));
-            defaults[1].2.extend(tree::entries(&limit["default"]));
+                .extend(unstructured::entries(&limit["defaultRequest"]));
+            defaults[1]
+                .2
+                .extend(unstructured::entries(&limit["default"]));
         }
     }
     let mut notes = Vec::new();
@@ -100,13 +102,14 @@ fn fill(pod: &mut Value, range: &Value) {
         ("containers", "container"),
         ("initContainers", "init container"),
     ] {
-        for container in tree::items_mut(tree::field(pod, "spec"), field) {
-            let name = tree::text(&container["name"]).to_owned();
+        for container in unstructured::items_mut(unstructured::field(pod, "spec"), field) {
+            let name = unstructured::text(&container["name"]).to_owned();
             for (kind, word, values) in &defaults {
                 let mut set = Vec::new();
                 for (resource, value) in values {
                     if container["resources"][kind].get(resource).is_none() {
-                        let amounts = tree::map(tree::field(container, "resources"), kind);
+                        let amounts =
+                            unstructured::map(unstructured::field(container, "resources"), kind);
                         amounts.insert((*resource).clone(), (*value).clone());
                         set.push(resource.as_str());
                     }
@@ -119,7 +122,7 @@ fn fill(pod: &mut Value, range: &Value) {
     }
     if !notes.is_empty() {
         let note = format!("LimitRanger plugin set: {}", notes.join("; "));
-        let annotations = tree::map(tree::field(pod, "metadata"), "annotations");
+        let annotations = unstructured::map(unstructured::field(pod, "metadata"), "annotations");
         annotations.insert(ANNOTATION.to_owned(), note.into());
     }
 }
@@ -130,7 +133,7 @@ fn check_claim(claim: &Value, limit: &Value, faults: &mut Vec<String>) {
     }
     let requests = resource_list::from_json(&claim["spec"]["resources"]["requests"]);
     let limits = ResourceList::new();
-    let asked = Asked {
+    let asked = Demand {
         of: "PersistentVolumeClaim",
         requests: &requests,
         limits: &limits,
@@ -144,10 +147,10 @@ fn check_claim(claim: &Value, limit: &Value, faults: &mut Vec<String>) {
 }
 
 fn check_pod(pod: &Value, limit: &Value, faults: &mut Vec<String>) {
-    match tree::text(&limit["type"]) {
+    match unstructured::text(&limit["type"]) {
         "Container" => {
             for field in ["containers", "initContainers"] {
-                for container in tree::items(&pod["spec"][field]) {
+                for container in unstructured::items(&pod["spec"][field]) {
                     let requests = resource_list::from_json(&container["resources"]["requests"]);
                     let limits = resource_list::from_json(&container["resources"]["limits"]);
                     check("Container", &requests, &limits, limit, faults);
@@ -183,7 +186,7 @@ fn check(
     limit: &Value,
     faults: &mut Vec<String>,
 ) {
-    let asked = Asked {
+    let asked = Demand {
         of,
         requests,
         limits,
@@ -200,7 +203,7 @@ fn check(
 }
 
 /// What a thing asks for, and what it is called in messages.
-struct Asked<'a> {
+struct Demand<'a> {
     of: &'a str,
     requests: &'a ResourceList,
     limits: &'a ResourceList,
@@ -216,7 +219,7 @@ fn numbers<const N: usize>(amounts: [Option<&Quantity>; N]) -> [i64; N] {
     }
 }
 
-impl Asked<'_> {
+impl Demand<'_> {
     fn of<'a>(&'a self, name: &str) -> (Option<&'a Quantity>, Option<&'a Quantity>) {
         (self.requests.get(name), self.limits.get(name))
     }

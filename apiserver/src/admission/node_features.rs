@@ -1,6 +1,7 @@
-//! `NodeDeclaredFeatureValidator`: a placed pod is not changed in a way that its node cannot follow.
+//! `NodeDeclaredFeatureValidator` admission plugin: rejects an update of a scheduled pod that needs a feature its node
+//! does not declare.
 //!
-//! Of the features that nodes declare, only those matter here that an update may need.
+//! Only the declared features that an update can need are considered here.
 
 use api::resource_list;
 use api::status::text::quote;
@@ -8,13 +9,13 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
 pub const NAME: &str = "NodeDeclaredFeatureValidator";
 
-/// See the module.
+/// The `NodeDeclaredFeatureValidator` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NodeDeclaredFeatureValidator;
 
@@ -31,7 +32,7 @@ impl Plugin for NodeDeclaredFeatureValidator {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let is_update = request.operation == Operation::Update && request.is_of("", "pods");
         let is_concerned = is_update && matches!(request.subresource, "" | "resize");
@@ -39,7 +40,7 @@ impl Plugin for NodeDeclaredFeatureValidator {
             return Ok(());
         };
         let generation = |of: &Value| of["metadata"]["generation"].as_i64();
-        let name = tree::text(&new["spec"]["nodeName"]);
+        let name = unstructured::text(&new["spec"]["nodeName"]);
         if name.is_empty() || generation(new) == generation(old) {
             return Ok(());
         }
@@ -47,11 +48,11 @@ impl Plugin for NodeDeclaredFeatureValidator {
         if needed.is_empty() {
             return Ok(());
         }
-        let Some(node) = look.get("", "nodes", "", name) else {
+        let Some(node) = lookup.get("", "nodes", "", name) else {
             return Err(request.forbidden(object, format!("node {} not found", quote(name))));
         };
         let declared = |feature: &&str| {
-            let mut all = tree::items(&node["status"]["declaredFeatures"]);
+            let mut all = unstructured::items(&node["status"]["declaredFeatures"]);
             all.any(|found| found == feature)
         };
         let missing: Vec<&str> = needed.into_iter().filter(|it| !declared(it)).collect();
@@ -96,18 +97,18 @@ fn is_same(old: &Value, new: &Value) -> bool {
 }
 
 fn resizes_init_container(old: &Value, new: &Value) -> bool {
-    let new = tree::items(&new["initContainers"]);
-    let mut pairs = tree::items(&old["initContainers"]).zip(new);
+    let new = unstructured::items(&new["initContainers"]);
+    let mut pairs = unstructured::items(&old["initContainers"]).zip(new);
     pairs.any(|(old, new)| {
-        tree::text(&old["restartPolicy"]) != "Always"
+        unstructured::text(&old["restartPolicy"]) != "Always"
             && !is_same(&old["resources"], &new["resources"])
     })
 }
 
 fn resizes_memory_volume(old: &Value, new: &Value) -> bool {
-    let count = |spec: &Value| tree::items(&spec["volumes"]).count();
-    let new_volumes = tree::items(&new["volumes"]);
-    let mut pairs = tree::items(&old["volumes"]).zip(new_volumes);
+    let count = |spec: &Value| unstructured::items(&spec["volumes"]).count();
+    let new_volumes = unstructured::items(&new["volumes"]);
+    let mut pairs = unstructured::items(&old["volumes"]).zip(new_volumes);
     let resizes = |old: &Value, new: &Value| {
         let size = |of: &Value| resource_list::quantity(&of["emptyDir"]["sizeLimit"]);
         let sizes = size(old).zip(size(new));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::certificates;
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -35,7 +35,7 @@ struct Case<'a> {
     request: &'a Request<'a>,
     /// `null` if the request brings none.
     object: &'a Value,
-    look: &'a dyn Lookup,
+    lookup: &'a dyn Lookup,
 }
 
 impl Case<'_> {
@@ -55,7 +55,7 @@ impl Case<'_> {
 
     /// The pod of that name; the text is that of upstream's caches.
     fn pod(&self, name: &str) -> Result<Value> {
-        let found = self.look.get("", "pods", self.request.namespace, name);
+        let found = self.lookup.get("", "pods", self.request.namespace, name);
         found.ok_or_else(|| Status::not_found("", "pod", name))
     }
 }
@@ -69,7 +69,7 @@ impl Plugin for NodeRestriction {
         operation != Operation::Connect
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         let user = request.user;
         let is_node = user.groups.iter().any(|group| group == "system:nodes");
         let Some(node) = user.name.strip_prefix(PREFIX).filter(|_| is_node) else {
@@ -79,7 +79,7 @@ impl Plugin for NodeRestriction {
             node,
             request,
             object,
-            look,
+            lookup,
         };
         if node.is_empty() {
             let user = quote(&user.name);
@@ -129,7 +129,7 @@ fn claim_status(case: &Case<'_>) -> Result<()> {
             ("status", &of_status[..]),
         ] {
             for field in fields {
-                tree::set(tree::field(&mut claim, part), field, None);
+                unstructured::set(unstructured::field(&mut claim, part), field, None);
             }
         }
         claim
@@ -149,7 +149,7 @@ fn claim_status(case: &Case<'_>) -> Result<()> {
 fn difference(old: &Value, new: &Value) -> String {
     let mut names = Vec::new();
     for part in ["metadata", "spec", "status"] {
-        let fields = tree::entries(&old[part]).chain(tree::entries(&new[part]));
+        let fields = unstructured::entries(&old[part]).chain(unstructured::entries(&new[part]));
         let differ = fields.filter(|(name, _)| old[part].get(name) != new[part].get(name));
         names.extend(differ.map(|(name, _)| format!("{part}.{name}")));
     }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -30,7 +30,7 @@ impl Plugin for TaintNodesByCondition {
             return Ok(());
         }
         let is_ours = |taint: &Value| taint["key"] == NOT_READY && taint["effect"] == "NoSchedule";
-        let taints = tree::list(tree::field(object, "spec"), "taints");
+        let taints = unstructured::list(unstructured::field(object, "spec"), "taints");
         if !taints.iter().any(is_ours) {
             taints.push(json!({"key": NOT_READY, "effect": "NoSchedule"}));
         }

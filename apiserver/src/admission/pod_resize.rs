@@ -1,4 +1,4 @@
-//! `PodResizeValidator`: a running pod grows only within its node.
+//! `PodResizeValidator` admission plugin: rejects an in-place pod resize that exceeds the node's allocatable resources.
 
 use api::pod_resources::{self, Field, JsonPod, Options};
 use api::resource_list;
@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
 pub const NAME: &str = "PodResizeValidator";
 
-/// See the module.
+/// The `PodResizeValidator` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PodResizeValidator;
 
@@ -30,21 +30,21 @@ impl Plugin for PodResizeValidator {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let is_resize = request.is_of("", "pods") && request.subresource == "resize";
         let Some(pod) = object.filter(|_| is_resize) else {
             return Ok(());
         };
-        let name = tree::text(&pod["spec"]["nodeName"]);
+        let name = unstructured::text(&pod["spec"]["nodeName"]);
         let generation = |of: &Value| of["metadata"]["generation"].as_i64();
         if name.is_empty() || generation(pod) == generation(request.previous()) {
             return Ok(());
         }
-        let Some(node) = look.get("", "nodes", "", name) else {
+        let Some(node) = lookup.get("", "nodes", "", name) else {
             return Err(request.forbidden(object, format!("node {} not found", quote(name))));
         };
-        let system = tree::label(&node, "kubernetes.io/os");
+        let system = unstructured::label(&node, "kubernetes.io/os");
         if let Some(system) = system.filter(|system| *system != "linux") {
             let why = format!(
                 "pod resize is only supported on linux nodes, node {} is {}",

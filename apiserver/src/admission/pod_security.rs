@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::{Result, Status};
 
 pub use checks::{Pod, Violation, details, violations};
@@ -52,21 +52,21 @@ impl Plugin for PodSecurity {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let Some(object) = object else {
             return Ok(());
         };
         if request.is_whole("", "namespaces") {
-            return namespace::validate(request, object, look);
+            return namespace::validate(request, object, lookup);
         }
         if request.is_of("", "pods") {
-            return validate_pod(request, object, look);
+            return validate_pod(request, object, lookup);
         }
         if request.subresource.is_empty()
             && let Some(template) = template(request, object)
         {
-            warn_of(request, template, look);
+            warn_of(request, template, lookup);
         }
         Ok(())
     }
@@ -90,11 +90,11 @@ fn note(request: &Request<'_>, key: &str, text: String) {
     audit.insert(format!("{PREFIX}{key}"), text);
 }
 
-fn validate_pod(request: &Request<'_>, object: &Value, look: &dyn Lookup) -> Result<()> {
+fn validate_pod(request: &Request<'_>, object: &Value, lookup: &dyn Lookup) -> Result<()> {
     if IGNORED.contains(&request.subresource) {
         return Ok(());
     }
-    let Some(namespace) = look.get("", "namespaces", "", request.namespace) else {
+    let Some(namespace) = lookup.get("", "namespaces", "", request.namespace) else {
         let name = quote(request.namespace);
         return Err(Status::internal(format!(
             "failed to lookup namespace {name}"
@@ -129,8 +129,8 @@ fn validate_pod(request: &Request<'_>, object: &Value, look: &dyn Lookup) -> Res
 }
 
 /// Warns the client that a workload's pods would violate the policy. The workload itself is not rejected.
-fn warn_of(request: &Request<'_>, template: &Value, look: &dyn Lookup) {
-    let Some(namespace) = look.get("", "namespaces", "", request.namespace) else {
+fn warn_of(request: &Request<'_>, template: &Value, lookup: &dyn Lookup) {
+    let Some(namespace) = lookup.get("", "namespaces", "", request.namespace) else {
         let name = request.namespace;
         let missing = Status::not_found("", "namespaces", name);
         let text = format!("failed to lookup namespace {}: {missing}", quote(name));
@@ -180,18 +180,21 @@ fn warn(request: &Request<'_>, rules: Rules, pod: Pod<'_>) {
 /// Whether an update changes what is run.
 fn is_significant(new: &Value, old: &Value) -> bool {
     let images = |pod: &Value, field: &str| -> Vec<String> {
-        let all = tree::items(&pod["spec"][field]);
-        all.map(|it| tree::text(&it["image"]).to_owned()).collect()
+        let all = unstructured::items(&pod["spec"][field]);
+        all.map(|it| unstructured::text(&it["image"]).to_owned())
+            .collect()
     };
     let differs = |field: &str| images(new, field) != images(old, field);
     let is_known = |container: &Value| {
-        let mut all = tree::items(&old["spec"]["ephemeralContainers"]);
+        let mut all = unstructured::items(&old["spec"]["ephemeralContainers"]);
         let found = all.find(|it| it["name"] == container["name"]);
-        found.is_some_and(|it| tree::text(&it["image"]) == tree::text(&container["image"]))
+        found.is_some_and(|it| {
+            unstructured::text(&it["image"]) == unstructured::text(&container["image"])
+        })
     };
     differs("containers")
         || differs("initContainers")
-        || !tree::items(&new["spec"]["ephemeralContainers"]).all(is_known)
+        || !unstructured::items(&new["spec"]["ephemeralContainers"]).all(is_known)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -28,26 +28,26 @@ impl Plugin for PodTopologyLabels {
         operation == Operation::Create
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if !request.is_of("", "pods") {
             return Ok(());
         }
         let node = match request.subresource {
-            "" => tree::text(&object["spec"]["nodeName"]),
+            "" => unstructured::text(&object["spec"]["nodeName"]),
             "binding" if object["target"]["kind"] == "Node" => {
-                tree::text(&object["target"]["name"])
+                unstructured::text(&object["target"]["name"])
             }
             _ => "",
         };
         if node.is_empty() {
             return Ok(());
         }
-        let Some(node) = look.get("", "nodes", "", node) else {
+        let Some(node) = lookup.get("", "nodes", "", node) else {
             return Ok(());
         };
         for key in LABELS {
-            if let Some(value) = tree::label(&node, key) {
-                let labels = tree::map(tree::field(object, "metadata"), "labels");
+            if let Some(value) = unstructured::label(&node, key) {
+                let labels = unstructured::map(unstructured::field(object, "metadata"), "labels");
                 labels.insert(key.to_owned(), value.into());
             }
         }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 use crate::object;
 
@@ -28,17 +28,21 @@ impl Plugin for Priority {
         operation != Operation::Connect
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if !request.is_whole("", "pods") {
             return Ok(());
         }
         match request.operation {
-            Operation::Create => fill(request, object, look),
+            Operation::Create => fill(request, object, lookup),
             Operation::Update => {
                 for field in ["priority", "preemptionPolicy"] {
                     let kept = &request.previous()["spec"][field];
                     if object["spec"][field].is_null() && !kept.is_null() {
-                        tree::set(tree::field(object, "spec"), field, Some(kept.clone()));
+                        unstructured::set(
+                            unstructured::field(object, "spec"),
+                            field,
+                            Some(kept.clone()),
+                        );
                     }
                 }
                 Ok(())
@@ -51,13 +55,13 @@ impl Plugin for Priority {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let is_write = matches!(request.operation, Operation::Create | Operation::Update);
         let Some(class) = object.filter(|_| is_write && request.is_whole(GROUP, CLASSES)) else {
             return Ok(());
         };
-        let Some(found) = default_class(look).filter(|_| class["globalDefault"] == true) else {
+        let Some(found) = default_class(lookup).filter(|_| class["globalDefault"] == true) else {
             return Ok(());
         };
         let name = object::name(&found);
@@ -72,20 +76,20 @@ impl Plugin for Priority {
 }
 
 /// The class of pods that name none: the lowest of those marked so.
-fn default_class(look: &dyn Lookup) -> Option<Value> {
-    let mut classes = look.list(GROUP, CLASSES, "");
+fn default_class(lookup: &dyn Lookup) -> Option<Value> {
+    let mut classes = lookup.list(GROUP, CLASSES, "");
     classes.retain(|class| class["globalDefault"] == true);
     let value = |class: &Value| class["value"].as_i64().unwrap_or(0);
     classes.into_iter().min_by_key(value)
 }
 
 /// Sets the priority of a new pod, and whether it may displace others.
-fn fill(request: &Request<'_>, pod: &mut Value, look: &dyn Lookup) -> Result<()> {
-    let named = tree::text(&pod["spec"]["priorityClassName"]).to_owned();
+fn fill(request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
+    let named = unstructured::text(&pod["spec"]["priorityClassName"]).to_owned();
     let class = if named.is_empty() {
-        default_class(look)
+        default_class(lookup)
     } else {
-        let found = look.get(GROUP, CLASSES, "", &named);
+        let found = lookup.get(GROUP, CLASSES, "", &named);
         Some(found.ok_or_else(|| {
             let why = format!("no PriorityClass with name {named} was found");
             request.forbidden(Some(pod), why)
@@ -118,12 +122,12 @@ fn fill(request: &Request<'_>, pod: &mut Value, look: &dyn Lookup) -> Result<()>
         );
         return Err(request.forbidden(Some(pod), why));
     }
-    let spec = tree::field(pod, "spec");
-    tree::set(spec, "priority", Some(computed.into()));
+    let spec = unstructured::field(pod, "spec");
+    unstructured::set(spec, "priority", Some(computed.into()));
     let name = (!name.is_empty()).then(|| name.into());
-    tree::set(spec, "priorityClassName", name);
+    unstructured::set(spec, "priorityClassName", name);
     if let Some(policy) = policy {
-        tree::set(spec, "preemptionPolicy", Some(policy.into()));
+        unstructured::set(spec, "preemptionPolicy", Some(policy.into()));
     }
     Ok(())
 }

@@ -25,7 +25,8 @@ pub const NAME: &str = "ResourceQuota";
 /// How often upstream tries to charge a quota that others change at the same time.
 pub const TRIES: usize = 4;
 
-/// See the module. In the chain it judges nothing by itself, for a charge is a write: see [`charge`].
+/// The `ResourceQuota` admission plugin. It validates nothing in the chain, because a charge is a write: see
+/// [`charge`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ResourceQuota;
 

@@ -6,10 +6,13 @@ use std::fmt;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::tree;
+use super::unstructured;
 use crate::authn::User;
 use crate::fault::Status;
 use crate::object;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_admission_request::*;
 
 /// The operation that a request performs on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -42,7 +45,7 @@ impl fmt::Display for Operation {
 
 /// An additional authorization check that a plugin makes for the requesting user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ask<'a> {
+pub struct PermissionCheck<'a> {
     /// The verb, `approve` for example.
     pub verb: &'a str,
     /// The API group.
@@ -94,7 +97,7 @@ pub struct Request<'a> {
     /// The stored object, for UPDATE and DELETE.
     pub old: Option<&'a Value>,
     /// Checks whether the user has an additional permission.
-    pub may: &'a dyn Fn(&Ask<'_>) -> bool,
+    pub may: &'a dyn Fn(&PermissionCheck<'_>) -> bool,
     /// Collects warnings and audit annotations.
     pub notes: &'a Notes,
 }
@@ -128,14 +131,14 @@ impl<'a> Request<'a> {
     /// The object that is there; `null` if there is none.
     #[must_use]
     pub fn previous(&self) -> &'a Value {
-        self.old.unwrap_or(&tree::NULL)
+        self.old.unwrap_or(&unstructured::NULL)
     }
 
     /// Builds a 403 for the object with the given reason. An object without a name is identified by its `generateName`,
     /// or else as `Unknown` (Kubernetes' `admission.NewForbidden`).
     #[must_use]
     pub fn forbidden(&self, object: Option<&Value>, why: impl fmt::Display) -> Status {
-        let object = object.unwrap_or(&tree::NULL);
+        let object = object.unwrap_or(&unstructured::NULL);
         let names = [
             self.name,
             object::name(object),

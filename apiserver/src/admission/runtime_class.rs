@@ -1,11 +1,11 @@
-//! `RuntimeClass`: a pod costs and is scheduled as the class says by which it is run.
+//! `RuntimeClass` admission plugin: applies a RuntimeClass's overhead, node selector and tolerations to its pods.
 
 use api::resource_list;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -16,7 +16,7 @@ const OTHER_OVERHEAD: &str =
 const OWN_OVERHEAD: &str =
     "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
 
-/// See the module.
+/// The `RuntimeClass` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RuntimeClass;
 
@@ -29,22 +29,22 @@ impl Plugin for RuntimeClass {
         operation == Operation::Create
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if !request.is_whole("", "pods") {
             return Ok(());
         }
-        let Some(class) = class_of(request, object, look)? else {
+        let Some(class) = class_of(request, object, lookup)? else {
             return Ok(());
         };
         if class["overhead"].is_object() {
             let fixed = &class["overhead"]["podFixed"];
             let own = &object["spec"]["overhead"];
-            let has_own = tree::entries(own).next().is_some();
+            let has_own = unstructured::entries(own).next().is_some();
             if has_own && !resource_list::equal(own, fixed) {
                 return Err(request.forbidden(Some(object), OTHER_OVERHEAD));
             }
             let fixed = fixed.is_object().then(|| fixed.clone());
-            tree::set(tree::field(object, "spec"), "overhead", fixed);
+            unstructured::set(unstructured::field(object, "spec"), "overhead", fixed);
         }
         if class["scheduling"].is_object() {
             schedule(request, object, &class["scheduling"])?;
@@ -56,13 +56,13 @@ impl Plugin for RuntimeClass {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let Some(pod) = object.filter(|_| request.is_whole("", "pods")) else {
             return Ok(());
         };
         let overhead = &pod["spec"]["overhead"];
-        let class = class_of(request, pod, look)?;
+        let class = class_of(request, pod, lookup)?;
         match class.filter(|class| class["overhead"].is_object()) {
             Some(class) if !resource_list::equal(&class["overhead"]["podFixed"], overhead) => {
                 Err(request.forbidden(object, OTHER_OVERHEAD))
@@ -74,11 +74,11 @@ impl Plugin for RuntimeClass {
 }
 
 /// The class of a pod, if it names one.
-fn class_of(request: &Request<'_>, pod: &Value, look: &dyn Lookup) -> Result<Option<Value>> {
+fn class_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Option<Value>> {
     let Some(name) = pod["spec"]["runtimeClassName"].as_str() else {
         return Ok(None);
     };
-    match look.get("node.k8s.io", "runtimeclasses", "", name) {
+    match lookup.get("node.k8s.io", "runtimeclasses", "", name) {
         Some(class) => Ok(Some(class)),
         None => {
             let name = api::status::text::quote(name);
@@ -90,27 +90,27 @@ fn class_of(request: &Request<'_>, pod: &Value, look: &dyn Lookup) -> Result<Opt
 
 /// Schedules a pod only where the class can run it.
 fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Result<()> {
-    for (key, wanted) in tree::entries(&scheduling["nodeSelector"]) {
+    for (key, wanted) in unstructured::entries(&scheduling["nodeSelector"]) {
         let own = &object["spec"]["nodeSelector"][key];
         if !own.is_null() && own != wanted {
-            let (own, wanted) = (tree::text(own), tree::text(wanted));
+            let (own, wanted) = (unstructured::text(own), unstructured::text(wanted));
             let why = format!(
                 "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {wanted}; \
                  pod.spec.nodeSelector[{key}] = {own}"
             );
             return Err(request.forbidden(Some(object), why));
         }
-        let selector = tree::map(tree::field(object, "spec"), "nodeSelector");
+        let selector = unstructured::map(unstructured::field(object, "spec"), "nodeSelector");
         selector.insert(key.clone(), wanted.clone());
     }
-    let own = tree::items(&object["spec"]["tolerations"]);
+    let own = unstructured::items(&object["spec"]["tolerations"]);
     let all: Vec<Value> = own
-        .chain(tree::items(&scheduling["tolerations"]))
+        .chain(unstructured::items(&scheduling["tolerations"]))
         .cloned()
         .collect();
     let merged = merge(&all);
     let merged = (!merged.is_empty()).then(|| merged.into());
-    tree::set(tree::field(object, "spec"), "tolerations", merged);
+    unstructured::set(unstructured::field(object, "spec"), "tolerations", merged);
     Ok(())
 }
 
@@ -133,8 +133,8 @@ fn covers(by: &Value, one: &Value) -> bool {
     if by == one {
         return true;
     }
-    let its = |key: &str| tree::text(&by[key]);
-    let other = |key: &str| tree::text(&one[key]);
+    let its = |key: &str| unstructured::text(&by[key]);
+    let other = |key: &str| unstructured::text(&one[key]);
     let takes_all_keys = its("key").is_empty() && its("operator") == "Exists";
     if its("key") != other("key") && !takes_all_keys {
         return false;

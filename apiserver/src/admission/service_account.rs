@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::verb::create::generate;
@@ -50,40 +50,43 @@ impl Plugin for ServiceAccount {
         matches!(operation, Operation::Create | Operation::Update)
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if request.operation != Operation::Create || !request.is_whole("", "pods") {
             return Ok(());
         }
-        if tree::annotation(object, MIRROR).is_some() {
-            return self.validate(request, Some(object), look);
+        if unstructured::annotation(object, MIRROR).is_some() {
+            return self.validate(request, Some(object), lookup);
         }
-        let spec = tree::field(object, "spec");
-        if tree::text(&spec["serviceAccountName"]).is_empty() {
-            tree::set(spec, "serviceAccountName", Some(DEFAULT.into()));
-            tree::set(spec, "serviceAccount", Some(DEFAULT.into()));
+        let spec = unstructured::field(object, "spec");
+        if unstructured::text(&spec["serviceAccountName"]).is_empty() {
+            unstructured::set(spec, "serviceAccountName", Some(DEFAULT.into()));
+            unstructured::set(spec, "serviceAccount", Some(DEFAULT.into()));
         }
-        let account = account_of(request, object, look)?;
-        let spec = tree::field(object, "spec");
+        let account = account_of(request, object, lookup)?;
+        let spec = unstructured::field(object, "spec");
         let wishes = [spec, &account].map(|of| of["automountServiceAccountToken"].as_bool());
         if wishes.into_iter().flatten().next().unwrap_or(true) {
             self.mount(spec);
         }
-        if tree::items(&spec["imagePullSecrets"]).next().is_none() {
-            let secrets = tree::items(&account["imagePullSecrets"]);
+        if unstructured::items(&spec["imagePullSecrets"])
+            .next()
+            .is_none()
+        {
+            let secrets = unstructured::items(&account["imagePullSecrets"]);
             let secrets: Vec<Value> = secrets
-                .map(|secret| json!({"name": tree::text(&secret["name"])}))
+                .map(|secret| json!({"name": unstructured::text(&secret["name"])}))
                 .collect();
             let secrets = (!secrets.is_empty()).then(|| secrets.into());
-            tree::set(spec, "imagePullSecrets", secrets);
+            unstructured::set(spec, "imagePullSecrets", secrets);
         }
-        self.validate(request, Some(object), look)
+        self.validate(request, Some(object), lookup)
     }
 
     fn validate(
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let Some(pod) = object.filter(|_| request.is_of("", "pods")) else {
             return Ok(());
@@ -93,11 +96,11 @@ impl Plugin for ServiceAccount {
             (Operation::Create, "" | "ephemeralcontainers") => false,
             _ => return Ok(()),
         };
-        if !is_debugging && tree::annotation(pod, MIRROR).is_some() {
+        if !is_debugging && unstructured::annotation(pod, MIRROR).is_some() {
             let fault = mirror_fault(pod);
             return fault.map_or(Ok(()), |why| Err(request.forbidden(object, why)));
         }
-        if tree::text(&pod["spec"]["serviceAccountName"]).is_empty() {
+        if unstructured::text(&pod["spec"]["serviceAccountName"]).is_empty() {
             let why = format!(
                 "no service account specified for pod {}/{}",
                 request.namespace,
@@ -105,8 +108,8 @@ impl Plugin for ServiceAccount {
             );
             return Err(request.forbidden(object, why));
         }
-        let account = account_of(request, pod, look)?;
-        if !tree::annotation(&account, ENFORCE).is_some_and(tree::parse_bool) {
+        let account = account_of(request, pod, lookup)?;
+        if !unstructured::annotation(&account, ENFORCE).is_some_and(unstructured::parse_bool) {
             return Ok(());
         }
         match limit(pod, &account, is_debugging) {
@@ -118,10 +121,10 @@ impl Plugin for ServiceAccount {
     }
 }
 
-fn account_of(request: &Request<'_>, pod: &Value, look: &dyn Lookup) -> Result<Value> {
-    let name = tree::text(&pod["spec"]["serviceAccountName"]);
+fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Value> {
+    let name = unstructured::text(&pod["spec"]["serviceAccountName"]);
     let namespace = request.namespace;
-    let found = look.get("", "serviceaccounts", namespace, name);
+    let found = lookup.get("", "serviceaccounts", namespace, name);
     found.ok_or_else(|| {
         let missing = Status::not_found("", "serviceaccount", name);
         let why = format!("error looking up service account {namespace}/{name}: {missing}");
@@ -132,28 +135,28 @@ fn account_of(request: &Request<'_>, pod: &Value, look: &dyn Lookup) -> Result<V
 impl ServiceAccount {
     /// Mounts the token in each container that has nothing there yet.
     fn mount(&self, spec: &mut Value) {
-        let found = tree::items(&spec["volumes"])
-            .map(|volume| tree::text(&volume["name"]))
+        let found = unstructured::items(&spec["volumes"])
+            .map(|volume| unstructured::text(&volume["name"]))
             .find(|name| name.starts_with(VOLUME))
             .map(ToOwned::to_owned);
         let has_volume = found.is_some();
         let name = found.unwrap_or_else(|| (self.name)(VOLUME));
         let mut is_used = false;
         for field in ["initContainers", "containers"] {
-            for container in tree::items_mut(spec, field) {
-                let is_there = tree::items(&container["volumeMounts"])
+            for container in unstructured::items_mut(spec, field) {
+                let is_there = unstructured::items(&container["volumeMounts"])
                     .any(|mount| mount["mountPath"] == MOUNT_PATH);
                 if is_there {
                     continue;
                 }
                 let mount = json!({"name": &name, "readOnly": true, "mountPath": MOUNT_PATH});
-                tree::list(container, "volumeMounts").push(mount);
+                unstructured::list(container, "volumeMounts").push(mount);
                 is_used = true;
             }
         }
         if is_used && !has_volume {
             let volume = json!({"name": name, "projected": token_volume()});
-            tree::list(spec, "volumes").push(volume);
+            unstructured::list(spec, "volumes").push(volume);
         }
     }
 }
@@ -179,14 +182,15 @@ fn token_volume() -> Value {
 /// What a pod may not refer to that only shows what runs on a node without the server.
 fn mirror_fault(pod: &Value) -> Option<&'static str> {
     let spec = &pod["spec"];
-    if !tree::text(&spec["serviceAccountName"]).is_empty() {
+    if !unstructured::text(&spec["serviceAccountName"]).is_empty() {
         return Some("a mirror pod may not reference service accounts");
     }
     if references::has_secrets(spec) {
         return Some("a mirror pod may not reference secrets");
     }
-    let volumes = tree::items(&spec["volumes"]);
-    let mut sources = volumes.flat_map(|volume| tree::items(&volume["projected"]["sources"]));
+    let volumes = unstructured::items(&spec["volumes"]);
+    let mut sources =
+        volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
     let has_token = sources.any(|source| source["serviceAccountToken"].is_object());
     has_token.then_some("a mirror pod may not use ServiceAccountToken volume projections")
 }
@@ -195,8 +199,9 @@ fn mirror_fault(pod: &Value) -> Option<&'static str> {
 fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
     let spec = &pod["spec"];
     let named = |field: &str| -> HashSet<&str> {
-        let all = tree::items(&account[field]);
-        all.map(|secret| tree::text(&secret["name"])).collect()
+        let all = unstructured::items(&account[field]);
+        all.map(|secret| unstructured::text(&secret["name"]))
+            .collect()
     };
     let mountable = named("secrets");
     let end = format!(
@@ -207,8 +212,9 @@ fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
         let within = &spec["ephemeralContainers"];
         return limit_containers(within, "ephemeral container", &mountable, &end);
     }
-    let volumes = tree::items(&spec["volumes"]).filter(|volume| volume["secret"].is_object());
-    let mut secrets = volumes.map(|volume| tree::text(&volume["secret"]["secretName"]));
+    let volumes =
+        unstructured::items(&spec["volumes"]).filter(|volume| volume["secret"].is_object());
+    let mut secrets = volumes.map(|volume| unstructured::text(&volume["secret"]["secretName"]));
     if let Some(secret) = secrets.find(|secret| !mountable.contains(secret)) {
         return Some(format!(
             "volume with secret.secretName=\"{secret}\" {end} secret"
@@ -223,8 +229,8 @@ fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
         }
     }
     let pullable = named("imagePullSecrets");
-    let refs = tree::items(&spec["imagePullSecrets"]).enumerate();
-    let mut refs = refs.map(|(at, secret)| (at, tree::text(&secret["name"])));
+    let refs = unstructured::items(&spec["imagePullSecrets"]).enumerate();
+    let mut refs = refs.map(|(at, secret)| (at, unstructured::text(&secret["name"])));
     let (at, secret) = refs.find(|(_, secret)| !pullable.contains(secret))?;
     Some(format!(
         "imagePullSecrets[{at}].name=\"{secret}\" {end} imagePullSecret"
@@ -237,21 +243,21 @@ fn limit_containers(
     mountable: &HashSet<&str>,
     end: &str,
 ) -> Option<String> {
-    for container in tree::items(containers) {
-        let name = tree::text(&container["name"]);
-        for env in tree::items(&container["env"]) {
+    for container in unstructured::items(containers) {
+        let name = unstructured::text(&container["name"]);
+        for env in unstructured::items(&container["env"]) {
             let key = &env["valueFrom"]["secretKeyRef"];
-            let secret = tree::text(&key["name"]);
+            let secret = unstructured::text(&key["name"]);
             if key.is_object() && !mountable.contains(secret) {
-                let env = tree::text(&env["name"]);
+                let env = unstructured::text(&env["name"]);
                 return Some(format!(
                     "{called} {name} with envVar {env} referencing secret.secretName=\"{secret}\" {end} \
                      secret"
                 ));
             }
         }
-        for from in tree::items(&container["envFrom"]) {
-            let secret = tree::text(&from["secretRef"]["name"]);
+        for from in unstructured::items(&container["envFrom"]) {
+            let secret = unstructured::text(&from["secretRef"]["name"]);
             if from["secretRef"].is_object() && !mountable.contains(secret) {
                 return Some(format!(
                     "{called} {name} with envFrom referencing secret.secretName=\"{secret}\" {end} secret"

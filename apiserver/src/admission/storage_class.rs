@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 use crate::object;
 
@@ -30,20 +30,26 @@ impl Plugin for DefaultStorageClass {
         operation == Operation::Create
     }
 
-    fn admit(&self, request: &Request<'_>, object: &mut Value, look: &dyn Lookup) -> Result<()> {
-        let has_class = tree::annotation(object, OLD_CLASS).is_some()
+    fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
+        let has_class = unstructured::annotation(object, OLD_CLASS).is_some()
             || object["spec"]["storageClassName"].is_string();
         if !request.is_whole("", "persistentvolumeclaims") || has_class {
             return Ok(());
         }
-        let mut classes = look.list("storage.k8s.io", "storageclasses", "");
+        let mut classes = lookup.list("storage.k8s.io", "storageclasses", "");
         classes.retain(|class| {
-            let mut marks = IS_DEFAULT.iter().map(|key| tree::annotation(class, key));
+            let mut marks = IS_DEFAULT
+                .iter()
+                .map(|key| unstructured::annotation(class, key));
             marks.any(|mark| mark == Some("true"))
         });
         if let Some(class) = newest(&classes) {
             let name = object::name(class).into();
-            tree::set(tree::field(object, "spec"), "storageClassName", Some(name));
+            unstructured::set(
+                unstructured::field(object, "spec"),
+                "storageClassName",
+                Some(name),
+            );
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -31,7 +31,7 @@ impl Plugin for StorageObjectInUseProtection {
             ("storage.k8s.io", "volumeattributesclasses", "") => "kubernetes.io/vac-protection",
             _ => return Ok(()),
         };
-        tree::add_finalizer(object, finalizer);
+        unstructured::add_finalizer(object, finalizer);
         Ok(())
     }
 }

@@ -1,11 +1,12 @@
-//! `DefaultTolerationSeconds`: pods stay for a while on nodes that are not ready or cannot be reached.
+//! `DefaultTolerationSeconds` admission plugin: adds time-limited tolerations for the not-ready and unreachable node
+//! taints to pods.
 
 use api::toleration::Toleration;
 use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -14,7 +15,7 @@ pub const NAME: &str = "DefaultTolerationSeconds";
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
-/// See the module.
+/// The `DefaultTolerationSeconds` admission plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DefaultTolerationSeconds {
     /// How long on nodes that are not ready, in seconds (`--default-not-ready-toleration-seconds`).
@@ -46,7 +47,7 @@ impl Plugin for DefaultTolerationSeconds {
         if !request.is_whole("", "pods") {
             return Ok(());
         }
-        let tolerations = tree::list(tree::field(object, "spec"), "tolerations");
+        let tolerations = unstructured::list(unstructured::field(object, "spec"), "tolerations");
         let tolerates =
             |of: &Value, key: &str| Toleration::from_json(of).applies_to(key, "NoExecute");
         let wanted = [(NOT_READY, self.not_ready), (UNREACHABLE, self.unreachable)];

@@ -1,4 +1,4 @@
-//! `PersistentVolumeClaimResize`: a claim grows only where its class can make its volume grow.
+//! `PersistentVolumeClaimResize` admission plugin: a PVC may grow only if its StorageClass allows volume expansion.
 
 use api::quota::storage_class;
 use api::resource_list;
@@ -6,13 +6,13 @@ use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
-use super::tree;
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
 pub const NAME: &str = "PersistentVolumeClaimResize";
 
-/// See the module.
+/// The `PersistentVolumeClaimResize` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PersistentVolumeClaimResize;
 
@@ -29,7 +29,7 @@ impl Plugin for PersistentVolumeClaimResize {
         &self,
         request: &Request<'_>,
         object: Option<&Value>,
-        look: &dyn Lookup,
+        lookup: &dyn Lookup,
     ) -> Result<()> {
         let (true, Some(new), Some(old)) = (
             request.is_whole("", "persistentvolumeclaims"),
@@ -45,14 +45,14 @@ impl Plugin for PersistentVolumeClaimResize {
         if size(new) <= size(old) {
             return Ok(());
         }
-        if tree::text(&old["status"]["phase"]) != "Bound" {
+        if unstructured::text(&old["status"]["phase"]) != "Bound" {
             let why = "Only bound persistent volume claims can be expanded";
             return Err(request.forbidden(object, why));
         }
         let class = storage_class(new);
         let grows = !class.is_empty()
             && class == storage_class(old)
-            && look
+            && lookup
                 .get("storage.k8s.io", "storageclasses", "", class)
                 .is_some_and(|class| class["allowVolumeExpansion"] == true);
         if grows {

@@ -14,6 +14,9 @@ use super::{Attributes, Authorizer, Decision, FieldRequirement};
 
 use validation::{validate_metadata, validate_spec};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_authz_review::*;
+
 /// A review cannot be answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReviewError {

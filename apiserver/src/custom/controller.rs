@@ -207,13 +207,13 @@ fn endpoints(
     };
     let shapes = Arc::new(Shapes::new(definition)?);
     let selectable = Arc::new(crd::selectable(definition));
-    let look = ObjectShape {
+    let shape = ObjectShape {
         selectable: selectable.clone(),
         is_custom: true,
         shapes: Some(shapes.clone()),
     };
     let folder = format!("{}/{}", first.group, first.plural);
-    server.cache.set_shape(&folder, look);
+    server.cache.set_shape(&folder, shape);
     let made = resources.into_iter().map(|resource| {
         let custom = Custom::new(definition, &resource.version, &shapes)?;
         Ok(Arc::new(ServedResource::custom(

@@ -1,8 +1,8 @@
 //! Rejects custom resource writes that would need a conversion webhook, which this server does not call.
 
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 
 /// Refuses to write a custom object through a version that it cannot be converted to, or stored from.
 pub(crate) fn check_write_conversion(cache: &Cache, ctx: &RequestContext) -> Result<()> {

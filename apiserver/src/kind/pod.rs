@@ -6,8 +6,8 @@ mod tests;
 use api::validate::pod::{prepare, qos_class};
 use serde_json::{Value, json};
 
-use crate::call::RequestContext;
 use crate::registry::ServedResource;
+use crate::request_context::RequestContext;
 use crate::verb::deletion::time;
 
 /// Prepares a new pod for storage.

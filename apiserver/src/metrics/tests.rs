@@ -6,7 +6,7 @@ use http::Method;
 use prometheus::TextEncoder;
 
 use super::{Metrics, Operation, RequestLabels};
-use crate::chain::info::{Info, RequestLabels as Hints};
+use crate::chain::info::{Info, ListQuery};
 
 fn shown(metrics: &Metrics) -> String {
     let mut text = String::new();
@@ -21,17 +21,17 @@ fn shown(metrics: &Metrics) -> String {
 fn requests_have_upstreams_labels() {
     let metrics = Metrics::new().unwrap();
     let path = "/apis/apps/v1/namespaces/a/deployments";
-    let info = Info::read(&Method::GET, path, Hints::default());
+    let info = Info::read(&Method::GET, path, ListQuery::default());
     let asked = RequestLabels::resource(&info, false, false);
     metrics.requests.answered(&asked, 200, Instant::now());
     let info = Info::read(
         &Method::PATCH,
         "/api/v1/namespaces/a/pods/p/status",
-        Hints::default(),
+        ListQuery::default(),
     );
     let asked = RequestLabels::resource(&info, true, true);
     metrics.requests.answered(&asked, 409, Instant::now());
-    let info = Info::read(&Method::GET, "/nowhere/at/all", Hints::default());
+    let info = Info::read(&Method::GET, "/nowhere/at/all", ListQuery::default());
     metrics
         .requests
         .answered(&RequestLabels::path(&info), 404, Instant::now());

@@ -4,12 +4,12 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::Server;
-use crate::call::RequestContext;
 use crate::chain::info::Info;
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
 use crate::shared::Shared;
 use crate::verb::deletion::Options;
 use crate::verb::{create, decode, delete, store, update};

@@ -4,6 +4,9 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_storage_keys::*;
+
 /// What all keys begin with unless `--etcd-prefix` says otherwise.
 pub const PREFIX: &str = "/registry";
 

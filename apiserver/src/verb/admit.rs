@@ -6,11 +6,11 @@ use serde_json::Value;
 
 use super::store::{self, Change};
 use crate::admission::quota::{self, Charge};
-use crate::admission::{Ask, Lookup, Notes, Operation, Request};
+use crate::admission::{Lookup, Notes, Operation, PermissionCheck, Request};
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 use crate::storage::keys;
 
 /// How many times a quota charge is tried when its status update conflicts.
@@ -73,7 +73,7 @@ impl<'a> Admission<'a> {
         // Of a namespace itself the namespace is its name.
         let is_namespace = info.group.is_empty() && info.resource == "namespaces";
         let namespace = if is_namespace { name } else { &info.namespace };
-        let may = |ask: &Ask<'_>| {
+        let may = |ask: &PermissionCheck<'_>| {
             let what = Attributes {
                 user: &ctx.user,
                 verb: ask.verb,

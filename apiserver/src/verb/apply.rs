@@ -8,11 +8,11 @@ use serde_json::Value;
 use super::decode::{self, Expected};
 use super::store::Written;
 use super::{create, managed_fields, store, update};
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
 
 /// The content type of a server-side apply patch.
@@ -50,7 +50,7 @@ pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
             update::update_with_managed_fields(cache, ctx, found, new)
         });
         match outcome.await {
-            Ok(Written { object, .. }) => return answer::object(ctx, 200, &object),
+            Ok(Written { object, .. }) => return response::object(ctx, 200, &object),
             Err(status) if status.reason == Reason::NotFound && ctx.part.is_none() => {}
             Err(status) => return Err(status),
         }
@@ -73,7 +73,7 @@ pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         super::strategy::match_name(ctx, &mut new)?;
         match create::create_with_managed_fields(cache, ctx, new).await {
             Err(status) if status.reason == Reason::AlreadyExists => {}
-            outcome => return answer::object(ctx, 201, &outcome?),
+            outcome => return response::object(ctx, 201, &outcome?),
         }
     }
     Err(ctx.stale())

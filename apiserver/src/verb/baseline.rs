@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::decode::{self, Expected};
 use super::store::Found;
-use crate::call::RequestContext;
 use crate::fault::Result;
+use crate::request_context::RequestContext;
 
 /// The stored object in a form that differs from `new` only where the update changes its meaning. Immutability
 /// checks and `metadata.generation` use this form. It has the current defaults, which an older server did not store,

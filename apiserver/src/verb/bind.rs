@@ -11,11 +11,11 @@ use super::decode::{self, Expected};
 use super::store::{self, Change};
 use super::{delete, deletion, disruption, write_options};
 use crate::admission::Operation;
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
 
 fn expected(kind: Gvk) -> Result<Expected<'static>> {
@@ -103,7 +103,7 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
         Ok(Change::Write(pod))
     });
     written.await?;
-    Ok(answer::encoded(201, ctx.accepted.encoding, &done()))
+    Ok(response::encoded(201, ctx.accepted.encoding, &done()))
 }
 
 /// Sets the pod's `PodScheduled` condition.
@@ -154,5 +154,5 @@ pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     disruption::charge(cache, ctx, &*found.ok_or_else(|| ctx.not_found())?).await?;
     // The eviction was judged; its deletion is not judged once more.
     delete::remove_judged(cache, ctx, &rest, &ctx.info.name, &options).await?;
-    Ok(answer::encoded(201, ctx.accepted.encoding, &done()))
+    Ok(response::encoded(201, ctx.accepted.encoding, &done()))
 }

@@ -11,14 +11,17 @@ use super::decode::{self, Expected};
 use super::deletion::time;
 use super::{managed_fields, store, strategy, unenforced};
 use crate::admission::Operation;
-use crate::answer;
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::chain;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_create::*;
 
 /// How many names are tried for an object with `generateName`.
 const NAME_TRIES: usize = 8;
@@ -39,7 +42,7 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     };
     let object = decode::object(ctx, body, &expected)?;
     let made = insert(cache, ctx, object).await?;
-    answer::object(ctx, 201, &made)
+    response::object(ctx, 201, &made)
 }
 
 /// Writes a new object.

@@ -6,11 +6,14 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
-use crate::answer::MEDIA;
-use crate::call::{FieldValidation, RequestContext};
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 use crate::kind::stateful_set;
+use crate::request_context::{FieldValidation, RequestContext};
+use crate::response::MEDIA;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_decode::*;
 
 /// The kind and schema that a request body must have.
 #[derive(Debug, Clone)]

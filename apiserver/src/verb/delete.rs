@@ -11,12 +11,12 @@ use super::options::ListOptions;
 use super::store::{self, Change, Written};
 use super::{write_options, write_policy};
 use crate::admission::Operation;
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::custom;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
 
 pub use super::write_options::read_delete as read_options;
@@ -42,7 +42,7 @@ pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
             &ctx.info.name,
             uid,
         );
-        return Ok(answer::encoded(
+        return Ok(response::encoded(
             200,
             ctx.accepted.encoding,
             &status.to_value(),
@@ -50,7 +50,7 @@ pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     }
     // Only clients that use the deprecated option get 202 for a deletion that has not finished.
     let is_accepted = !is_deleted && options.orphans == Some(false);
-    answer::object(ctx, if is_accepted { 202 } else { 200 }, &object)
+    response::object(ctx, if is_accepted { 202 } else { 200 }, &object)
 }
 
 /// Deletes one object, or marks it for deletion.
@@ -256,5 +256,5 @@ pub async fn delete_collection(
             }
         }
     }
-    answer::list(ctx, &listed)
+    response::list(ctx, &listed)
 }

@@ -6,6 +6,9 @@ use serde_json::Value;
 
 use crate::object;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_deletion::*;
+
 /// The finalizer of orphaning deletion: dependents are kept and lose their owner reference.
 pub const ORPHAN: &str = "orphan";
 /// The finalizer of foreground deletion: dependents are deleted first.

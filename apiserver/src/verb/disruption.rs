@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::deletion;
 use super::store::{self, Change};
 use crate::cache::{Cache, Entry};
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
 
 const RESOURCE: &str = "poddisruptionbudgets";
 /// Seconds after which a client should retry while the controller has not seen the budget's spec.

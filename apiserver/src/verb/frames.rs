@@ -8,9 +8,9 @@ use prometheus::IntCounter;
 use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
-use crate::answer;
-use crate::call::RequestContext;
 use crate::chain::media::{Encoding, Form};
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::storage::encoding::seal;
 
 /// Encodes watch frames in the form that a request accepts.
@@ -38,7 +38,7 @@ impl Frames {
     fn tree(&mut self, content: &Content<'_>) -> Value {
         let endpoint = &self.ctx.endpoint;
         let object = match content {
-            Content::Object(entry) => match answer::tree(endpoint, entry) {
+            Content::Object(entry) => match response::tree(endpoint, entry) {
                 Ok(object) => object,
                 Err(status) => return status.to_value(),
             },
@@ -50,11 +50,11 @@ impl Frames {
         };
         match self.ctx.accepted.form {
             Form::Plain => object,
-            Form::Metadata(version) => answer::partial(&object, version),
+            Form::Metadata(version) => response::partial(&object, version),
             Form::Table(version) => {
                 let headers = !std::mem::replace(&mut self.has_headers, true);
                 let rows = std::slice::from_ref(&object);
-                answer::table(&self.ctx, rows, version, &object["metadata"], headers)
+                response::table(&self.ctx, rows, version, &object["metadata"], headers)
                     .unwrap_or_else(|status| status.to_value())
             }
         }
@@ -117,7 +117,7 @@ impl Framer for Frames {
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         self.count.inc();
         if let Content::Object(entry) = content
-            && let Err(status) = answer::check(&self.ctx, entry)
+            && let Err(status) = response::check(&self.ctx, entry)
         {
             return self.encode(Kind::Error, &Content::Fault(&status));
         }

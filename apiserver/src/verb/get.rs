@@ -4,10 +4,10 @@ use http::Response;
 
 use super::list::freshen;
 use super::options::get_version;
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::Result;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
 
 /// The object that the path names.
@@ -18,5 +18,5 @@ pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> 
     freshen(cache, get_version(&ctx.query)?).await?;
     let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
     let entry = entry.ok_or_else(|| ctx.not_found())?;
-    answer::entry(ctx, &entry)
+    response::entry(ctx, &entry)
 }

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use self::past::past;
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Entry, Snapshot};
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 
 /// The objects of a collection at one revision.
 #[derive(Debug)]

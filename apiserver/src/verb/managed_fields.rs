@@ -12,8 +12,8 @@ use serde_json::Value;
 
 use super::deletion::time;
 use super::{decode, strategy};
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 
 /// Converts between the two differently shaped versions of a kind.
 struct VersionConverter<'a> {

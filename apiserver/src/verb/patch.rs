@@ -11,10 +11,10 @@ use serde_json::Value;
 use super::decode::{self, Expected};
 use super::store::Written;
 use super::{apply, create, store, strategy, update};
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::{FieldValidation, RequestContext};
 use crate::fault::{Result, Status};
+use crate::request_context::{FieldValidation, RequestContext};
+use crate::response;
 use crate::serve::Body;
 
 /// The type of a patch.
@@ -55,7 +55,7 @@ pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         update::change(cache, ctx, found, new)
     });
     let Written { object, .. } = written.await?;
-    answer::object(ctx, 200, &object)
+    response::object(ctx, 200, &object)
 }
 
 /// The media type of the body.

@@ -12,11 +12,11 @@ use serde_json::Value;
 use super::admit::Admission;
 use super::decode::{self, Expected};
 use crate::admission::Operation;
-use crate::answer;
 use crate::authz::review::{self, ReviewError};
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
 use crate::tokens::RequestError;
 
@@ -59,7 +59,7 @@ pub fn answer(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     };
     let mut answered = outcome.map_err(|error| refuse(ctx, error))?;
     normalize(&expected, &mut answered)?;
-    answer::object(ctx, 201, &answered)
+    response::object(ctx, 201, &answered)
 }
 
 fn normalize(expected: &Expected<'_>, object: &mut Value) -> Result<()> {
@@ -130,7 +130,7 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         .for_each(|warning| ctx.warn(warning));
     let mut answered = issued.object;
     normalize(&expected, &mut answered)?;
-    answer::object(ctx, 201, &answered)
+    response::object(ctx, 201, &answered)
 }
 
 fn refuse_token(error: RequestError) -> Status {

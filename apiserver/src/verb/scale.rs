@@ -11,12 +11,12 @@ use super::list::freshen;
 use super::options::Version;
 use super::store::{self, Found};
 use super::{patch, update};
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::custom;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
 
 /// Returns the `Scale` kind, which all scalable resources share.
@@ -75,7 +75,7 @@ pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         let entry = cache.bucket(&ctx.endpoint.folder).get(&rest);
         let entry = entry.ok_or_else(|| ctx.not_found())?;
         let found = store::of_entry(ctx, &entry)?;
-        return answer::object(ctx, 200, &scale_of(ctx, &found.object, false)?);
+        return response::object(ctx, 200, &scale_of(ctx, &found.object, false)?);
     }
     let expected = expected()?;
     let asked = match ctx.info.verb {
@@ -91,7 +91,7 @@ pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         };
         change(cache, ctx, found, &old, &scale)
     });
-    answer::object(ctx, 200, &scale_of(ctx, &written.await?.object, false)?)
+    response::object(ctx, 200, &scale_of(ctx, &written.await?.object, false)?)
 }
 
 fn change(

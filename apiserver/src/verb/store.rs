@@ -9,9 +9,9 @@ use serde_json::Value;
 use super::admit::Admission;
 use crate::admission::Operation;
 use crate::cache::{Cache, Entry, set_revision};
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::kind::service;
+use crate::request_context::RequestContext;
 use crate::storage::{Current, Stored, encoding};
 
 /// How many times a conflicting write is tried before the client gets a Conflict. Each conflict means that another

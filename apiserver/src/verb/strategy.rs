@@ -15,11 +15,11 @@ use super::write_policy;
 use crate::aggregate;
 use crate::authz::rbac::GROUP;
 use crate::authz::rbac::escalation::Refused;
-use crate::call::RequestContext;
 use crate::custom::{self, Custom};
 use crate::fault::{Result, Status};
 use crate::kind::{pod, service};
 use crate::object;
+use crate::request_context::RequestContext;
 
 /// Prepares and validates a new object (`PrepareForCreate`).
 ///

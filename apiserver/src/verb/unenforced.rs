@@ -9,8 +9,8 @@ use api::validate::tree::{items, map, text};
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};
-use crate::call::RequestContext;
 use crate::kind::pod;
+use crate::request_context::RequestContext;
 
 /// What the path of a row starts from.
 #[derive(Clone, Copy)]

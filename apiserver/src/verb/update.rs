@@ -10,11 +10,14 @@ use super::decode::{self, Expected};
 use super::store::{Change, Found, Written};
 use super::{baseline, create, managed_fields, store, strategy, unenforced, write_policy};
 use crate::admission::Operation;
-use crate::answer;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::Result;
+use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_update::*;
 
 /// Attempts to write an object that others create and delete at the same time.
 const TRIES: usize = 8;
@@ -41,7 +44,7 @@ pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
             change(cache, ctx, found, object.clone())
         });
         match written.await {
-            Ok(Written { object, .. }) => return answer::object(ctx, 200, &object),
+            Ok(Written { object, .. }) => return response::object(ctx, 200, &object),
             Err(status) if may_create && is_absent && status.reason == Reason::NotFound => {}
             Err(status) => return Err(status),
         }
@@ -51,7 +54,7 @@ pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         crate::object::set(&mut new, "resourceVersion", None);
         match create::insert(cache, ctx, new).await {
             Err(status) if status.reason == Reason::AlreadyExists => {}
-            outcome => return answer::object(ctx, 201, &outcome?),
+            outcome => return response::object(ctx, 201, &outcome?),
         }
     }
     Err(ctx.stale())

@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, TAKEN_BYTES};
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 
 /// Events that are made into frames at once.
 const BATCH: usize = 64;

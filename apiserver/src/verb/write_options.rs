@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use super::decode::{self, Expected};
 use super::deletion::{Options, Propagation};
 use super::{apply, patch};
-use crate::call::RequestContext;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 
 /// The longest `fieldManager`, in bytes.
 const MANAGER_MAX: usize = 128;

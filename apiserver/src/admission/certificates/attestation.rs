@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{GROUP, may};
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -36,7 +36,7 @@ impl Plugin for ClusterTrustBundleAttest {
         let Some(bundle) = object.filter(|_| concerned) else {
             return Ok(());
         };
-        let signer = tree::text(&bundle["spec"]["signerName"]);
+        let signer = unstructured::text(&bundle["spec"]["signerName"]);
         let is_collected =
             request.operation == Operation::Update && strip(bundle) == strip(request.previous());
         if signer.is_empty() || is_collected || may(request, "attest", signer) {
@@ -55,7 +55,7 @@ fn strip(object: &Value) -> Value {
     let mut object = object.clone();
     if let Some(metadata) = object.get_mut("metadata") {
         for field in ["ownerReferences", "finalizers", "managedFields"] {
-            tree::set(metadata, field, None);
+            unstructured::set(metadata, field, None);
         }
     }
     object

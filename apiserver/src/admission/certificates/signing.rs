@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{GROUP, REQUESTS, may};
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -35,12 +35,12 @@ impl Plugin for CertificateSigning {
             return Ok(());
         }
         let old = request.previous();
-        let new = object.unwrap_or(&tree::NULL);
+        let new = object.unwrap_or(&unstructured::NULL);
         let is_same = |field: &str| old["status"][field] == new["status"][field];
         if is_same("certificate") && is_same("conditions") {
             return Ok(());
         }
-        let signer = tree::text(&old["spec"]["signerName"]);
+        let signer = unstructured::text(&old["spec"]["signerName"]);
         if may(request, "sign", signer) {
             return Ok(());
         }

@@ -67,7 +67,7 @@ fn csr(certificate: &str) -> Value {
 
 #[test]
 fn who_approves_has_to_be_allowed_to_for_the_signer_or_its_domain() {
-    let judge = |may: fn(&Ask<'_>) -> bool| {
+    let judge = |may: fn(&PermissionCheck<'_>) -> bool| {
         let told = told(
             Operation::Update,
             GROUP,
@@ -93,7 +93,7 @@ fn who_approves_has_to_be_allowed_to_for_the_signer_or_its_domain() {
 
 #[test]
 fn who_signs_has_to_be_allowed_to_unless_nothing_is_signed() {
-    let judge = |new: &str, may: fn(&Ask<'_>) -> bool| {
+    let judge = |new: &str, may: fn(&PermissionCheck<'_>) -> bool| {
         let told = told(
             Operation::Update,
             GROUP,

@@ -146,8 +146,9 @@ fn the_times_of_tolerations_can_be_set() {
 fn what_is_deleted_is_judged_by_both_halves() {
     let chain = Chain::new(&names(&["NodeRestriction", "NamespaceExists"]), &[]).unwrap();
     let none = Cluster::default();
-    let text =
-        |told: &crate::admission::fixture::Told| refusal(chain.delete(&told.request(), &none)).1;
+    let text = |told: &crate::admission::fixture::TestRequest| {
+        refusal(chain.delete(&told.request(), &none)).1
+    };
     let namespace = told(Operation::Delete, "", "namespaces", "Namespace").named("default");
     assert_eq!(
         text(&namespace),

@@ -189,7 +189,7 @@ fn running_pods_are_judged_when_they_are_resized_only() {
     let limits = json!([{"type": "Container", "max": {"cpu": "1"}}]);
     let big = pod(json!({}), json!({"cpu": "2"}));
     let update = || told(Operation::Update, "", "pods", "Pod");
-    let judge = |told: &crate::admission::fixture::Told| {
+    let judge = |told: &crate::admission::fixture::TestRequest| {
         told.validate(&LimitRanger, &big, &cluster(limits.clone()))
     };
     assert!(judge(&update()).is_ok());

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Case;
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::Status;
 use crate::object;
 
@@ -24,12 +24,12 @@ const DRIVERS: [(&str, &str); 7] = [
 /// None does, and some could not be looked up.
 pub(super) fn is_referred(case: &Case<'_>, pod: &Value, audience: &str) -> Result<bool, String> {
     let mut faults = Vec::new();
-    for volume in tree::items(&pod["spec"]["volumes"]) {
-        let sources = tree::items(&volume["projected"]["sources"]);
+    for volume in unstructured::items(&pod["spec"]["volumes"]) {
+        let sources = unstructured::items(&volume["projected"]["sources"]);
         let mut tokens = sources
             .map(|source| &source["serviceAccountToken"])
             .filter(|token| token.is_object());
-        if tokens.any(|token| tree::text(&token["audience"]) == audience) {
+        if tokens.any(|token| unstructured::text(&token["audience"]) == audience) {
             return Ok(true);
         }
         match has_audience(case, pod, volume, audience) {
@@ -50,11 +50,11 @@ fn has_audience(
     let Some(driver) = driver_of(case, pod, volume)? else {
         return Ok(false);
     };
-    let found = case.look.get("storage.k8s.io", "csidrivers", "", &driver);
+    let found = case.lookup.get("storage.k8s.io", "csidrivers", "", &driver);
     let missing = || Status::not_found("storage.k8s.io", "csidriver", &driver).message;
     let found = found.ok_or_else(missing)?;
-    let mut requests = tree::items(&found["spec"]["tokenRequests"]);
-    Ok(requests.any(|request| tree::text(&request["audience"]) == audience))
+    let mut requests = unstructured::items(&found["spec"]["tokenRequests"]);
+    Ok(requests.any(|request| unstructured::text(&request["audience"]) == audience))
 }
 
 fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<String>, String> {
@@ -62,7 +62,7 @@ fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<Stri
         Some(format!(
             "{}-{}",
             object::name(pod),
-            tree::text(&volume["name"])
+            unstructured::text(&volume["name"])
         ))
     } else {
         let name = volume["persistentVolumeClaim"]["claimName"].as_str();
@@ -72,7 +72,7 @@ fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<Stri
         return Ok(driver(volume));
     };
     let get = |resource, kind, namespace, name: &str| {
-        let found = case.look.get("", resource, namespace, name);
+        let found = case.lookup.get("", resource, namespace, name);
         found.ok_or_else(|| Status::not_found("", kind, name).message)
     };
     let claim = get(
@@ -81,7 +81,7 @@ fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<Stri
         case.request.namespace,
         &claim,
     )?;
-    let name = tree::text(&claim["spec"]["volumeName"]);
+    let name = unstructured::text(&claim["spec"]["volumeName"]);
     let volume = get("persistentvolumes", "persistentvolume", "", name)?;
     Ok(driver(&volume["spec"]))
 }

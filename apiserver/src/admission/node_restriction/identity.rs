@@ -9,7 +9,7 @@ use super::token::ask;
 use super::{Case, PREFIX};
 use crate::admission::certificates::subject;
 use crate::admission::request::Operation;
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -21,7 +21,7 @@ const SIGNERS: [&str; 2] = [
 /// A request for a certificate that is signed by one of the node's own signers names the node.
 pub(super) fn signing(case: &Case<'_>) -> Result<()> {
     let spec = &case.object["spec"];
-    let signer = tree::text(&spec["signerName"]);
+    let signer = unstructured::text(&spec["signerName"]);
     if case.request.operation != Operation::Create || !SIGNERS.contains(&signer) {
         return Ok(());
     }
@@ -48,7 +48,7 @@ pub(super) fn pod_certificate(case: &Case<'_>) -> Result<()> {
         return case.refuse(format!("unexpected subresource {subresource}"));
     }
     let spec = &case.object["spec"];
-    let its = |field: &str| tree::text(&spec[field]);
+    let its = |field: &str| unstructured::text(&spec[field]);
     let called = |name: &str| quote(&format!("{}/{name}", request.namespace));
     let named = quote(its("nodeName"));
     if its("nodeName") != case.node {
@@ -59,15 +59,17 @@ pub(super) fn pod_certificate(case: &Case<'_>) -> Result<()> {
     }
     let found = |group: &str, resource: &str, kind, namespace: &str, field, what: String| {
         let name = its(field);
-        case.look.get(group, resource, namespace, name).map_or_else(
-            || {
-                let missing = Status::not_found(group, kind, name);
-                fail(format!(
-                    "while retrieving {what} named in the PodCertificateRequest: {missing}"
-                ))
-            },
-            Ok,
-        )
+        case.lookup
+            .get(group, resource, namespace, name)
+            .map_or_else(
+                || {
+                    let missing = Status::not_found(group, kind, name);
+                    fail(format!(
+                        "while retrieving {what} named in the PodCertificateRequest: {missing}"
+                    ))
+                },
+                Ok,
+            )
     };
     let what = format!("node {named}");
     let node = found("", "nodes", "node", "", "nodeName", what)?;
@@ -95,11 +97,11 @@ pub(super) fn pod_certificate(case: &Case<'_>) -> Result<()> {
             "pod {pod_called} is not running on node {named} named in the PodCertificateRequest"
         ));
     }
-    if tree::annotation(&pod, "kubernetes.io/config.mirror").is_some() {
+    if unstructured::annotation(&pod, "kubernetes.io/config.mirror").is_some() {
         return case.refuse(format!("pod {pod_called} is a mirror pod"));
     }
     let account = its("serviceAccountName");
-    let running = tree::text(&pod["spec"]["serviceAccountName"]);
+    let running = unstructured::text(&pod["spec"]["serviceAccountName"]);
     if account != running {
         return case.refuse(format!(
             "PodCertificateRequest for pod {pod_called} contains serviceAccountName ({}) that differs \
@@ -126,15 +128,16 @@ pub(super) fn pod_certificate(case: &Case<'_>) -> Result<()> {
 }
 
 fn by_signer(case: &Case<'_>, pod: &Value, pod_called: &str) -> Result<()> {
-    let signer = tree::text(&case.object["spec"]["signerName"]);
-    let volumes = tree::items(&pod["spec"]["volumes"]);
-    let mut sources = volumes.flat_map(|volume| tree::items(&volume["projected"]["sources"]));
+    let signer = unstructured::text(&case.object["spec"]["signerName"]);
+    let volumes = unstructured::items(&pod["spec"]["volumes"]);
+    let mut sources =
+        volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
     if sources.any(|source| source["podCertificate"]["signerName"] == signer) {
         return Ok(());
     }
     let resource = signer.replace('/', ":");
     let verb = "request-serviceaccounts-podcertificate-signer";
-    let account = tree::text(&case.object["spec"]["serviceAccountName"]);
+    let account = unstructured::text(&case.object["spec"]["serviceAccountName"]);
     if (case.request.may)(&ask(case, verb, &resource, account)) {
         return Ok(());
     }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Case;
 use crate::admission::request::Operation;
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// Labels of Kubernetes that a node may give itself.
@@ -50,7 +50,7 @@ fn create(case: &Case<'_>) -> Result<()> {
             "node {node} is not allowed to create pods with a non-nil configSource"
         ));
     }
-    let labels = forbidden(&new["metadata"]["labels"], &tree::NULL);
+    let labels = forbidden(&new["metadata"]["labels"], &unstructured::NULL);
     if labels.is_empty() {
         return Ok(());
     }
@@ -67,8 +67,9 @@ fn update(case: &Case<'_>) -> Result<()> {
             "node {node} is not allowed to update configSource to a new non-nil configSource"
         ));
     }
-    let is_same =
-        |part: &str, field: &str| tree::items(&new[part][field]).eq(tree::items(&old[part][field]));
+    let is_same = |part: &str, field: &str| {
+        unstructured::items(&new[part][field]).eq(unstructured::items(&old[part][field]))
+    };
     if !is_same("spec", "taints") {
         return case.refuse(format!("node {node} is not allowed to modify taints"));
     }
@@ -86,7 +87,7 @@ fn update(case: &Case<'_>) -> Result<()> {
 
 /// The labels that differ and that a node may not change, parted by commas.
 fn forbidden(new: &Value, old: &Value) -> String {
-    let all = tree::entries(new).chain(tree::entries(old));
+    let all = unstructured::entries(new).chain(unstructured::entries(old));
     let changed = all.filter(|(key, _)| new.get(key) != old.get(key));
     let keys: BTreeSet<&str> = changed
         .map(|(key, _)| key.as_str())

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Case;
 use crate::admission::request::Operation;
 use crate::admission::service_account::references;
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -35,7 +35,7 @@ pub(super) fn whole(case: &Case<'_>) -> Result<()> {
 
 fn create(case: &Case<'_>) -> Result<()> {
     let (pod, node) = (case.object, case.quoted());
-    if tree::annotation(pod, MIRROR).is_none() {
+    if unstructured::annotation(pod, MIRROR).is_none() {
         return case.refuse(format!(
             "pod does not have {} annotation, node {node} can only create mirror pods",
             quote(MIRROR)
@@ -46,7 +46,7 @@ fn create(case: &Case<'_>) -> Result<()> {
             "node {node} can only create pods with spec.nodeName set to itself"
         ));
     }
-    let owners: Vec<&Value> = tree::items(&pod["metadata"]["ownerReferences"]).collect();
+    let owners: Vec<&Value> = unstructured::items(&pod["metadata"]["ownerReferences"]).collect();
     match owners.as_slice() {
         [owner] => owned(case, owner)?,
         [] => {
@@ -91,10 +91,13 @@ fn owned(case: &Case<'_>, owner: &Value) -> Result<()> {
             "node {node} must not set blockOwnerDeletion on an owner reference"
         ));
     }
-    let found = case.look.get("", "nodes", "", case.node);
+    let found = case.lookup.get("", "nodes", "", case.node);
     let found = found.ok_or_else(|| Status::not_found("", "node", case.node))?;
     // Upstream expects what the pod says, and gets what the node is.
-    let (expected, got) = (tree::text(&owner["uid"]), object::text(&found, "uid"));
+    let (expected, got) = (
+        unstructured::text(&owner["uid"]),
+        object::text(&found, "uid"),
+    );
     if expected == got {
         return Ok(());
     }
@@ -114,7 +117,9 @@ pub(super) fn status(case: &Case<'_>) -> Result<()> {
             "node {node} can only update pod status for pods with spec.nodeName set to itself"
         ));
     }
-    if !tree::entries(&old["metadata"]["labels"]).eq(tree::entries(&new["metadata"]["labels"])) {
+    if !unstructured::entries(&old["metadata"]["labels"])
+        .eq(unstructured::entries(&new["metadata"]["labels"]))
+    {
         return case.refuse(format!(
             "node {node} cannot update labels through pod status"
         ));

@@ -1,11 +1,11 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, Told, creates_pod, refusal, told};
+use crate::admission::fixture::{Cluster, TestRequest, creates_pod, refusal, told};
 
 mod credentials;
 
-fn node_of(told: Told) -> Told {
+fn node_of(told: TestRequest) -> TestRequest {
     told.by("system:node:a", &["system:nodes"])
 }
 
@@ -26,12 +26,12 @@ fn cluster() -> Cluster {
         .with("", "serviceaccounts", account)
 }
 
-fn judge(told: Told, object: Value) -> Result<()> {
+fn judge(told: TestRequest, object: Value) -> Result<()> {
     let outcome = node_of(told).admit(&NodeRestriction, object, &cluster());
     outcome.map(|_| ())
 }
 
-fn why(told: Told, object: Value) -> String {
+fn why(told: TestRequest, object: Value) -> String {
     let text = refusal(judge(told, object)).1;
     match text.split_once(" is forbidden: ") {
         Some((_, why)) => why.to_owned(),

@@ -4,8 +4,8 @@
 use serde_json::Value;
 
 use super::{Case, audience};
-use crate::admission::request::{Ask, Operation};
-use crate::admission::tree;
+use crate::admission::request::{Operation, PermissionCheck};
+use crate::admission::unstructured;
 use crate::fault::Result;
 use crate::object;
 
@@ -15,11 +15,11 @@ pub(super) fn request(case: &Case<'_>) -> Result<()> {
         return Ok(());
     }
     let bound = &case.object["spec"]["boundObjectRef"];
-    let name = tree::text(&bound["name"]);
+    let name = unstructured::text(&bound["name"]);
     if bound["apiVersion"] != "v1" || bound["kind"] != "Pod" || name.is_empty() {
         return case.refuse("node requested token not bound to a pod");
     }
-    let uid = tree::text(&bound["uid"]);
+    let uid = unstructured::text(&bound["uid"]);
     if uid.is_empty() {
         return case.refuse("node requested token with a pod binding without a uid");
     }
@@ -37,7 +37,8 @@ pub(super) fn request(case: &Case<'_>) -> Result<()> {
 }
 
 fn for_audience(case: &Case<'_>, pod: &Value) -> Result<()> {
-    let mut audiences = tree::items(&case.object["spec"]["audiences"]).map(tree::text);
+    let mut audiences =
+        unstructured::items(&case.object["spec"]["audiences"]).map(unstructured::text);
     let asked = audiences.next().unwrap_or_default();
     if audiences.next().is_some() {
         return case.refuse("node may only request 0 or 1 audiences");
@@ -65,8 +66,13 @@ fn for_audience(case: &Case<'_>, pod: &Value) -> Result<()> {
 }
 
 /// A permission in the namespace and the group of the request.
-pub(super) fn ask<'a>(case: &Case<'a>, verb: &'a str, resource: &'a str, name: &'a str) -> Ask<'a> {
-    Ask {
+pub(super) fn ask<'a>(
+    case: &Case<'a>,
+    verb: &'a str,
+    resource: &'a str,
+    name: &'a str,
+) -> PermissionCheck<'a> {
+    PermissionCheck {
         verb,
         group: case.request.group,
         version: case.request.version,

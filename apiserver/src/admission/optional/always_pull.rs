@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
@@ -34,16 +34,16 @@ impl Plugin for AlwaysPullImages {
         if !is_concerned(request, object) {
             return Ok(());
         }
-        let spec = tree::field(object, "spec");
+        let spec = unstructured::field(object, "spec");
         for field in CONTAINERS {
-            for container in tree::items_mut(spec, field) {
-                tree::set(container, "imagePullPolicy", Some("Always".into()));
+            for container in unstructured::items_mut(spec, field) {
+                unstructured::set(container, "imagePullPolicy", Some("Always".into()));
             }
         }
-        for volume in tree::items_mut(spec, "volumes") {
+        for volume in unstructured::items_mut(spec, "volumes") {
             if volume["image"].is_object() {
-                let image = tree::field(volume, "image");
-                tree::set(image, "pullPolicy", Some("Always".into()));
+                let image = unstructured::field(volume, "image");
+                unstructured::set(image, "pullPolicy", Some("Always".into()));
             }
         }
         Ok(())
@@ -71,8 +71,8 @@ impl Plugin for AlwaysPullImages {
 fn is_concerned(request: &Request<'_>, pod: &Value) -> bool {
     fn images(pod: &Value) -> impl Iterator<Item = &str> {
         let all = CONTAINERS.iter();
-        let all = all.flat_map(|field| tree::items(&pod["spec"][*field]));
-        all.map(|container| tree::text(&container["image"]))
+        let all = all.flat_map(|field| unstructured::items(&pod["spec"][*field]));
+        all.map(|container| unstructured::text(&container["image"]))
     }
     if !request.is_whole("", "pods") {
         return false;
@@ -86,13 +86,13 @@ fn faults(spec: &Value) -> Vec<Error> {
     let root = Path::new("spec");
     let mut check = |path: &Path<'_>, policy: &Value| {
         if policy != "Always" {
-            let policy = tree::text(policy);
+            let policy = unstructured::text(policy);
             faults.push(Error::not_supported(path, policy, ["Always"]));
         }
     };
     for field in CONTAINERS {
         let list = root.child(field);
-        for (at, container) in tree::items(&spec[field]).enumerate() {
+        for (at, container) in unstructured::items(&spec[field]).enumerate() {
             let item = list.index(at);
             check(
                 &item.child("imagePullPolicy"),
@@ -101,7 +101,7 @@ fn faults(spec: &Value) -> Vec<Error> {
         }
     }
     let list = root.child("volumes");
-    for (at, volume) in tree::items(&spec["volumes"]).enumerate() {
+    for (at, volume) in unstructured::items(&spec["volumes"]).enumerate() {
         if volume["image"].is_object() {
             let item = list.index(at);
             let image = item.child("image");

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -37,8 +37,9 @@ impl Plugin for LimitPodHardAntiAffinityTopology {
             return Ok(());
         };
         let affinity = &pod["spec"]["affinity"]["podAntiAffinity"];
-        let terms = tree::items(&affinity["requiredDuringSchedulingIgnoredDuringExecution"]);
-        let mut keys = terms.map(|term| tree::text(&term["topologyKey"]));
+        let terms =
+            unstructured::items(&affinity["requiredDuringSchedulingIgnoredDuringExecution"]);
+        let mut keys = terms.map(|term| unstructured::text(&term["topologyKey"]));
         let Some(key) = keys.find(|key| *key != ALLOWED) else {
             return Ok(());
         };

@@ -22,10 +22,15 @@ impl Plugin for NamespaceExists {
         operation != Operation::Connect
     }
 
-    fn validate(&self, request: &Request<'_>, _: Option<&Value>, look: &dyn Lookup) -> Result<()> {
+    fn validate(
+        &self,
+        request: &Request<'_>,
+        _: Option<&Value>,
+        lookup: &dyn Lookup,
+    ) -> Result<()> {
         let name = request.namespace;
         let is_namespace = request.group.is_empty() && request.kind == "Namespace";
-        if name.is_empty() || is_namespace || look.get("", "namespaces", "", name).is_some() {
+        if name.is_empty() || is_namespace || lookup.get("", "namespaces", "", name).is_some() {
             return Ok(());
         }
         Err(Status::not_found("", "namespaces", name))

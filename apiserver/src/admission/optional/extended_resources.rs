@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -31,8 +31,8 @@ impl Plugin for ExtendedResourceToleration {
             return Ok(());
         }
         let containers = ["containers", "initContainers"].iter();
-        let containers = containers.flat_map(|field| tree::items(&object["spec"][*field]));
-        let names = containers.flat_map(|it| tree::entries(&it["resources"]["requests"]));
+        let containers = containers.flat_map(|field| unstructured::items(&object["spec"][*field]));
+        let names = containers.flat_map(|it| unstructured::entries(&it["resources"]["requests"]));
         let names: BTreeSet<String> = names
             .map(|(name, _)| name.clone())
             .filter(|name| is_extended(name))
@@ -41,12 +41,12 @@ impl Plugin for ExtendedResourceToleration {
             let ours = json!({"key": name, "operator": "Exists", "effect": "NoSchedule"});
             let is_same = |found: &Value| {
                 let fields = ["key", "operator", "effect", "value"];
-                let text = |of: &Value, field: &str| tree::text(&of[field]).to_owned();
+                let text = |of: &Value, field: &str| unstructured::text(&of[field]).to_owned();
                 fields
                     .iter()
                     .all(|field| text(found, field) == text(&ours, field))
             };
-            let list = tree::list(tree::field(object, "spec"), "tolerations");
+            let list = unstructured::list(unstructured::field(object, "spec"), "tolerations");
             let mut is_there = false;
             for found in list.iter_mut().filter(|found| is_same(found)) {
                 found.clone_from(&ours);

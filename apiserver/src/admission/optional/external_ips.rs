@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -33,10 +33,10 @@ impl Plugin for DenyServiceExternalIPs {
             return Ok(());
         };
         let is_old = |ip: &Value| {
-            let mut old = tree::items(&request.previous()["spec"]["externalIPs"]);
+            let mut old = unstructured::items(&request.previous()["spec"]["externalIPs"]);
             old.any(|found| found == ip)
         };
-        if tree::items(&service["spec"]["externalIPs"]).all(is_old) {
+        if unstructured::items(&service["spec"]["externalIPs"]).all(is_old) {
             return Ok(());
         }
         let why = "Use of external IPs is denied by admission control";

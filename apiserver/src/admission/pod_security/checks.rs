@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::policy::{Level, Rules};
 use super::{baseline, restricted};
-use crate::admission::tree;
+use crate::admission::unstructured;
 
 /// The newest minor version with rules of its own.
 const NEWEST: u64 = 37;
@@ -45,13 +45,13 @@ impl<'a> Pod<'a> {
         let fields = ["initContainers", "containers", "ephemeralContainers"];
         fields
             .into_iter()
-            .flat_map(|field| tree::items(&spec[field]))
+            .flat_map(|field| unstructured::items(&spec[field]))
     }
 
     /// The names of the containers that are so.
     pub(super) fn named(self, is: impl Fn(&Value) -> bool) -> Vec<&'a str> {
         let found = self.containers().filter(|container| is(container));
-        found.map(|it| tree::text(&it["name"])).collect()
+        found.map(|it| unstructured::text(&it["name"])).collect()
     }
 
     pub(super) fn is_windows(self) -> bool {

@@ -10,14 +10,18 @@ use super::checks::{Pod, reasons, violations};
 use super::policy::{Policy, Rules};
 use crate::admission::plugin::Lookup;
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
 /// How many pods are looked at, at most. Upstream stops after a second as well.
-const MOST: usize = 3000;
+const MAX_PODS_CHECKED: usize = 3000;
 
-pub(super) fn validate(request: &Request<'_>, namespace: &Value, look: &dyn Lookup) -> Result<()> {
+pub(super) fn validate(
+    request: &Request<'_>,
+    namespace: &Value,
+    lookup: &dyn Lookup,
+) -> Result<()> {
     let (new, faults) = Policy::of(&namespace["metadata"]["labels"]);
     let (old, old_faults) = Policy::of(&request.previous()["metadata"]["labels"]);
     let is_update = request.operation == Operation::Update;
@@ -28,7 +32,7 @@ pub(super) fn validate(request: &Request<'_>, namespace: &Value, look: &dyn Look
     }
     if is_update && new.is_stricter(&old) {
         let name = object::name(namespace);
-        for warning in warnings(name, new.enforce, look.list("", "pods", name)) {
+        for warning in warnings(name, new.enforce, lookup.list("", "pods", name)) {
             request.warn(warning);
         }
     }
@@ -39,7 +43,7 @@ pub(super) fn validate(request: &Request<'_>, namespace: &Value, look: &dyn Look
 fn warnings(namespace: &str, rules: Rules, pods: Vec<Value>) -> Vec<String> {
     let total = pods.len();
     let mut pods = prioritized(pods);
-    pods.truncate(MOST);
+    pods.truncate(MAX_PODS_CHECKED);
     let mut told: BTreeMap<String, (String, usize)> = BTreeMap::new();
     for pod in &pods {
         let broken = violations(rules, Pod::of(pod));
@@ -82,9 +86,9 @@ fn warnings(namespace: &str, rules: Rules, pods: Vec<Value>) -> Vec<String> {
 fn prioritized(pods: Vec<Value>) -> Vec<Value> {
     let mut seen = HashSet::new();
     let is_first = |pod: &Value| {
-        let mut owners = tree::items(&pod["metadata"]["ownerReferences"]);
+        let mut owners = unstructured::items(&pod["metadata"]["ownerReferences"]);
         let owner = owners.find(|owner| owner["controller"] == true);
-        owner.is_none_or(|owner| seen.insert(tree::text(&owner["uid"]).to_owned()))
+        owner.is_none_or(|owner| seen.insert(unstructured::text(&owner["uid"]).to_owned()))
     };
     let (mut first, others): (Vec<Value>, Vec<Value>) = pods.into_iter().partition(is_first);
     first.extend(others);

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::baseline;
 use super::checks::{Found, Pod, called, found, join, join_set, plural, setters};
-use crate::admission::tree;
+use crate::admission::unstructured;
 
 /// Volumes that say nothing of the node.
 const VOLUMES: [&str; 9] = [
@@ -60,8 +60,9 @@ pub(super) fn escalation(pod: Pod<'_>) -> Found {
 
 pub(super) fn capabilities(pod: Pod<'_>) -> Found {
     let of = |container: &Value, field: &str| -> Vec<String> {
-        let all = tree::items(&container["securityContext"]["capabilities"][field]);
-        all.map(|name| tree::text(name).to_owned()).collect()
+        let all = unstructured::items(&container["securityContext"]["capabilities"][field]);
+        all.map(|name| unstructured::text(name).to_owned())
+            .collect()
     };
     let keeping = pod.named(|container| !of(container, "drop").iter().any(|name| name == "ALL"));
     let bad = |container: &Value| {
@@ -93,7 +94,7 @@ pub(super) fn capabilities(pod: Pod<'_>) -> Found {
 
 pub(super) fn volumes(pod: Pod<'_>) -> Found {
     let has = |volume: &Value, kind: &str| volume[kind].is_object();
-    let volumes = tree::items(&pod.spec["volumes"]);
+    let volumes = unstructured::items(&pod.spec["volumes"]);
     let bad = volumes.filter(|volume| !VOLUMES.iter().any(|kind| has(volume, kind)));
     let bad: Vec<&Value> = bad.collect();
     if bad.is_empty() {
@@ -104,7 +105,10 @@ pub(super) fn volumes(pod: Pod<'_>) -> Found {
         (*kind.unwrap_or(&"unknown")).to_owned()
     });
     let kinds: BTreeSet<String> = kinds.collect();
-    let names: Vec<&str> = bad.iter().map(|it| tree::text(&it["name"])).collect();
+    let names: Vec<&str> = bad
+        .iter()
+        .map(|it| unstructured::text(&it["name"]))
+        .collect();
     let detail = format!(
         "{} {} {} {} {}",
         plural(names.len(), "volume", "volumes"),

@@ -250,7 +250,7 @@ fn a_namespace_that_becomes_stricter_warns_of_its_pods() {
             "spec": spec,
         })
     };
-    let look = Cluster::default()
+    let lookup = Cluster::default()
         .with("", "pods", pod("b", "1", json!({"hostPID": true})))
         .with("", "pods", pod("a", "1", json!({"hostPID": true})))
         .with("", "pods", pod("c", "2", json!({"hostPID": true})))
@@ -270,7 +270,7 @@ fn a_namespace_that_becomes_stricter_warns_of_its_pods() {
     );
     let update = || told(Operation::Update, "", "namespaces", "Namespace").named("n");
     let first = update().over(namespace("n", json!({})));
-    first.validate(&PodSecurity, &new, &look).unwrap();
+    first.validate(&PodSecurity, &new, &lookup).unwrap();
     assert_eq!(
         first.warnings(),
         [
@@ -281,7 +281,7 @@ fn a_namespace_that_becomes_stricter_warns_of_its_pods() {
         ]
     );
     let again = update().over(new.clone());
-    again.validate(&PodSecurity, &new, &look).unwrap();
+    again.validate(&PodSecurity, &new, &lookup).unwrap();
     assert!(again.warnings().is_empty());
 }
 

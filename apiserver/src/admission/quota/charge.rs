@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::admission::request::{Operation, Request};
-use crate::admission::tree;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -92,7 +92,7 @@ impl Case<'_> {
     }
 
     fn takes(&self, quota: &Value, object: &Value) -> bool {
-        let mut hard = tree::entries(&quota["status"]["hard"]);
+        let mut hard = unstructured::entries(&quota["status"]["hard"]);
         hard.any(|(name, _)| self.evaluator.tracks(name))
             && self.evaluator.is_in_scope(quota, object)
     }
@@ -104,7 +104,7 @@ impl Case<'_> {
         }
         let name = object::name(quota);
         let status = &quota["status"];
-        let hard = tree::entries(&status["hard"]).map(|(name, _)| name.clone());
+        let hard = unstructured::entries(&status["hard"]).map(|(name, _)| name.clone());
         let restricted: Vec<String> = hard.filter(|name| self.evaluator.tracks(name)).collect();
         if let Some(lack) = self.evaluator.missing_resources(self.object, &restricted) {
             return Err(self.forbidden(format!("failed quota: {name}: {lack}")));
@@ -181,7 +181,7 @@ impl Case<'_> {
             }
         }
         let mut status = quota["status"].clone();
-        tree::set(&mut status, "used", Some(resource_list::to_json(&after)));
+        unstructured::set(&mut status, "used", Some(resource_list::to_json(&after)));
         Ok(Some(Charge {
             namespace: object::namespace(quota).to_owned(),
             name: object::name(quota).to_owned(),

@@ -3,7 +3,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Told, creates_pod, refusal, told};
+use crate::admission::fixture::{TestRequest, creates_pod, refusal, told};
 
 fn now() -> Timestamp {
     "2026-01-01T00:00:00Z".parse().unwrap()
@@ -27,11 +27,11 @@ fn bare() -> Value {
     pod(json!({}), json!({}))
 }
 
-fn charged(told: &Told, object: &Value, quota: &Value) -> Result<Vec<Charge>> {
+fn charged(told: &TestRequest, object: &Value, quota: &Value) -> Result<Vec<Charge>> {
     charge(&told.request(), object, std::slice::from_ref(quota), now())
 }
 
-fn why(told: &Told, object: &Value, quota: &Value) -> String {
+fn why(told: &TestRequest, object: &Value, quota: &Value) -> String {
     let text = refusal(charged(told, object, quota)).1;
     let (_, why) = text.split_once(" is forbidden: ").unwrap();
     why.to_owned()

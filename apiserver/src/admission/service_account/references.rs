@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::admission::tree;
+use crate::admission::unstructured;
 
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
@@ -71,21 +71,22 @@ const PROJECTED: [(&str, &str); 5] = [
 ];
 
 fn is_named(value: &Value, key: &str) -> bool {
-    !tree::text(&value[key]).is_empty()
+    !unstructured::text(&value[key]).is_empty()
 }
 
 fn sources(volume: &Value) -> impl Iterator<Item = &Value> {
-    tree::items(&volume["projected"]["sources"])
+    unstructured::items(&volume["projected"]["sources"])
 }
 
 /// Whether the environment of a container comes from such an object.
 fn in_environment(spec: &Value, from: &str, key: &str) -> bool {
     let mut containers = CONTAINERS
         .iter()
-        .flat_map(|field| tree::items(&spec[*field]));
+        .flat_map(|field| unstructured::items(&spec[*field]));
     containers.any(|container| {
-        tree::items(&container["envFrom"]).any(|source| is_named(&source[from], "name"))
-            || tree::items(&container["env"]).any(|env| is_named(&env["valueFrom"][key], "name"))
+        unstructured::items(&container["envFrom"]).any(|source| is_named(&source[from], "name"))
+            || unstructured::items(&container["env"])
+                .any(|env| is_named(&env["valueFrom"][key], "name"))
     })
 }
 
@@ -101,9 +102,9 @@ pub fn has_secrets(spec: &Value) -> bool {
                 .any(|kind| is_named(&volume[*kind]["secretRef"], "name"))
             || sources(volume).any(|source| is_named(&source["secret"], "name"))
     };
-    tree::items(&spec["imagePullSecrets"]).any(|secret| is_named(secret, "name"))
+    unstructured::items(&spec["imagePullSecrets"]).any(|secret| is_named(secret, "name"))
         || in_environment(spec, "secretRef", "secretKeyRef")
-        || tree::items(&spec["volumes"]).any(by_volume)
+        || unstructured::items(&spec["volumes"]).any(by_volume)
 }
 
 /// Whether a pod's spec names a config map.
@@ -114,7 +115,7 @@ pub fn has_config_maps(spec: &Value) -> bool {
             || sources(volume).any(|source| is_named(&source["configMap"], "name"))
     };
     in_environment(spec, "configMapRef", "configMapKeyRef")
-        || tree::items(&spec["volumes"]).any(by_volume)
+        || unstructured::items(&spec["volumes"]).any(by_volume)
 }
 
 /// The first kind of object that a pod's spec refers to, as messages call it; `None` if a node can run it
@@ -132,15 +133,18 @@ pub fn to_api(spec: &Value) -> Result<Option<&'static str>, String> {
     if has_config_maps(spec) {
         return Ok(Some("configmaps"));
     }
-    if tree::items(&spec["resourceClaims"]).next().is_some() {
+    if unstructured::items(&spec["resourceClaims"])
+        .next()
+        .is_some()
+    {
         return Ok(Some("resourceclaims"));
     }
     let known = |of: &Value, kinds: &[(&str, &'static str)]| {
         let found = kinds.iter().find(|(kind, _)| of[*kind].is_object());
         found.map(|(_, called)| *called)
     };
-    for volume in tree::items(&spec["volumes"]) {
-        let name = || api::status::text::quote(tree::text(&volume["name"]));
+    for volume in unstructured::items(&spec["volumes"]) {
+        let name = || api::status::text::quote(unstructured::text(&volume["name"]));
         if SELF_CONTAINED.iter().any(|kind| volume[*kind].is_object()) {
             continue;
         }

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::range::Cidr;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 use crate::verb::{create, delete, deletion};
 
 /// How often another address is tried before the range is looked through.

@@ -12,9 +12,9 @@ use super::{
     needs_ports, ports,
 };
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::request_context::RequestContext;
 
 /// The allocations made for a write, and those to release after it.
 #[derive(Debug, Default)]

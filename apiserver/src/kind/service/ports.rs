@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 
 use super::held_ports;
 use crate::cache::Cache;
-use crate::call::RequestContext;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 use crate::storage::{Current, Store, Stored, encoding};
 
 const KEY: &str = "ranges/servicenodeports";

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 
 use super::{Listed, Selector, Token};
 use crate::cache::{Cache, Entry};
-use crate::call::RequestContext;
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
 use crate::storage::keys::after_prefix;
 use crate::storage::{Stored, encoding};
 use crate::verb::options::ListOptions;

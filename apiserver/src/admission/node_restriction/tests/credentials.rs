@@ -59,13 +59,13 @@ fn the_volumes_of_a_pod_say_for_whom_its_tokens_are() {
     let mut pod = placed("x", "a");
     let judge = |volumes: Value, audience: &str| {
         pod["spec"]["volumes"] = volumes;
-        let look = Cluster::default()
+        let lookup = Cluster::default()
             .with("", "pods", pod.clone())
             .with("storage.k8s.io", "csidrivers", driver.clone())
             .with("", "persistentvolumeclaims", claim.clone())
             .with("", "persistentvolumes", volume.clone());
         let object = token("Pod", "x", "p", &[audience]);
-        create.admit(&NodeRestriction, object, &look).map(|_| ())
+        create.admit(&NodeRestriction, object, &lookup).map(|_| ())
     };
     let mut judge = judge;
     let sources = json!([{"serviceAccountToken": {"path": "p", "audience": "vault"}}]);

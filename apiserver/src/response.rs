@@ -12,11 +12,11 @@ use http::{HeaderValue, Response, StatusCode};
 use serde_json::Value;
 
 use crate::cache::Entry;
-use crate::call::RequestContext;
 use crate::chain::body;
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
+use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::storage::encoding::seal;
 use crate::verb::list::Listed;

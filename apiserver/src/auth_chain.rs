@@ -27,6 +27,9 @@ use crate::serve::Peer;
 use crate::storage::keys;
 use crate::tokens::{Issuer, Lookup, PublicKey, Referent, SigningKey, Verifier};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_auth_chain::*;
+
 /// Why the chain cannot be set up.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 

@@ -7,10 +7,10 @@ use serde_json::{Map, Value, json};
 
 use super::{partial, table_options, tree};
 use crate::cache::Entry;
-use crate::call::RequestContext;
 use crate::chain::media::Form;
 use crate::fault::Result;
 use crate::registry::ServedResource;
+use crate::request_context::RequestContext;
 use crate::verb::list::Listed;
 
 /// Makes the items of one list, one at a time.
