@@ -38,7 +38,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "dial-timeout",
         Kind::Duration,
         "2s",
-        "timeout for connecting and authenticating",
+        "timeout of the login request",
     ),
     Flag::new(
         "discovery-srv",

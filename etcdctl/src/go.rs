@@ -1,6 +1,6 @@
-//! Text forms of the Go standard library that etcdctl's output and errors are made of.
+//! Go standard library text formats that etcdctl's output and error messages use.
 //!
-//! Facts from the Go documentation of `strconv`, `fmt` and `time`; scripts parse these forms.
+//! They follow the Go documentation of `strconv`, `fmt` and `time`; scripts parse them.
 
 pub(crate) mod bytes;
 

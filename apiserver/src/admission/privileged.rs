@@ -1,4 +1,4 @@
-//! `--allow-privileged=false`: rejects privileged containers in pods and pod templates.
+//! Admission check for `--allow-privileged=false`: rejects privileged containers in pods and pod templates.
 //!
 //! Kubernetes checks this during validation, so the errors are field errors and the plugin runs before all other
 //! validating ones. Unlike there, an update that leaves the pod spec as it is passes: otherwise the finalizers of

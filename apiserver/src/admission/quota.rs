@@ -1,10 +1,9 @@
-//! `ResourceQuota`: what a namespace holds, and asks for, stays within its quotas.
+//! `ResourceQuota` admission plugin: keeps a namespace's objects and resource requests within its quotas.
 //!
-//! A write is charged before the object is stored: [`charge`] says what becomes of the status of which
-//! quota, and whoever calls it writes that, each with the resource version of the quota that was judged.
-//! If a quota has changed meanwhile, the charge is asked for again with the newest form of the quotas whose
-//! writes failed, up to [`TRIES`] times in all. If the object is not stored in the end, or less is needed,
-//! the quota controller sets that right: it counts again with [`api::quota::status()`].
+//! A write is charged before the object is stored: [`charge`] computes the new status of each affected quota, and the
+//! caller writes them, each conditional on the resource version it was computed from. On a conflict the charge is
+//! recomputed with the latest version of the quotas whose writes failed, up to [`TRIES`] attempts in all. If the object
+//! is not stored after all, or uses less, the quota controller corrects the usage with [`api::quota::status()`].
 
 mod charge;
 

@@ -197,7 +197,7 @@ fn at(scheme: &str, host: &str, port: &str) -> Result<Location> {
     })
 }
 
-/// Returns whether an address may be proxied to: not this machine's, and not multicast.
+/// Returns whether an address may be proxied to: not loopback, link-local, multicast or unspecified.
 pub(super) fn is_allowed(address: &str) -> bool {
     let link = |ip: &IpAddr| match ip {
         IpAddr::V4(ip) => ip.is_link_local() || ip.is_broadcast(),

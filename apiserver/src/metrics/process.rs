@@ -1,4 +1,4 @@
-//! The process itself: memory, processor time, open files. Read from `/proc` when asked for.
+//! Prometheus process metrics: memory, CPU time and open file descriptors, read from `/proc` on each scrape.
 
 use osutil::process::{self, Stat};
 use prometheus::{Counter, Gauge, IntGauge};
@@ -19,18 +19,18 @@ impl Process {
         let gauge = |name: &str, help: &str| register.add(IntGauge::new(name, help));
         let start = register.add(Gauge::new(
             "process_start_time_seconds",
-            "The Unix time at which the process started.",
+            "Start time of the process, in seconds since the Unix epoch.",
         ))?;
         start.set(process::start_time().unwrap_or_default().as_secs_f64());
         Ok(Self {
             cpu_seconds: register.add(Counter::new(
                 "process_cpu_seconds_total",
-                "Processor time used.",
+                "CPU time used by the process, in seconds.",
             ))?,
-            resident_bytes: gauge("process_resident_memory_bytes", "Memory in RAM.")?,
-            virtual_bytes: gauge("process_virtual_memory_bytes", "Memory mapped.")?,
-            open_files: gauge("process_open_fds", "Open files.")?,
-            files_max: gauge("process_max_fds", "Files that may be open.")?,
+            resident_bytes: gauge("process_resident_memory_bytes", "Resident memory in bytes.")?,
+            virtual_bytes: gauge("process_virtual_memory_bytes", "Virtual memory in bytes.")?,
+            open_files: gauge("process_open_fds", "Number of open file descriptors.")?,
+            files_max: gauge("process_max_fds", "Limit on open file descriptors.")?,
         })
     }
 

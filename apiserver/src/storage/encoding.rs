@@ -82,8 +82,8 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
     decode_with(bytes, |kind| stored::is_builtin(&kind.group, &kind.kind))
 }
 
-/// Decodes a stored value under a resource prefix (see [`keys::resource_prefix`]), which decides whether the object is of a
-/// built-in kind.
+/// Decodes a stored value under a resource prefix (see [`keys::resource_prefix`]), which decides whether the object
+/// is of a built-in kind.
 ///
 /// # Errors
 /// As [`decode`], or the object is not of the resource's kind. The message names the key.

@@ -1,7 +1,7 @@
-//! The options of writes: `CreateOptions`, `UpdateOptions`, `PatchOptions` and `DeleteOptions`.
+//! Parsing and validation of `CreateOptions`, `UpdateOptions`, `PatchOptions` and `DeleteOptions`.
 //!
-//! Verbs do not branch on dry run. It is recorded once on the request, and [`RequestContext::store`] then hands out a store
-//! that discards writes.
+//! Verbs do not branch on dry run. It is recorded once on the request, and [`RequestContext::store`] then returns a
+//! store that discards writes.
 
 use api::schema::{Gvk, builtin};
 use api::status::field::{Error, Path};

@@ -1,6 +1,6 @@
 //! Command dispatch for the v2 client: resolves a command line to a command and runs it.
 //!
-//! Global flags precede the command and a command's flags follow it; arguments may come before the command's first flag.
+//! Global flags precede the command and its own flags follow it; arguments may come before the command's first flag.
 
 use std::io::Write as _;
 

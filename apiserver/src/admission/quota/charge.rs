@@ -1,4 +1,4 @@
-//! What a write costs.
+//! Computes the usage that a write adds to each ResourceQuota, and rejects it if that exceeds a hard limit.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The ClusterIP allocator. Each allocated IP is an `IPAddress` object, so no two API servers can allocate the same one.
+//! The ClusterIP allocator. Each allocated IP is an `IPAddress` object, so two API servers cannot allocate the same IP.
 
 use std::net::IpAddr;
 

@@ -1,6 +1,6 @@
 //! Repair controller for ClusterIP and node port allocations that a crash left inconsistent, as in Kubernetes.
 //!
-//! An address without a Service is released once two passes have found it; a Service's unallocated address is allocated.
+//! An IP without a Service is released once two passes have found it; a Service's unallocated IP is allocated.
 
 use std::collections::HashSet;
 use std::time::Duration;
