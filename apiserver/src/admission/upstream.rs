@@ -1,5 +1,6 @@
-//! What upstream's own functions (1.37.2) made of pods: a choice of some ten thousand random ones and of
-//! all pods of its tests of pod security, all of which were the same here. One case a line.
+//! Differential tests of PodSecurity, LimitRanger and ResourceQuota against verdicts of Kubernetes 1.37.2.
+//!
+//! The fixture has one case per line; `tests/fixtures/record` writes it.
 
 use api::quota::Evaluator;
 use api::resource_list;
@@ -29,10 +30,14 @@ fn pods_break_the_same_rules() {
             ("baseline", Level::Baseline),
             ("restricted", Level::Restricted),
         ] {
-            for result in case["results"][name].as_array().unwrap() {
-                let version = Version(result[0].as_u64());
+            // A result holds from its minor version until the next result's.
+            let results = case["results"][name].as_array().unwrap();
+            for minor in 0..=37 {
+                let version = Version(Some(minor));
+                let result = results.iter().rfind(|it| it[0].as_u64() <= Some(minor));
                 let broken = violations(Rules { level, version }, Pod::of(&case["pod"]));
-                assert_eq!(details(&broken), result[1], "{name} {version:?} {case}");
+                let expected = &result.unwrap()[1];
+                assert_eq!(details(&broken), *expected, "{name} {version:?} {case}");
             }
         }
     }
