@@ -90,7 +90,7 @@ enum Kind {
 struct Builtin {
     columns: &'static [Column],
     cells: fn(&Value, &Moment<'_>) -> Vec<Value>,
-    /// What a row is told to be (`Completed`), beside its cells.
+    /// The conditions of a row (`Completed`), beside its cells.
     conditions: Option<fn(&Value) -> Option<Value>>,
 }
 
@@ -209,8 +209,8 @@ impl Printer {
     fn row(&self, item: &Value, moment: &Moment<'_>, options: Options) -> Value {
         let (cells, conditions) = match &self.0 {
             Kind::Builtin(kind) => {
-                let told = kind.conditions.and_then(|told| told(item));
-                ((kind.cells)(item, moment), told)
+                let reported = kind.conditions.and_then(|reported| reported(item));
+                ((kind.cells)(item, moment), reported)
             }
             Kind::Custom(columns) => (custom::cells(columns, item, moment), None),
         };

@@ -18,3 +18,14 @@ impl crate::quota::Evaluator {
         self.tracks(name)
     }
 }
+
+pub(crate) mod in_meta {
+    use crate::status::field::{Error, Path};
+    use crate::validate::meta::invalid_each;
+
+    /// Renamed to [`invalid_each`].
+    #[deprecated(note = "renamed to `invalid_each`")]
+    pub fn told(wrong: Vec<String>, path: &Path<'_>, value: &str) -> Vec<Error> {
+        invalid_each(wrong, path, value)
+    }
+}

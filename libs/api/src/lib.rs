@@ -1,7 +1,8 @@
-//! Kubernetes' kinds as tables, and all that is decided from them without I/O.
+//! The Kubernetes API machinery, without I/O: schemas, codecs, defaulting, validation, patches, selectors and
+//! discovery.
 //!
-//! An object is a tree ([`serde_json::Value`]); what its fields are, how they are encoded, merged and
-//! defaulted stands in one table per type ([`schema`]), for built-in kinds and custom resources alike.
+//! Objects are unstructured ([`serde_json::Value`], called trees here). One table per type ([`schema`]) says what
+//! its fields are and how they are encoded, merged and defaulted, for built-in kinds and custom resources alike.
 
 pub mod apply;
 pub mod columns;

@@ -1,8 +1,8 @@
-//! Quantities such as `100m`, `1.5Gi`, `12e6`: parsed, compared, added and printed as Kubernetes does.
+//! Resource quantities such as `100m`, `1.5Gi` and `12e6`: parsed, compared, added and printed as in Kubernetes.
 //!
-//! A quantity is an exact decimal number and the form it is printed in. Amounts that fit are an `i64`
-//! times a power of ten; others are arbitrary in size. Nothing below a billionth is kept: it is rounded
-//! away from zero. Source: k8s.io/apimachinery, `pkg/api/resource`.
+//! A quantity is an exact decimal number and its format. Amounts that fit are an `i64` times a power of ten; others
+//! have arbitrary precision. Anything below a billionth is rounded away from zero. Source: k8s.io/apimachinery,
+//! `pkg/api/resource`.
 
 mod amount;
 mod decimal;

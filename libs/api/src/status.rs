@@ -212,7 +212,7 @@ impl Status {
     pub fn invalid(group: &str, kind: &str, name: &str, errors: &[field::Error]) -> Self {
         let subject = format!("{} {} is invalid", full(group, kind), text::quote(name));
         let message = match field::aggregate(errors) {
-            Some(told) => format!("{subject}: {told}"),
+            Some(reported) => format!("{subject}: {reported}"),
             None => subject,
         };
         let causes = errors.iter().map(|error| Cause {

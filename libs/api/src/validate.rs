@@ -1,9 +1,8 @@
-//! What is wrong with the values of built-in objects, in upstream's words and order: one file per kind or family.
+//! Validation of built-in objects, with Kubernetes' messages in the same order. There is one file per kind or family.
 //!
-//! Objects are canonical trees with their defaults set. What is checked of all kinds stands in [`meta`], what
-//! names and keys look like in [`name`].
+//! Objects are canonical and already defaulted. `ObjectMeta` is validated in [`meta`], names and keys in [`name`].
 //!
-//! Source: upstream's `pkg/apis/*/validation` and `pkg/registry/*/*/strategy.go`.
+//! Source: Kubernetes' `pkg/apis/*/validation` and `pkg/registry/*/*/strategy.go`.
 
 mod amounts;
 mod api_service;
@@ -56,20 +55,20 @@ use self::name::Rule;
 use crate::status::field::{Error, Path};
 use tree::{items, text};
 
-/// Which kind an object is of, and which part of it is written.
+/// The kind of the object under validation, and the subresource that is written.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
-    /// Its group.
+    /// The API group.
     pub group: &'a str,
-    /// Its kind.
+    /// The kind, such as `Pod`.
     pub kind: &'a str,
-    /// Whether it lies in a namespace.
+    /// Whether the kind is namespaced.
     pub namespaced: bool,
-    /// The part that is written, such as `status`; empty for the whole.
+    /// The subresource that is written, such as `status`; empty for the main resource.
     pub part: &'a str,
 }
 
-/// What is wrong with a new object.
+/// Validates an object on create.
 #[must_use]
 pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
     let path = Path::new("metadata");
@@ -127,7 +126,7 @@ pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
     once(errors)
 }
 
-/// What is wrong with an object that takes the place of another one.
+/// Validates an update of `old` to `new`.
 #[must_use]
 pub fn update(of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = metadata(of, &new["metadata"], &old["metadata"]);
@@ -232,7 +231,7 @@ fn metadata(of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What is told twice counts once.
+/// Removes duplicate errors.
 fn once(errors: Vec<Error>) -> Vec<Error> {
     let mut seen = HashSet::new();
     let is_new = |error: &Error| seen.insert(error.to_string());

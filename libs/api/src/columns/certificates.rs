@@ -51,7 +51,7 @@ static REQUEST: Builtin = Builtin {
 fn condition(request: &Value) -> String {
     let conditions = request.list("status.conditions");
     let has = |kind: &str| conditions.iter().any(|it| it.text("type") == kind);
-    let mut told = if has("Denied") {
+    let mut reported = if has("Denied") {
         "Denied"
     } else if has("Approved") {
         "Approved"
@@ -60,12 +60,12 @@ fn condition(request: &Value) -> String {
     }
     .to_owned();
     if has("Failed") {
-        told.push_str(",Failed");
+        reported.push_str(",Failed");
     }
     if !request.text("status.certificate").is_empty() {
-        told.push_str(",Issued");
+        reported.push_str(",Issued");
     }
-    told
+    reported
 }
 
 static BUNDLE: Builtin = Builtin {

@@ -190,8 +190,9 @@ static MIGRATION: Builtin = Builtin {
         let resource = object.at("spec.resource");
         let resource = full(resource.text("group"), resource.text("resource"));
         let conditions = object.list("status.conditions").iter().rev();
-        let mut told = conditions.filter(|it| it.text("status") == "True");
-        let state = told.find(|it| matches!(it.text("type"), "Running" | "Failed" | "Succeeded"));
+        let mut reported = conditions.filter(|it| it.text("status") == "True");
+        let state =
+            reported.find(|it| matches!(it.text("type"), "Running" | "Failed" | "Succeeded"));
         let state = state.map_or("Unknown", |it| it.text("type"));
         vec![object.name(), resource.into(), state.into()]
     },

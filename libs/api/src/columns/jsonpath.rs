@@ -184,7 +184,7 @@ fn descend(from: Found<'_>) -> Found<'_> {
     found
 }
 
-/// Whether a filter takes an item; `None` if it cannot be told.
+/// Whether a filter takes an item; `None` if that cannot be decided.
 fn passes(item: &Value, left: &Path, operator: Operator, right: &Path) -> Option<bool> {
     let left = left.walk(vec![Cow::Borrowed(item)]);
     if let Operator::Exists = operator {

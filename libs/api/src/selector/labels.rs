@@ -96,8 +96,8 @@ impl LabelSelector {
                 "Exists" => Operator::Exists,
                 "DoesNotExist" => Operator::DoesNotExist,
                 other => {
-                    let told = format!("{} is not a valid label selector operator", quote(other));
-                    return Err(SelectorError(told));
+                    let detail = format!("{} is not a valid label selector operator", quote(other));
+                    return Err(SelectorError(detail));
                 }
             };
             let key = expression["key"].as_str().unwrap_or_default();
@@ -192,7 +192,7 @@ impl Requirement {
         let shown = || {
             if absent { Value::Null } else { json!(values) }
         };
-        let told = match operator {
+        let detail = match operator {
             Operator::In | Operator::NotIn if values.is_empty() => {
                 Some("for 'in', 'notin' operators, values set can't be empty")
             }
@@ -209,12 +209,12 @@ impl Requirement {
             }
             _ => None,
         };
-        errors.extend(told.map(|told| Error::invalid(&path, shown(), told)));
+        errors.extend(detail.map(|detail| Error::invalid(&path, shown(), detail)));
         if matches!(operator, Operator::GreaterThan | Operator::LessThan) {
             for (at, value) in values.iter().enumerate() {
                 if value.parse::<i64>().is_err() {
-                    let told = "for 'Gt', 'Lt' operators, the value must be an integer";
-                    errors.push(Error::invalid(&path.index(at), &**value, told));
+                    let detail = "for 'Gt', 'Lt' operators, the value must be an integer";
+                    errors.push(Error::invalid(&path.index(at), &**value, detail));
                 }
             }
         }
@@ -225,8 +225,8 @@ impl Requirement {
                 errors.push(Error::invalid(&at.key(key), &**value, wrong.join("; ")));
             }
         }
-        if let Some(told) = aggregate(errors.iter().map(ToString::to_string)) {
-            return Err(SelectorError(told));
+        if let Some(detail) = aggregate(errors.iter().map(ToString::to_string)) {
+            return Err(SelectorError(detail));
         }
         Ok(Self {
             key: key.into(),

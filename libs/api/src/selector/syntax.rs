@@ -20,8 +20,8 @@ pub fn label_key(key: &str) -> Vec<String> {
             if prefix.is_empty() {
                 wrong.push("prefix part must be non-empty".to_owned());
             } else {
-                let told = subdomain(prefix).into_iter();
-                wrong.extend(told.map(|text| format!("prefix part {text}")));
+                let reported = subdomain(prefix).into_iter();
+                wrong.extend(reported.map(|text| format!("prefix part {text}")));
             }
             name
         }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::text;
 use crate::quantity::Quantity;
@@ -71,7 +71,7 @@ pub(super) fn is_quota(name: &str) -> bool {
 
 /// The name of a resource: one that is known, or one with a domain.
 pub(super) fn resource(value: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = told(name::qualified(value), path, value);
+    let mut wrong = invalid_each(name::qualified(value), path, value);
     if wrong.is_empty() && !value.contains('/') && value != "storage" && !is_quota(value) {
         let detail = "must be a standard resource type or fully qualified";
         wrong.push(Error::invalid(path, value, detail));

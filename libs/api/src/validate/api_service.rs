@@ -27,8 +27,8 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     }
     let mut wrong = |field: &str, value: Value, details: Vec<String>| {
         let path = SPEC.child(field);
-        let told = details.into_iter();
-        errors.extend(told.map(|detail| Error::invalid(&path, value.clone(), detail)));
+        let reported = details.into_iter();
+        errors.extend(reported.map(|detail| Error::invalid(&path, value.clone(), detail)));
     };
     if !group.is_empty() {
         wrong("group", group.into(), name::subdomain(group));

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 use super::amounts::{self, amount};
-use super::meta::{not_negative, told};
+use super::meta::{invalid_each, not_negative};
 use super::name;
 use super::tree::{int, is_set, items, text};
 use crate::status::field::{Error, Path};
@@ -132,7 +132,7 @@ fn reference(of: &Value, rule: Version, path: &Path<'_>, errors: &mut Vec<Error>
         if value.is_empty() {
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(told(name::path_segment(value, false), &at, value));
+            errors.extend(invalid_each(name::path_segment(value, false), &at, value));
         }
     }
     let version = text(&of["apiVersion"]);
@@ -226,7 +226,7 @@ fn source(source: &Value, kind: &str, rule: Version, path: &Path<'_>, errors: &m
             if metric.is_empty() {
                 errors.push(Error::required(&at, "must specify a metric name"));
             } else {
-                errors.extend(told(name::path_segment(metric, false), &at, metric));
+                errors.extend(invalid_each(name::path_segment(metric, false), &at, metric));
             }
         }
     }
@@ -235,7 +235,7 @@ fn source(source: &Value, kind: &str, rule: Version, path: &Path<'_>, errors: &m
         if container.is_empty() {
             errors.push(Error::required(&at, "must specify a container"));
         } else {
-            errors.extend(told(name::label(container), &at, container));
+            errors.extend(invalid_each(name::label(container), &at, container));
         }
     }
     let path = path.child("target");

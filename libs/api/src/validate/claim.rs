@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::amounts::{amount, positive, well};
-use super::meta::{annotations, immutable, labels, selector, selector_of_any, told};
+use super::meta::{annotations, immutable, invalid_each, labels, selector, selector_of_any};
 use super::tree::{is_set, items, map, text};
 use super::{amounts, diff, name};
 use crate::status::field::{Error, Path};
@@ -85,7 +85,11 @@ pub(super) fn mode(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 pub(super) fn class(spec: &Value, field: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let class = text(&spec[field]);
     if !class.is_empty() {
-        errors.extend(told(name::subdomain(class), &path.child(field), class));
+        errors.extend(invalid_each(
+            name::subdomain(class),
+            &path.child(field),
+            class,
+        ));
     }
 }
 
@@ -137,11 +141,15 @@ fn sources(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) 
             .iter()
             .any(|field| is_set(&old[*field]["apiGroup"]));
         if !group.is_empty() && !had_group {
-            errors.extend(told(name::subdomain(group), &path.child("apiGroup"), group));
+            errors.extend(invalid_each(
+                name::subdomain(group),
+                &path.child("apiGroup"),
+                group,
+            ));
         }
         let namespace = text(&of["namespace"]);
         if !namespace.is_empty() {
-            errors.extend(told(
+            errors.extend(invalid_each(
                 name::label(namespace),
                 &path.child("namespace"),
                 namespace,
@@ -295,7 +303,7 @@ pub(super) fn status(new: &Value) -> Vec<Error> {
 
 /// Volumes have a size, and what drivers add under names of their own.
 fn of_volume(name: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = told(name::qualified(name), path, name);
+    let mut wrong = invalid_each(name::qualified(name), path, name);
     if wrong.is_empty() && amounts::is_native(name) && name != "storage" {
         wrong.push(Error::not_supported(path, name, ["storage"]));
     }

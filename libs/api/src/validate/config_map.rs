@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{map, text};
 use crate::status::field::{Error, Path};
@@ -16,7 +16,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     let (data, binary) = (Path::new("data"), Path::new("binaryData"));
     for (key, value) in map(&object["data"]) {
         let path = data.key(key);
-        errors.extend(told(name::config_key(key), &path, key));
+        errors.extend(invalid_each(name::config_key(key), &path, key));
         if object["binaryData"].get(key).is_some() {
             let detail = "duplicate of key present in binaryData";
             errors.push(Error::invalid(&path, key.as_str(), detail));
@@ -24,7 +24,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         size += text(value).len();
     }
     for (key, value) in map(&object["binaryData"]) {
-        errors.extend(told(name::config_key(key), &binary.key(key), key));
+        errors.extend(invalid_each(name::config_key(key), &binary.key(key), key));
         size += decoded(text(value));
     }
     if size > MAX {

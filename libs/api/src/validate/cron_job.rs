@@ -1,4 +1,4 @@
-//! Jobs that run by the clock.
+//! CronJob validation.
 
 #[cfg(test)]
 mod tests;

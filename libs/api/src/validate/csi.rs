@@ -5,7 +5,9 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::amounts::amount;
-use super::meta::{has_odd_value, immutable, not_negative, selector, selector_of_any, told};
+use super::meta::{
+    has_odd_value, immutable, invalid_each, not_negative, selector, selector_of_any,
+};
 use super::shown::shown;
 use super::tree::{int, is_set, items, map, text};
 use super::volume::driver::csi_name;
@@ -20,13 +22,13 @@ const LONGEST: (usize, usize) = (1024, 256 * 1024);
 pub(super) fn driver(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
-    for (field, told) in [
+    for (field, reported) in [
         ("attachRequired", "attachedRequired"),
         ("podInfoOnMount", "podInfoOnMount"),
         ("storageCapacity", "storageCapacity"),
     ] {
         if !is_set(&spec[field]) {
-            errors.push(Error::required(&SPEC.child(told), ""));
+            errors.push(Error::required(&SPEC.child(reported), ""));
         }
     }
     let (policy, known) = (
@@ -71,14 +73,14 @@ pub(super) fn driver(object: &Value, old: &Value) -> Vec<Error> {
         errors.push(Error::invalid(&at, in_secrets.clone(), detail));
     }
     if is_set(old) {
-        for (field, told) in [
+        for (field, reported) in [
             ("attachRequired", "attachedRequired"),
             ("volumeLifecycleModes", "volumeLifecycleModes"),
         ] {
             immutable(
                 &spec[field],
                 &old["spec"][field],
-                &SPEC.child(told),
+                &SPEC.child(reported),
                 &mut errors,
             );
         }
@@ -146,7 +148,7 @@ pub(super) fn node(object: &Value, old: &Value) -> Vec<Error> {
             if keys[..at].contains(key) {
                 errors.push(Error::duplicate(&path, *key));
             }
-            errors.extend(told(name::qualified(key), &path, key));
+            errors.extend(invalid_each(name::qualified(key), &path, key));
         }
     }
     // Only how many volumes a node takes changes.
@@ -202,11 +204,15 @@ pub(super) fn attachment(object: &Value, old: &Value) -> Vec<Error> {
         }
     }
     let node = text(&spec["nodeName"]);
-    errors.extend(told(name::subdomain(node), &SPEC.child("nodeName"), node));
+    errors.extend(invalid_each(
+        name::subdomain(node),
+        &SPEC.child("nodeName"),
+        node,
+    ));
     errors.extend(attachment_status(object));
     if let Some(volume) = volume {
         let at = SPEC.child("source.persistentVolumeName");
-        errors.extend(told(name::subdomain(volume), &at, volume));
+        errors.extend(invalid_each(name::subdomain(volume), &at, volume));
     }
     if is_set(old) && *spec != old["spec"] {
         errors.push(Error::invalid(&SPEC, Value::Null, "field is immutable"));
@@ -250,7 +256,7 @@ pub(super) fn capacity(object: &Value, old: &Value) -> Vec<Error> {
         text(&object["storageClassName"]),
         Path::new("storageClassName"),
     );
-    errors.extend(told(name::subdomain(class), &class_path, class));
+    errors.extend(invalid_each(name::subdomain(class), &class_path, class));
     if amount(&object["capacity"]).sign().is_lt() {
         let detail = "must be greater than or equal to 0";
         errors.push(Error::invalid(

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use serde_json::Value;
 
 use super::ip;
-use super::meta::{immutable, labels, told};
+use super::meta::{immutable, invalid_each, labels};
 use super::name;
 use super::tree::{int, items, map, text};
 use crate::status::field::{Error, Path};
@@ -53,11 +53,19 @@ fn address(address: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let found = ip::ip(own, &at, errors);
     let host = text(&address["hostname"]);
     if !host.is_empty() {
-        errors.extend(told(name::label(host), &path.child("hostname"), host));
+        errors.extend(invalid_each(
+            name::label(host),
+            &path.child("hostname"),
+            host,
+        ));
     }
     if let Some(node) = address["nodeName"].as_str() {
         let at = path.child("nodeName");
-        errors.extend(told(name::is_subdomain_name(node, false), &at, node));
+        errors.extend(invalid_each(
+            name::is_subdomain_name(node, false),
+            &at,
+            node,
+        ));
     }
     match found {
         Some(found) => reachable(found, own, &at, errors),
@@ -92,7 +100,7 @@ fn reachable(ip: IpAddr, own: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
 fn port(port: &Value, has_name: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (own, at) = (text(&port["name"]), path.child("name"));
     if !own.is_empty() {
-        errors.extend(told(name::label(own), &at, own));
+        errors.extend(invalid_each(name::label(own), &at, own));
     } else if has_name {
         errors.push(Error::required(&at, ""));
     }
@@ -111,7 +119,7 @@ fn protocol(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     if let Some(protocol) = port["appProtocol"].as_str() {
         let at = path.child("appProtocol");
-        errors.extend(told(name::qualified(protocol), &at, protocol));
+        errors.extend(invalid_each(name::qualified(protocol), &at, protocol));
     }
 }
 
@@ -151,7 +159,7 @@ fn slice_frame(object: &Value) -> Vec<Error> {
         let path = path.index(at);
         let (own, at) = (text(&one["name"]), path.child("name"));
         if !own.is_empty() {
-            errors.extend(told(name::label(own), &at, own));
+            errors.extend(invalid_each(name::label(own), &at, own));
         }
         if seen.contains(&own) {
             errors.push(Error::duplicate(&at, own));
@@ -203,7 +211,11 @@ fn endpoint(of: &Value, kind: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     if let Some(node) = of["nodeName"].as_str() {
         let at = path.child("nodeName");
-        errors.extend(told(name::is_subdomain_name(node, false), &at, node));
+        errors.extend(invalid_each(
+            name::is_subdomain_name(node, false),
+            &at,
+            node,
+        ));
     }
     let (topology, at) = (&of["deprecatedTopology"], path.child("deprecatedTopology"));
     let count = map(topology).count();
@@ -212,7 +224,11 @@ fn endpoint(of: &Value, kind: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     errors.extend(labels(topology, &at));
     if let Some(host) = of["hostname"].as_str() {
-        errors.extend(told(name::label(host), &path.child("hostname"), host));
+        errors.extend(invalid_each(
+            name::label(host),
+            &path.child("hostname"),
+            host,
+        ));
     }
     let path = path.child("hints");
     for (list, rule) in [
@@ -235,7 +251,7 @@ fn endpoint(of: &Value, kind: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
             } else {
                 seen.push(hint);
             }
-            errors.extend(told(rule(hint), &at, hint));
+            errors.extend(invalid_each(rule(hint), &at, hint));
         }
     }
 }

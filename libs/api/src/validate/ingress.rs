@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::ip;
 use super::job::domain_path;
-use super::meta::{immutable, told};
+use super::meta::{immutable, invalid_each};
 use super::name;
 use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
@@ -54,17 +54,25 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         let path = path.index(at);
         let hosts = path.child("hosts");
         for (at, host) in items(&one["hosts"]).iter().map(text).enumerate() {
-            errors.extend(told(host_name(host), &hosts.index(at), host));
+            errors.extend(invalid_each(host_name(host), &hosts.index(at), host));
         }
         let secret = text(&one["secretName"]);
         if !secret.is_empty() {
             let at = path.child("secretName");
-            errors.extend(told(name::is_subdomain_name(secret, false), &at, secret));
+            errors.extend(invalid_each(
+                name::is_subdomain_name(secret, false),
+                &at,
+                secret,
+            ));
         }
     }
     if let Some(class) = spec["ingressClassName"].as_str() {
         let path = SPEC.child("ingressClassName");
-        errors.extend(told(name::is_subdomain_name(class, false), &path, class));
+        errors.extend(invalid_each(
+            name::is_subdomain_name(class, false),
+            &path,
+            class,
+        ));
     }
     errors
 }
@@ -84,7 +92,7 @@ fn rule(rule: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             let detail = "must be a DNS name, not an IP address";
             errors.push(Error::invalid(&at, host, detail));
         }
-        errors.extend(told(host_name(host), &at, host));
+        errors.extend(invalid_each(host_name(host), &at, host));
     }
     if rule["http"].is_null() {
         return;
@@ -158,7 +166,7 @@ fn service_backend(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if own.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::label(own), &at, own));
+        errors.extend(invalid_each(name::label(own), &at, own));
     }
     let (named, number) = (
         text(&service["port"]["name"]),
@@ -167,7 +175,7 @@ fn service_backend(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     match (named.is_empty(), number) {
         (false, 0) => {
             let at = path.child("service.port.name");
-            errors.extend(told(name::port_name(named), &at, named));
+            errors.extend(invalid_each(name::port_name(named), &at, named));
         }
         (false, _) => {
             let detail = "cannot set both port name & port number";
@@ -186,14 +194,14 @@ fn service_backend(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 fn reference(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if let Some(group) = of["apiGroup"].as_str() {
         let at = path.child("apiGroup");
-        errors.extend(told(name::subdomain(group), &at, group));
+        errors.extend(invalid_each(name::subdomain(group), &at, group));
     }
     for field in ["kind", "name"] {
         let (own, at) = (text(&of[field]), path.child(field));
         if own.is_empty() {
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(told(name::path_segment(own, false), &at, own));
+            errors.extend(invalid_each(name::path_segment(own, false), &at, own));
         }
     }
 }
@@ -212,7 +220,7 @@ pub(super) fn status(new: &Value, old: &Value) -> Vec<Error> {
         }
         if !host.is_empty() {
             let at = path.child("hostname");
-            errors.extend(told(name::subdomain(host), &at, host));
+            errors.extend(invalid_each(name::subdomain(host), &at, host));
             if host.parse::<IpAddr>().is_ok() {
                 let detail = "must be a DNS name, not an IP address";
                 errors.push(Error::invalid(&at, host, detail));
@@ -244,7 +252,7 @@ pub(super) fn class(object: &Value) -> Vec<Error> {
             errors.push(Error::required(&at, detail));
         }
         (Some("Namespace"), Some(namespace)) => {
-            errors.extend(told(name::label(namespace), &at, namespace));
+            errors.extend(invalid_each(name::label(namespace), &at, namespace));
         }
         (Some("Cluster"), Some(_)) => {
             let detail = "`parameters.scope` is set to 'Cluster'";

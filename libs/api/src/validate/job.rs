@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::job_policy;
-use super::meta::{immutable, not_negative, selector, told};
+use super::meta::{immutable, invalid_each, not_negative, selector};
 use super::name;
 use super::pod;
 use super::shown::shown;
@@ -373,7 +373,7 @@ pub(super) fn domain_path(value: &str, path: &Path<'_>, errors: &mut Vec<Error>)
         errors.push(Error::invalid(path, value, detail));
         return;
     };
-    errors.extend(told(name::subdomain(host), path, host));
+    errors.extend(invalid_each(name::subdomain(host), path, host));
     let is_well = |it: u8| it.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&it);
     if !rest.bytes().all(is_well) {
         let detail = name::form("Invalid path", "[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+", &[]);

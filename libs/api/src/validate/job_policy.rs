@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::meta::{not_negative, told};
+use super::meta::{invalid_each, not_negative};
 use super::name;
 use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
@@ -64,7 +64,7 @@ pub(super) fn failure(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         for (index, one) in conditions.iter().enumerate() {
             let at = at.index(index);
             let kind = text(&one["type"]);
-            errors.extend(told(name::qualified(kind), &at.child("type"), kind));
+            errors.extend(invalid_each(name::qualified(kind), &at.child("type"), kind));
             one_of(text(&one["status"]), &STATUSES, &at.child("status"), errors);
         }
         let detail = match (codes.is_null(), conditions.is_empty()) {

@@ -5,7 +5,7 @@ mod tests;
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{int, text};
 use crate::status::field::{Error, Path};
@@ -36,7 +36,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         let path = SPEC.child("strategy.strategy");
         let known = "OldestEmulationVersion";
         if strategy.contains('/') {
-            errors.extend(told(name::qualified(strategy), &path, strategy));
+            errors.extend(invalid_each(name::qualified(strategy), &path, strategy));
         } else if strategy != known {
             errors.push(Error::not_supported(&path, strategy, [known]));
         }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::amounts::{self, amount};
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{is_set, items, map, text};
 use crate::quantity::{Format, Quantity};
@@ -29,7 +29,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
 }
 
 fn of_kind(kind: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = told(name::qualified(kind), path, kind);
+    let mut wrong = invalid_each(name::qualified(kind), path, kind);
     let is_known = matches!(kind, "Pod" | "Container" | "PersistentVolumeClaim");
     if wrong.is_empty() && !kind.contains('/') && !is_known {
         let detail = "must be a standard limit type or fully qualified";

@@ -6,6 +6,8 @@ use serde_json::Value;
 
 use super::name::{self, Rule};
 use super::tree::{int, items, map, text};
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_meta::*;
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 
@@ -21,18 +23,18 @@ pub fn create(meta: &Value, namespaced: bool, rule: Rule, path: &Path<'_>) -> Ve
     let wanted = text(&meta["generateName"]);
     if !wanted.is_empty() {
         let at = path.child("generateName");
-        errors.extend(told(rule(wanted, true), &at, wanted));
+        errors.extend(invalid_each(rule(wanted, true), &at, wanted));
     }
     let (own, at) = (text(&meta["name"]), path.child("name"));
     if own.is_empty() {
         errors.push(Error::required(&at, "name or generateName is required"));
     } else {
-        errors.extend(told(rule(own, false), &at, own));
+        errors.extend(invalid_each(rule(own, false), &at, own));
     }
     let (namespace, at) = (text(&meta["namespace"]), path.child("namespace"));
     match (namespaced, namespace.is_empty()) {
         (true, true) => errors.push(Error::required(&at, "")),
-        (true, false) => errors.extend(told(name::label(namespace), &at, namespace)),
+        (true, false) => errors.extend(invalid_each(name::label(namespace), &at, namespace)),
         (false, false) => errors.push(Error::forbidden(&at, "not allowed on this type")),
         (false, true) => {}
     }
@@ -109,8 +111,12 @@ pub fn update(new: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> {
 pub fn labels(labels: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     for (key, value) in map(labels) {
-        errors.extend(told(name::qualified(key), path, key));
-        errors.extend(told(name::label_value(text(value)), path, text(value)));
+        errors.extend(invalid_each(name::qualified(key), path, key));
+        errors.extend(invalid_each(
+            name::label_value(text(value)),
+            path,
+            text(value),
+        ));
     }
     errors
 }
@@ -121,7 +127,11 @@ pub fn annotations(annotations: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     let mut size = 0;
     for (key, value) in map(annotations) {
-        errors.extend(told(name::qualified(&key.to_lowercase()), path, key));
+        errors.extend(invalid_each(
+            name::qualified(&key.to_lowercase()),
+            path,
+            key,
+        ));
         size += key.len() + text(value).len();
     }
     if size > ANNOTATIONS {
@@ -181,7 +191,7 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
 pub fn finalizers(finalizers: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     for finalizer in items(finalizers).iter().map(text) {
-        errors.extend(told(name::qualified(finalizer), path, finalizer));
+        errors.extend(invalid_each(name::qualified(finalizer), path, finalizer));
     }
     let has = |name: &str| items(finalizers).iter().any(|it| it == name);
     if has(ORPHAN) && has(FOREGROUND) {
@@ -287,13 +297,17 @@ fn selector_with(selector: &Value, any_value: bool, path: &Path<'_>) -> Vec<Erro
             }
         }
         let key = text(&one["key"]);
-        errors.extend(told(name::qualified(key), &at.child("key"), key));
+        errors.extend(invalid_each(name::qualified(key), &at.child("key"), key));
         if any_value {
             continue;
         }
         let at = at.child("values");
         for (index, value) in values.iter().map(text).enumerate() {
-            errors.extend(told(name::label_value(value), &at.index(index), value));
+            errors.extend(invalid_each(
+                name::label_value(value),
+                &at.index(index),
+                value,
+            ));
         }
     }
     errors
@@ -307,8 +321,8 @@ pub fn has_odd_value(of: &Value) -> bool {
     values.any(|value| !name::label_value(text(value)).is_empty())
 }
 
-/// Messages about a value as errors.
-pub fn told(wrong: Vec<String>, path: &Path<'_>, value: &str) -> Vec<Error> {
+/// Turns each message about `value` into an `Invalid` error.
+pub fn invalid_each(wrong: Vec<String>, path: &Path<'_>, value: &str) -> Vec<Error> {
     let wrong = wrong.into_iter();
     wrong
         .map(|detail| Error::invalid(path, value, detail))

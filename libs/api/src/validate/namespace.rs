@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::tree::{items, text};
 use super::{finalizer, name};
 use crate::status::field::{Error, Path};
@@ -11,7 +11,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let path = Path::new("spec.finalizers");
     for name in items(&object["spec"]["finalizers"]).iter().map(text) {
-        let wrong = told(name::qualified(name), &path, name);
+        let wrong = invalid_each(name::qualified(name), &path, name);
         if wrong.is_empty() {
             errors.extend(finalizer(name, &path));
         }

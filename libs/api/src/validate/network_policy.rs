@@ -6,7 +6,7 @@ mod tests;
 use serde_json::Value;
 
 use super::ip;
-use super::meta::{selector, told};
+use super::meta::{invalid_each, selector};
 use super::name;
 use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
@@ -85,7 +85,7 @@ fn port(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         Value::Null => wrong_end("may not be specified when `port` is not specified"),
         Value::String(of) => {
             wrong_end("may not be specified when `port` is non-numeric");
-            errors.extend(told(name::port_name(of), &at, of));
+            errors.extend(invalid_each(name::port_name(of), &at, of));
         }
         number => {
             let invalid = |at: &Path<'_>, value: &Value, wrong: String| {

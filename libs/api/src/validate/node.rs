@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{items, text};
 use crate::status::field::{Error, Path};
@@ -40,7 +40,7 @@ fn taints(taints: &Value, path: &Path<'_>) -> Vec<Error> {
             text(&taint["value"]),
             text(&taint["effect"]),
         );
-        errors.extend(told(name::qualified(key), &path.child("key"), key));
+        errors.extend(invalid_each(name::qualified(key), &path.child("key"), key));
         let wrong = name::label_value(value);
         if !wrong.is_empty() {
             errors.push(Error::invalid(&path.child("value"), value, wrong.join(";")));

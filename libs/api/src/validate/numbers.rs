@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::meta::{not_negative, told};
+use super::meta::{invalid_each, not_negative};
 use super::name;
 use super::tree::text;
 use crate::status::field::{Error, Path};
@@ -10,7 +10,7 @@ use crate::status::field::{Error, Path};
 /// A number that is not negative, or a percentage.
 pub(super) fn count_or_percent(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     match value {
-        Value::String(share) => errors.extend(told(name::percent(share), path, share)),
+        Value::String(share) => errors.extend(invalid_each(name::percent(share), path, share)),
         Value::Null => {}
         number => not_negative(number, path, errors),
     }

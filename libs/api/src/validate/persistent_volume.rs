@@ -225,7 +225,7 @@ fn affinity(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
 fn source(spec: &Value, name: Option<&str>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut has_one = false;
     let last = ("csi", "csi", "csi", driver::persistent_csi as Check);
-    for (field, twice, told, check) in SOURCES.into_iter().chain([last]) {
+    for (field, twice, reported, check) in SOURCES.into_iter().chain([last]) {
         let source = &spec[field];
         if !is_set(source) {
             continue;
@@ -236,7 +236,7 @@ fn source(spec: &Value, name: Option<&str>, path: &Path<'_>, errors: &mut Vec<Er
             continue;
         }
         has_one = true;
-        let at = path.child(told);
+        let at = path.child(reported);
         if field == "iscsi" {
             block::persistent_iscsi(source, name.unwrap_or_default(), &at, errors);
         } else {

@@ -1,9 +1,9 @@
-//! What is wrong with pods, and with the specs of pods in templates.
+//! Pod and pod template validation.
 //!
-//! Where a rule came after objects that break it, upstream leaves those alone that did so before: such rules ask
-//! [`before`] about the spec that is replaced, and only once something is wrong.
+//! Validation ratchets, as in Kubernetes: a rule that was added later does not reject an object that already broke it.
+//! Such rules check the old spec through [`before`], and only once they have found an error.
 //!
-//! Source: upstream's `pkg/apis/core/validation`, with the feature gates as they are by default.
+//! Source: Kubernetes' `pkg/apis/core/validation`, with the default feature gates.
 
 mod affinity;
 mod annotations;

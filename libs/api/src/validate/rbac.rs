@@ -5,7 +5,7 @@ mod tests;
 
 use serde_json::Value;
 
-use super::meta::{immutable, selector, told};
+use super::meta::{immutable, invalid_each, selector};
 use super::name;
 use super::tree::{items, text};
 use crate::selector::LabelSelector;
@@ -93,7 +93,7 @@ pub(super) fn binding(object: &Value, namespaced: bool) -> Vec<Error> {
     if own.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::path_segment(own, false), &at, own));
+        errors.extend(invalid_each(name::path_segment(own, false), &at, own));
     }
     let path = Path::new("subjects");
     for (at, one) in items(&object["subjects"]).iter().enumerate() {
@@ -111,7 +111,11 @@ fn subject(subject: &Value, namespaced: bool, path: &Path<'_>, errors: &mut Vec<
     match text(&subject["kind"]) {
         "ServiceAccount" => {
             if !own.is_empty() {
-                errors.extend(told(name::is_subdomain_name(own, false), &name_at, own));
+                errors.extend(invalid_each(
+                    name::is_subdomain_name(own, false),
+                    &name_at,
+                    own,
+                ));
             }
             if !group.is_empty() {
                 errors.push(Error::not_supported(&group_at, group, [""]));

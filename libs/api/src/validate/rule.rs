@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{is_set, items, text};
 use crate::status::field::{Error, Path};
@@ -116,7 +116,7 @@ pub(super) fn conditions(conditions: &Value, path: &Path<'_>, errors: &mut Vec<E
             errors.push(Error::required(&path, ""));
             continue;
         }
-        errors.extend(told(name::qualified(called), &path, called));
+        errors.extend(invalid_each(name::qualified(called), &path, called));
         if list[..at]
             .iter()
             .any(|other| text(&other["name"]) == called)

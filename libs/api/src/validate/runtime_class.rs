@@ -5,7 +5,7 @@ mod tests;
 
 use serde_json::Value;
 
-use super::meta::{immutable, labels, told};
+use super::meta::{immutable, invalid_each, labels};
 use super::tree::text;
 use super::{name, pod};
 use crate::status::field::{Error, Path};
@@ -16,7 +16,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     if handler.is_empty() {
         errors.push(Error::required(&path, ""));
     } else {
-        errors.extend(told(name::label(handler), &path, handler));
+        errors.extend(invalid_each(name::label(handler), &path, handler));
     }
     let path = Path::new("scheduling.nodeSelector");
     errors.extend(labels(&object["scheduling"]["nodeSelector"], &path));

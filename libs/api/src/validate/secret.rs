@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use super::config_map::{MAX, decoded, frozen};
-use super::meta::{immutable, told};
+use super::meta::{immutable, invalid_each};
 use super::name;
 use super::tree::{map, text};
 use crate::status::field::{Error, Path};
@@ -18,7 +18,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     let data = &object["data"];
     let mut size = 0;
     for (key, value) in map(data) {
-        errors.extend(told(name::config_key(key), &path.key(key), key));
+        errors.extend(invalid_each(name::config_key(key), &path.key(key), key));
         size += decoded(text(value));
     }
     if size > MAX {

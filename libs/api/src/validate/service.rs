@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 
-use super::meta::{labels, told};
+use super::meta::{invalid_each, labels};
 use super::name;
 use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
@@ -94,7 +94,7 @@ fn by_type(spec: &Value, kind: &str, headless: bool, errors: &mut Vec<Error>) {
             if name.is_empty() {
                 errors.push(Error::required(&at, ""));
             } else {
-                errors.extend(told(name::subdomain(name), &at, name));
+                errors.extend(invalid_each(name::subdomain(name), &at, name));
             }
         }
         _ => {}
@@ -110,7 +110,7 @@ fn check_ports(ports: &[Value], errors: &mut Vec<Error>) {
         if name.is_empty() && ports.len() > 1 {
             errors.push(Error::required(&path.child("name"), ""));
         } else if !name.is_empty() {
-            errors.extend(told(name::label(name), &path.child("name"), name));
+            errors.extend(invalid_each(name::label(name), &path.child("name"), name));
             if !names.insert(name) {
                 errors.push(Error::duplicate(&path.child("name"), name));
             }
@@ -129,11 +129,13 @@ fn check_ports(ports: &[Value], errors: &mut Vec<Error>) {
         }
         let at = path.child("targetPort");
         match &port["targetPort"] {
-            Value::String(target) => errors.extend(told(name::port_name(target), &at, target)),
+            Value::String(target) => {
+                errors.extend(invalid_each(name::port_name(target), &at, target))
+            }
             target => number(int(target), &at, errors),
         }
         if let Some(protocol) = port["appProtocol"].as_str() {
-            errors.extend(told(
+            errors.extend(invalid_each(
                 name::qualified(protocol),
                 &path.child("appProtocol"),
                 protocol,
@@ -347,7 +349,7 @@ fn load_balancer(spec: &Value, kind: &str, errors: &mut Vec<Error>) {
     if let Some(class) = spec["loadBalancerClass"].as_str() {
         let path = SPEC.child("loadBalancerClass");
         if is_one {
-            errors.extend(told(name::qualified(class), &path, class));
+            errors.extend(invalid_each(name::qualified(class), &path, class));
         } else {
             let detail = "may only be used when `type` is 'LoadBalancer'";
             errors.push(Error::forbidden(&path, detail));

@@ -1,6 +1,6 @@
 //! Validation of certificate signer names and ClusterTrustBundle names (`core/validation/names.go`).
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
@@ -47,7 +47,7 @@ fn first_wrong(of: &str, rule: fn(&str) -> Vec<String>, path: &Path<'_>) -> Vec<
     let (part, wrong) = found.unwrap_or_default();
     let wrong = wrong.into_iter();
     let wrong = wrong.map(|why| format!("validating label {}: {why}", quote(part)));
-    told(wrong.collect(), path, of)
+    invalid_each(wrong.collect(), path, of)
 }
 
 /// The name of a bundle as pods refer to it; what stands before the last colon is its signer.

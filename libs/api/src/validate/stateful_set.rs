@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::meta::{labels, not_negative, selector as check_selector, told};
+use super::meta::{invalid_each, labels, not_negative, selector as check_selector};
 use super::numbers::{count_or_percent, is_zero, not_more_than_all};
 use super::shown::shown;
 use super::tree::{is_set, items, map, text};
@@ -60,7 +60,7 @@ fn check(spec: &Value, old: &Value, with_template: bool) -> Vec<Error> {
     );
     let service = text(&spec["serviceName"]);
     if old.is_null() && !service.is_empty() {
-        errors.extend(told(
+        errors.extend(invalid_each(
             name::label(service),
             &SPEC.child("serviceName"),
             service,

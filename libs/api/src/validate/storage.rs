@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{items, map, text};
 use crate::status::field::{Error, Path};
@@ -24,7 +24,7 @@ fn provisioner(object: &Value, field: &str, errors: &mut Vec<Error>) {
         errors.push(Error::required(&path, ""));
     } else {
         let lower = provisioner.to_lowercase();
-        errors.extend(told(name::qualified(&lower), &path, &lower));
+        errors.extend(invalid_each(name::qualified(&lower), &path, &lower));
     }
 }
 
@@ -96,7 +96,7 @@ fn topologies(terms: &Value, errors: &mut Vec<Error>) {
                 }
             }
             let at = path.child("key");
-            errors.extend(told(name::qualified(key), &at, key));
+            errors.extend(invalid_each(name::qualified(key), &at, key));
             if labels.insert(key, values).is_some() {
                 errors.push(Error::duplicate(&at, key));
             }

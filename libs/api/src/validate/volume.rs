@@ -9,7 +9,7 @@ pub(super) mod share;
 
 use serde_json::Value;
 
-use super::meta::told;
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{is_set, text};
 use crate::status::field::{Error, Path};
@@ -47,5 +47,5 @@ fn partition(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 fn label(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    errors.extend(told(name::label(text(value)), path, text(value)));
+    errors.extend(invalid_each(name::label(text(value)), path, text(value)));
 }

@@ -118,8 +118,8 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
         }
         ("node.k8s.io", "RuntimeClass") => {
             let keys = map(&new["scheduling"]["nodeSelector"]);
-            let told = keys.filter_map(|(key, _)| label(key));
-            all.extend(told.map(|why| format!("scheduling.nodeSelector: {why}")));
+            let reported = keys.filter_map(|(key, _)| label(key));
+            all.extend(reported.map(|why| format!("scheduling.nodeSelector: {why}")));
         }
         _ => {}
     }

@@ -157,7 +157,7 @@ fn versions(versions: &Value, had_unknown: bool, path: &Path<'_>, errors: &mut V
         if list[..at].contains(one) {
             errors.push(Error::invalid(&path, *one, "duplicate version"));
         } else {
-            errors.extend(super::meta::told(name::label_1035(one), &path, one));
+            errors.extend(super::meta::invalid_each(name::label_1035(one), &path, one));
         }
     }
     if !had_unknown && !list.iter().any(|one| VERSIONS.contains(one)) {
@@ -258,9 +258,9 @@ fn wrong_escape(path: &str) -> Option<&str> {
 
 fn of_service(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     // Upstream takes each for the other.
-    for (field, told) in [("namespace", "name"), ("name", "namespace")] {
+    for (field, reported) in [("namespace", "name"), ("name", "namespace")] {
         if text(&service[field]).is_empty() {
-            errors.push(Error::required(&path.child(told), ""));
+            errors.push(Error::required(&path.child(reported), ""));
         }
     }
     let port = int(&service["port"]);

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Pod, node_term};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::{selector, selector_of_any, told};
+use crate::validate::meta::{invalid_each, selector, selector_of_any};
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, items, text};
 
@@ -73,7 +73,7 @@ fn term(pod: &Pod<'_>, term: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
     }
     for namespace in items(&term["namespaces"]).iter().map(text) {
-        errors.extend(told(
+        errors.extend(invalid_each(
             name::label(namespace),
             &path.child("namespace"),
             namespace,
@@ -85,7 +85,7 @@ fn term(pod: &Pod<'_>, term: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if topology.is_empty() {
         errors.push(Error::required(&at, "can not be empty"));
     }
-    errors.extend(told(name::qualified(topology), &at, topology));
+    errors.extend(invalid_each(name::qualified(topology), &at, topology));
 }
 
 fn had_wrong_selector(old: &Value) -> bool {
@@ -119,7 +119,7 @@ pub(super) fn keys(
             continue;
         }
         for (index, key) in keys.iter().map(text).enumerate() {
-            errors.extend(told(name::qualified(key), &at.index(index), key));
+            errors.extend(invalid_each(name::qualified(key), &at.index(index), key));
         }
     }
     // The pod's own values are in the expressions already, behind those that were given.

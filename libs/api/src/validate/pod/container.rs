@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::spec::one_of;
 use super::{Pod, env, handler, mount, ports, probe, resources, restart, security};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{is_set, items, text};
 
@@ -50,7 +50,7 @@ pub(super) fn common(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: 
     if called.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::label(called), &at, called));
+        errors.extend(invalid_each(name::label(called), &at, called));
     }
     if text(&container["image"]).is_empty() {
         errors.push(Error::required(&path.child("image"), ""));

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::tree::{is_set, is_true, items, text};
 use crate::validate::{ip, name};
 
@@ -58,7 +58,7 @@ fn searches(domains: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
     for (at, domain) in domains.iter().map(text).enumerate() {
         if domain != "." {
             let domain = domain.strip_suffix('.').unwrap_or(domain);
-            errors.extend(told(
+            errors.extend(invalid_each(
                 name::subdomain_with_underscores(domain),
                 &path.index(at),
                 domain,
@@ -74,7 +74,7 @@ pub(super) fn aliases(aliases: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
         ip::ip(text(&alias["ip"]), &path.child("ip"), errors);
         let at = path.child("hostnames");
         for (index, host) in items(&alias["hostnames"]).iter().map(text).enumerate() {
-            errors.extend(told(name::subdomain(host), &at.index(index), host));
+            errors.extend(invalid_each(name::subdomain(host), &at.index(index), host));
         }
     }
 }
@@ -94,5 +94,5 @@ pub(super) fn host_name(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) 
     if host.len() > 64 {
         errors.push(Error::too_long(&at, 64));
     }
-    errors.extend(told(name::subdomain(host), &at, host));
+    errors.extend(invalid_each(name::subdomain(host), &at, host));
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::volume::mode;
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::tree::{is_set, text};
 use crate::validate::volume::path::local;
 use crate::validate::{amounts, name};
@@ -91,12 +91,12 @@ fn field(source: &Value, known: &[&str], path: &Path<'_>, errors: &mut Vec<Error
     }
     if let Some((of, key)) = subscript(given) {
         match of {
-            "metadata.annotations" => errors.extend(told(
+            "metadata.annotations" => errors.extend(invalid_each(
                 name::qualified(&key.to_lowercase()),
                 path,
                 &key.to_lowercase(),
             )),
-            "metadata.labels" => errors.extend(told(name::qualified(key), path, key)),
+            "metadata.labels" => errors.extend(invalid_each(name::qualified(key), path, key)),
             _ => errors.push(unknown(format!(
                 "field label does not support subscript: {given}"
             ))),

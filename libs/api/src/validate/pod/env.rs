@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{downward, files};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{is_set, items, text};
 
@@ -16,7 +16,7 @@ pub(super) fn check(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
         if called.is_empty() {
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(told(name::env_var(called), &at, called));
+            errors.extend(invalid_each(name::env_var(called), &at, called));
         }
         if is_set(&variable["valueFrom"]) {
             from(variable, &path.child("valueFrom"), errors);
@@ -58,12 +58,16 @@ fn from(variable: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 /// A key of a config map or of a secret.
 fn key(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (called, key) = (text(&source["name"]), text(&source["key"]));
-    errors.extend(told(name::subdomain(called), &path.child("name"), called));
+    errors.extend(invalid_each(
+        name::subdomain(called),
+        &path.child("name"),
+        called,
+    ));
     let at = path.child("key");
     if key.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::config_key(key), &at, key));
+        errors.extend(invalid_each(name::config_key(key), &at, key));
     }
 }
 
@@ -73,7 +77,11 @@ fn all(sources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         let of = path.index(at);
         let prefix = text(&source["prefix"]);
         if !prefix.is_empty() {
-            errors.extend(told(name::env_var(prefix), &of.child("prefix"), prefix));
+            errors.extend(invalid_each(
+                name::env_var(prefix),
+                &of.child("prefix"),
+                prefix,
+            ));
         }
         let mut count = 0;
         for field in ["configMapRef", "secretRef"] {
@@ -86,7 +94,11 @@ fn all(sources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             if called.is_empty() {
                 errors.push(Error::required(&at, ""));
             } else {
-                errors.extend(told(name::is_subdomain_name(called, true), &at, called));
+                errors.extend(invalid_each(
+                    name::is_subdomain_name(called, true),
+                    &at,
+                    called,
+                ));
             }
         }
         let detail = match count {

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::volume::mode;
 use super::{SPEC, before, downward};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::{annotations, selector, told};
+use crate::validate::meta::{annotations, invalid_each, selector};
 use crate::validate::shown::shown;
 use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::path::{local, no_backsteps};
@@ -210,7 +210,7 @@ impl<'a> Projected<'a> {
                 }
                 let wrong = signer::bundle(called).into_iter();
                 let wrong = wrong.map(|why| format!("not a valid clustertrustbundlename: {why}"));
-                errors.extend(told(wrong.collect(), &at, called));
+                errors.extend(invalid_each(wrong.collect(), &at, called));
                 if is_set(labels) {
                     let shown = shown("LabelSelector", labels);
                     let detail = "labelSelector must be unset if name is specified";
@@ -318,13 +318,13 @@ pub(super) fn variable(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     if key.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::env_var(key), &at, key));
+        errors.extend(invalid_each(name::env_var(key), &at, key));
     }
     let (volume, at) = (text(&source["volumeName"]), path.child("volumeName"));
     if volume.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::label(volume), &at, volume));
+        errors.extend(invalid_each(name::label(volume), &at, volume));
     }
     let (file, at) = (text(&source["path"]), path.child("path"));
     if file.is_empty() {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::ports::in_range;
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, items, text};
 
@@ -48,7 +48,7 @@ fn http(action: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     for header in items(&action["httpHeaders"]) {
         let called = text(&header["name"]);
-        errors.extend(told(
+        errors.extend(invalid_each(
             name::http_header(called),
             &path.child("httpHeaders"),
             called,
@@ -59,7 +59,7 @@ fn http(action: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 /// A port by number or by name.
 fn port(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     match port.as_str() {
-        Some(called) => errors.extend(told(name::port_name(called), path, called)),
+        Some(called) => errors.extend(invalid_each(name::port_name(called), path, called)),
         None => in_range(int(port), path, errors),
     }
 }

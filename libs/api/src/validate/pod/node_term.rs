@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{items, text};
 
@@ -66,12 +66,16 @@ fn label(one: &Value, any_value: bool, path: &Path<'_>, errors: &mut Vec<Error>)
         }
     }
     let key = text(&one["key"]);
-    errors.extend(told(name::qualified(key), &path.child("key"), key));
+    errors.extend(invalid_each(name::qualified(key), &path.child("key"), key));
     if any_value {
         return;
     }
     for (index, value) in values.iter().map(text).enumerate() {
-        errors.extend(told(name::label_value(value), &at.index(index), value));
+        errors.extend(invalid_each(
+            name::label_value(value),
+            &at.index(index),
+            value,
+        ));
     }
 }
 
@@ -97,6 +101,10 @@ fn field(one: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         return;
     }
     for (index, value) in values.iter().map(text).enumerate() {
-        errors.extend(told(name::subdomain(value), &at.index(index), value));
+        errors.extend(invalid_each(
+            name::subdomain(value),
+            &at.index(index),
+            value,
+        ));
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Pod;
 use super::spec::one_of;
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{int, is_true, items, text};
 
@@ -18,7 +18,7 @@ pub(super) fn check(ports: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         let called = text(&port["name"]);
         if !called.is_empty() {
             let at = path.child("name");
-            let wrong = told(name::port_name(called), &at, called);
+            let wrong = invalid_each(name::port_name(called), &at, called);
             if wrong.is_empty() && !names.insert(called) {
                 errors.push(Error::duplicate(&at, called));
             }

@@ -1,4 +1,5 @@
-//! What upstream makes of pods and templates before it looks at them (`pkg/registry/core/pod/strategy.go`).
+//! Preparation of pods and templates before validation (`PrepareForCreate` and `PrepareForUpdate` in Kubernetes'
+//! `pkg/registry/core/pod/strategy.go`).
 
 use serde_json::{Map, Value, json};
 

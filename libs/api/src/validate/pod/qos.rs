@@ -1,4 +1,4 @@
-//! How much a pod may count on what it asks for (upstream's `ComputePodQOS`).
+//! The QoS class of a pod (Kubernetes' `ComputePodQOS`).
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! What containers and pods ask for: amounts, limits, devices.
+//! Validation of the resource requests, limits and claims of containers and pods.
 
 use std::collections::HashSet;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{Pod, annotations, before};
 use crate::pod_resources::{self, Field, JsonPod, Options};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::shown::shown;
 use crate::validate::tree::{is_set, items, map, text};
 use crate::validate::{amounts, name};
@@ -101,7 +101,11 @@ fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Erro
         } else {
             let mut key = called.to_owned();
             if !request.is_empty() {
-                errors.extend(told(name::label(request), &path.child("request"), request));
+                errors.extend(invalid_each(
+                    name::label(request),
+                    &path.child("request"),
+                    request,
+                ));
                 key = format!("{called}/{request}");
             }
             if has(&key) {
@@ -143,7 +147,7 @@ pub(super) fn claims(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         if called.is_empty() {
             errors.push(Error::required(&at, ""));
         } else if names.insert(called) {
-            errors.extend(told(name::label(called), &at, called));
+            errors.extend(invalid_each(name::label(called), &at, called));
         } else {
             errors.push(Error::duplicate(&at, called));
         }
@@ -166,7 +170,7 @@ pub(super) fn claims(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
         for field in sources {
             if let Some(of) = claim[field].as_str() {
-                errors.extend(told(name::subdomain(of), &path.child(field), of));
+                errors.extend(invalid_each(name::subdomain(of), &path.child(field), of));
             }
         }
     }

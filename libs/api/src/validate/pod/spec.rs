@@ -9,7 +9,7 @@ use super::{
     spread, toleration, volume, windows,
 };
 use crate::status::field::{Error, Path};
-use crate::validate::meta::{labels, told};
+use crate::validate::meta::{invalid_each, labels};
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, is_true, items, text};
 
@@ -100,7 +100,7 @@ fn gates(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let at = path.child("readinessGates");
     for (index, gate) in items(&spec["readinessGates"]).iter().enumerate() {
         let kind = text(&gate["conditionType"]);
-        errors.extend(told(
+        errors.extend(invalid_each(
             name::qualified(kind),
             &at.index(index).child("conditionType"),
             kind,
@@ -113,7 +113,7 @@ fn gates(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         .collect();
     for (index, gate) in gates.iter().enumerate() {
         let at = at.index(index);
-        errors.extend(told(name::qualified(gate), &at, gate));
+        errors.extend(invalid_each(name::qualified(gate), &at, gate));
         if gates[..index].contains(gate) {
             errors.push(Error::duplicate(&at, *gate));
         }
@@ -150,11 +150,15 @@ fn names(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let account = text(&spec["serviceAccountName"]);
     if !account.is_empty() {
         let at = path.child("serviceAccountName");
-        errors.extend(told(name::subdomain(account), &at, account));
+        errors.extend(invalid_each(name::subdomain(account), &at, account));
     }
     let node = text(&spec["nodeName"]);
     if !node.is_empty() {
-        errors.extend(told(name::subdomain(node), &path.child("nodeName"), node));
+        errors.extend(invalid_each(
+            name::subdomain(node),
+            &path.child("nodeName"),
+            node,
+        ));
     }
     let deadline = &spec["activeDeadlineSeconds"];
     if is_set(deadline) {
@@ -166,7 +170,7 @@ fn names(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for field in ["hostname", "subdomain"] {
         let value = text(&spec[field]);
         if !value.is_empty() {
-            errors.extend(told(name::label(value), &path.child(field), value));
+            errors.extend(invalid_each(name::label(value), &path.child(field), value));
         }
     }
 }
@@ -175,11 +179,11 @@ fn classes(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let priority = text(&spec["priorityClassName"]);
     if !priority.is_empty() {
         let at = path.child("priorityClassName");
-        errors.extend(told(name::subdomain(priority), &at, priority));
+        errors.extend(invalid_each(name::subdomain(priority), &at, priority));
     }
     if let Some(runtime) = spec["runtimeClassName"].as_str() {
         let at = path.child("runtimeClassName");
-        errors.extend(told(name::subdomain(runtime), &at, runtime));
+        errors.extend(invalid_each(name::subdomain(runtime), &at, runtime));
     }
     if is_set(&spec["preemptionPolicy"]) {
         let at = path.child("preemptionPolicy");

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Pod, affinity, before};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::{selector, told};
+use crate::validate::meta::{invalid_each, selector};
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, items, map, text};
 
@@ -108,7 +108,7 @@ fn keys(pod: &Pod<'_>, one: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         .collect();
     for (at, key) in keys.iter().map(text).enumerate() {
         let path = path.index(at);
-        errors.extend(told(name::qualified(key), &path, key));
+        errors.extend(invalid_each(name::qualified(key), &path, key));
         if known.contains(&key) {
             let detail = "exists in both matchLabelKeys and labelSelector";
             errors.push(Error::invalid(&path, key, detail));

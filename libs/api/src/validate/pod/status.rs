@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::annotations;
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::shown::shown;
 use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::{ip, name};
@@ -81,7 +81,11 @@ fn conditions(conditions: &Value, errors: &mut Vec<Error>) {
         }
         let kind = text(&condition["type"]);
         if !matches!(kind, "PodScheduled" | "Ready" | "Initialized") {
-            errors.extend(told(name::qualified(kind), &path.child("Type"), kind));
+            errors.extend(invalid_each(
+                name::qualified(kind),
+                &path.child("Type"),
+                kind,
+            ));
         }
     }
 }
@@ -92,7 +96,7 @@ fn nominated(node: &str, old: &Value, errors: &mut Vec<Error>) {
         return;
     }
     let at = STATUS.child("nominatedNodeName");
-    errors.extend(told(name::subdomain(node), &at, node));
+    errors.extend(invalid_each(name::subdomain(node), &at, node));
     if !text(&old["spec"]["nodeName"]).is_empty() {
         let detail = "may not be set on pods that are already bound to a node";
         errors.push(Error::forbidden(&at, detail));
@@ -187,7 +191,7 @@ fn claims(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
             errors.push(Error::duplicate(&at, called));
         }
         if let Some(claim) = one["resourceClaimName"].as_str() {
-            errors.extend(told(
+            errors.extend(invalid_each(
                 name::subdomain(claim),
                 &path.child("resourceClaimName"),
                 claim,
@@ -231,7 +235,11 @@ fn extended(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
                 errors.push(Error::invalid(&path_of.child(fields[0]), container, detail));
             }
         }
-        errors.extend(told(name::label(request), &path.child(fields[2]), request));
+        errors.extend(invalid_each(
+            name::label(request),
+            &path.child(fields[2]),
+            request,
+        ));
         if mappings[..at].contains(one) {
             errors.extend(
                 fields.map(|field| Error::duplicate(&path_of.child(field), text(&one[field]))),
@@ -245,7 +253,7 @@ fn extended(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
     if claim.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(told(name::subdomain(claim), &at, claim));
+        errors.extend(invalid_each(name::subdomain(claim), &at, claim));
     }
 }
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::before;
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{is_set, items, text};
 
@@ -23,7 +23,7 @@ pub(in crate::validate) fn all(
         let (key, value, effect) = (text(&one["key"]), text(&one["value"]), text(&one["effect"]));
         let (operator, at) = (text(&one["operator"]), path.child("operator"));
         if !key.is_empty() {
-            errors.extend(told(name::qualified(key), &path.child("key"), key));
+            errors.extend(invalid_each(name::qualified(key), &path.child("key"), key));
         } else if operator != "Exists" {
             let detail = "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
             errors.push(Error::invalid(&at, operator, detail));

@@ -8,7 +8,7 @@ use super::spec::one_of;
 use super::{Pod, before, containers, files};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::{Check, ONE, block, disk, driver, path as paths, share};
 use crate::validate::{amounts, claim, name};
@@ -98,7 +98,7 @@ pub(super) fn all<'a>(
         if called.is_empty() {
             wrong.push(Error::required(&at, ""));
         } else {
-            wrong.extend(told(name::label(called), &at, called));
+            wrong.extend(invalid_each(name::label(called), &at, called));
         }
         if found.contains_key(called) {
             wrong.push(Error::duplicate(&at, called));
@@ -149,7 +149,7 @@ fn source(pod: &Pod<'_>, volume: &Value, owner: &str, path: &Path<'_>, errors: &
                 let claim = format!("{owner}-{called}");
                 let wrong = name::subdomain(&claim).into_iter();
                 let wrong = wrong.map(|detail| format!("PVC name {}: {detail}", quote(&claim)));
-                errors.extend(told(wrong.collect(), &path.child("name"), called));
+                errors.extend(invalid_each(wrong.collect(), &path.child("name"), called));
             }
             _ => {}
         }

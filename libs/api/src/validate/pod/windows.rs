@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Pod, containers};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{is_set, is_true};
 
@@ -24,7 +24,7 @@ static DOMAINS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
 pub(super) fn options(options: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if let Some(called) = options["gmsaCredentialSpecName"].as_str() {
         let at = path.child("gmsaCredentialSpecName");
-        errors.extend(told(name::subdomain(called), &at, called));
+        errors.extend(invalid_each(name::subdomain(called), &at, called));
     }
     if let Some(spec) = options["gmsaCredentialSpec"].as_str() {
         let detail = match spec.len() {
@@ -43,7 +43,11 @@ pub(super) fn options(options: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     if let Some(user) = options["runAsUserName"].as_str() {
         let wrong = of_user(user).into_iter();
         let wrong = wrong.map(|detail| format!("runAsUserName{detail}"));
-        errors.extend(told(wrong.collect(), &path.child("runAsUserName"), user));
+        errors.extend(invalid_each(
+            wrong.collect(),
+            &path.child("runAsUserName"),
+            user,
+        ));
     }
 }
 

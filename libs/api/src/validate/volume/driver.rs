@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::super::tree::{is_set, map, text};
 use super::{label, required, secret};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::told;
+use crate::validate::meta::invalid_each;
 use crate::validate::name;
 
 /// The name of a CSI driver.
@@ -17,7 +17,11 @@ pub(in crate::validate) fn csi_name(driver: &str, path: &Path<'_>, errors: &mut 
     if driver.len() > 63 {
         errors.push(Error::too_long(path, 63));
     }
-    errors.extend(told(name::subdomain(&driver.to_lowercase()), path, driver));
+    errors.extend(invalid_each(
+        name::subdomain(&driver.to_lowercase()),
+        path,
+        driver,
+    ));
 }
 
 pub(in crate::validate) fn csi(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -29,7 +33,11 @@ pub(in crate::validate) fn csi(source: &Value, path: &Path<'_>, errors: &mut Vec
             let at = path.child("nodePublishSecretRef.name");
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(told(name::subdomain(called), &path.child("name"), called));
+            errors.extend(invalid_each(
+                name::subdomain(called),
+                &path.child("name"),
+                called,
+            ));
         }
     }
 }
@@ -55,7 +63,7 @@ pub(in crate::validate) fn persistent_csi(
         if called.is_empty() {
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(told(name::subdomain(called), &at, called));
+            errors.extend(invalid_each(name::subdomain(called), &at, called));
         }
         let at = path.child("namespace");
         if text(&secret["namespace"]).is_empty() {
