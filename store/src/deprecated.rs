@@ -84,6 +84,15 @@ pub(crate) mod in_apply_machine {
     }
 }
 
+pub(crate) mod in_config_value {
+    /// Forwards to [`gocompat::strconv::parse_bool`].
+    #[deprecated(note = "use `gocompat::strconv::parse_bool`")]
+    #[must_use]
+    pub fn parse_bool(text: &str) -> Option<bool> {
+        gocompat::strconv::parse_bool(text.as_bytes()).ok()
+    }
+}
+
 pub(crate) mod in_lease {
     /// Old name of [`crate::lease::Lessor`].
     #[deprecated(note = "renamed to `Lessor`")]

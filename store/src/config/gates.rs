@@ -56,13 +56,8 @@ impl Gates {
                 return Err(format!("missing bool value for {}", pair.trim()));
             };
             let (name, value) = (name.trim(), value.trim());
-            let on = super::value::parse_bool(value).ok_or_else(|| {
-                let why = format!(
-                    "strconv.ParseBool: parsing {}: invalid syntax",
-                    super::quote(value)
-                );
-                format!("invalid value of {name}={value}, err: {why}")
-            })?;
+            let on = gocompat::strconv::parse_bool(value.as_bytes())
+                .map_err(|error| format!("invalid value of {name}={value}, err: {error}"))?;
             asked.push((name, on));
         }
         for (name, on) in asked {

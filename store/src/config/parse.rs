@@ -1,8 +1,10 @@
 //! Reading the command line, the way Go's `flag` package does: `-name x`, `--name=x`, `--switch`.
 
+use gocompat::flag::{self, FlagSet};
+
 use super::settings::Settings;
 use super::typed::{Config, LogConfig};
-use super::value::{is_switch, parse_bool};
+use super::value::is_switch;
 use super::{Error, Loudness, Notice, environment, file, flags, ignored, quote, validate};
 
 /// What came of the command line.
@@ -36,7 +38,10 @@ fn steps(
     log: &mut LogConfig,
 ) -> Result<Config, Error> {
     let mut settings = Settings::new();
-    let rest = read_flags(args, &mut settings)?;
+    let rest = flag::parse(&mut settings, args).map_err(|error| match error {
+        flag::Error::Undefined(name) if name == "help" || name == "h" => Error::Help,
+        error => Error::Usage(error.to_string()),
+    })?;
     if let Some(argument) = rest.first() {
         return Err(Error::Invalid(format!(
             "{} is not a valid flag",
@@ -73,63 +78,19 @@ fn steps(
     Config::new(settings, log.clone(), notices)
 }
 
-/// Reads flags until the first argument that is none, and gives what is left.
-fn read_flags<'a>(args: &'a [String], settings: &mut Settings) -> Result<&'a [String], Error> {
-    let mut rest = args;
-    while let Some((argument, after)) = rest.split_first() {
-        if argument.len() < 2 || !argument.starts_with('-') {
-            return Ok(rest);
-        }
-        rest = after;
-        if argument == "--" {
-            return Ok(rest);
-        }
-        let name = argument.strip_prefix("--").unwrap_or(&argument[1..]);
-        if name.starts_with(['-', '=']) {
-            return Err(Error::Usage(format!("bad flag syntax: {argument}")));
-        }
-        let (name, value) = match name.split_once('=') {
-            Some((name, value)) => (name, Some(value)),
-            None => (name, None),
-        };
-        let Some(at) = flags::find(name) else {
-            if name == "help" || name == "h" {
-                return Err(Error::Help);
-            }
-            return Err(Error::Usage(format!(
-                "flag provided but not defined: -{name}"
-            )));
-        };
-        let kind = flags::ALL[at].kind;
-        if is_switch(kind) {
-            let value = value.unwrap_or("true");
-            if kind == super::value::Kind::Bool && parse_bool(value).is_none() {
-                let value = quote(value);
-                let why = format!("invalid boolean value {value} for -{name}: parse error");
-                return Err(Error::Usage(why));
-            }
-            read_one(settings, at, value)?;
-            continue;
-        }
-        let value = match (value, rest.split_first()) {
-            (Some(value), _) => value,
-            (None, Some((value, after))) => {
-                rest = after;
-                value
-            }
-            (None, None) => {
-                return Err(Error::Usage(format!("flag needs an argument: -{name}")));
-            }
-        };
-        read_one(settings, at, value)?;
-    }
-    Ok(rest)
-}
+impl FlagSet for Settings {
+    /// An index into [`flags::ALL`].
+    type Flag = usize;
 
-/// Reads one value and words the error as Go does.
-fn read_one(settings: &mut Settings, at: usize, value: &str) -> Result<(), Error> {
-    settings.read(at, value).map_err(|why| {
-        let (value, name) = (quote(value), flags::ALL[at].name);
-        Error::Usage(format!("invalid value {value} for flag -{name}: {why}"))
-    })
+    fn lookup(&self, name: &[u8]) -> Option<usize> {
+        flags::find(str::from_utf8(name).ok()?)
+    }
+
+    fn is_bool(&self, flag: usize) -> bool {
+        is_switch(flags::ALL[flag].kind)
+    }
+
+    fn set(&mut self, flag: usize, value: &[u8]) -> Result<(), String> {
+        self.read(flag, &String::from_utf8_lossy(value))
+    }
 }

@@ -3,8 +3,13 @@
 //! Parsing follows Go's `flag` and `strconv`: integers may be written `0x10` or `1_000`, booleans `t` or `TRUE`. The
 //! error texts are Go's, because users search for them.
 
+use gocompat::{flag, strconv};
+
 use super::gates::Gates;
 use super::url::Url;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_config_value::*;
 
 /// What a setting holds and how its text is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,28 +76,14 @@ pub fn is_switch(kind: Kind) -> bool {
 pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String> {
     match kind {
         Kind::Text | Kind::Ignored => Ok(Value::Text(text.into())),
-        Kind::Bool => parse_bool(text)
-            .map(Value::Bool)
-            .ok_or_else(|| "parse error".into()),
-        Kind::Int => match parse_int(text) {
-            Ok(number) => Ok(Value::Int(number)),
-            Err(fault) => Err(fault.short().into()),
-        },
-        Kind::Uint => match parse_uint(text, u64::MAX) {
-            Ok(number) => Ok(Value::Uint(number)),
-            Err(fault) => Err(fault.short().into()),
-        },
-        Kind::Uint32 => match parse_uint(text, u64::from(u32::MAX)) {
-            Ok(number) => Ok(Value::Uint(number)),
-            Err(fault) => Err(format!(
-                "strconv.ParseUint: parsing {}: {}",
-                super::quote(text),
-                fault.long()
-            )),
-        },
-        Kind::Duration => super::duration::parse(text)
-            .map(Value::Duration)
-            .map_err(|_| "parse error".into()),
+        Kind::Bool => Ok(Value::Bool(flag::parse_bool(text.as_bytes())?)),
+        Kind::Int => Ok(Value::Int(flag::parse_int(text.as_bytes())?)),
+        Kind::Uint => Ok(Value::Uint(flag::parse_uint(text.as_bytes())?)),
+        // etcd's own flag type, which reports `strconv`'s whole message.
+        Kind::Uint32 => Ok(Value::Uint(
+            strconv::parse_uint::<u32>(text.as_bytes(), 0)?.into(),
+        )),
+        Kind::Duration => Ok(Value::Duration(flag::parse_duration(text.as_bytes())?)),
         Kind::Urls | Kind::Origins => urls(kind, text, current),
         Kind::List => Ok(Value::List(split(text))),
         Kind::OneOf(words) => match words.contains(&text) {
@@ -139,75 +130,4 @@ fn split(text: &str) -> Vec<String> {
         }
     }
     parts
-}
-
-/// Reads a boolean in any of the spellings Go knows.
-#[must_use]
-pub fn parse_bool(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
-        _ => None,
-    }
-}
-
-/// Why a number could not be read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum NumberFault {
-    Syntax,
-    Range,
-}
-
-impl NumberFault {
-    /// Go's `flag` says it this way.
-    fn short(self) -> &'static str {
-        match self {
-            NumberFault::Syntax => "parse error",
-            NumberFault::Range => "value out of range",
-        }
-    }
-
-    /// Go's `strconv` says it this way.
-    fn long(self) -> &'static str {
-        match self {
-            NumberFault::Syntax => "invalid syntax",
-            NumberFault::Range => "value out of range",
-        }
-    }
-}
-
-/// Reads a signed number of 64 bits.
-fn parse_int(text: &str) -> Result<i64, NumberFault> {
-    let (negative, digits) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
-    let number = parse_uint(digits, u64::MAX)?;
-    let signed = if negative {
-        0i64.checked_sub_unsigned(number)
-    } else {
-        i64::try_from(number).ok()
-    };
-    signed.ok_or(NumberFault::Range)
-}
-
-/// Reads an unsigned number up to `max`, in base 10 or with the prefix of another base.
-fn parse_uint(text: &str, max: u64) -> Result<u64, NumberFault> {
-    let lower = text.to_ascii_lowercase();
-    let (base, digits) = match lower.as_bytes() {
-        [b'0', b'x', ..] => (16, &lower[2..]),
-        [b'0', b'b', ..] => (2, &lower[2..]),
-        [b'0', b'o', ..] => (8, &lower[2..]),
-        [b'0', _, ..] => (8, &lower[1..]),
-        _ => (10, &lower[..]),
-    };
-    let digits = digits.replace('_', "");
-    if digits.is_empty() || !digits.chars().all(|c| c.is_digit(base)) {
-        return Err(NumberFault::Syntax);
-    }
-    match u64::from_str_radix(&digits, base) {
-        Ok(number) if number <= max => Ok(number),
-        _ => Err(NumberFault::Range),
-    }
 }

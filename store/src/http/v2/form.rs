@@ -70,9 +70,8 @@ impl Form {
     /// Yes or no, in Go's words; no if it is not there.
     pub(super) fn flag(&self, name: &str) -> Result<bool, ()> {
         match self.get(name) {
-            None | Some("0" | "f" | "F" | "false" | "FALSE" | "False") => Ok(false),
-            Some("1" | "t" | "T" | "true" | "TRUE" | "True") => Ok(true),
-            Some(_) => Err(()),
+            None => Ok(false),
+            Some(text) => gocompat::strconv::parse_bool(text.as_bytes()).map_err(drop),
         }
     }
 }
