@@ -49,7 +49,7 @@ static ROOT: Command = Command {
         Command {
             name: "snapshot",
             synopsis: "snapshot",
-            summary: "Manages etcd node snapshots",
+            summary: "Inspects and restores snapshot files",
             flags: &[],
             required: &[],
             takes: None,
@@ -59,7 +59,7 @@ static ROOT: Command = Command {
         Command {
             name: "version",
             synopsis: "version",
-            summary: "Prints the version of etcdutl",
+            summary: "Shows this program's version and its API version",
             flags: &[],
             required: &[],
             takes: None,

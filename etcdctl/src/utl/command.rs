@@ -28,13 +28,13 @@ pub(super) static GLOBAL_FLAGS: [Flag; 2] = [
         "timeout",
         Kind::Duration,
         "10s",
-        "time to wait to obtain a file lock on db file, 0 to block indefinitely",
+        "How long to wait for another process to unlock the file; 0 waits forever",
     ),
     Flag::new(
         "write-out",
         Kind::Text,
         "simple",
-        "set the output format (fields, json, protobuf, simple, table)",
+        "Format of the result: simple, table, json, fields or protobuf",
     )
     .short('w'),
 ];

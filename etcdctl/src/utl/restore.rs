@@ -19,7 +19,7 @@ use crate::flag::{Flag, Kind, Parsed};
 pub(super) const COMMAND: Command = Command {
     name: "restore",
     synopsis: "restore <filename> --data-dir {output dir} [options]",
-    summary: "Restores an etcd member snapshot to an etcd directory",
+    summary: "Creates the data directory of a new cluster's member from a snapshot",
     flags: &FLAGS,
     required: &[],
     takes: None,
@@ -33,59 +33,58 @@ pub(super) const FLAGS: [Flag; 10] = [
         "data-dir",
         Kind::Text,
         "",
-        "Path to the output data directory",
+        "Data directory to create; <name>.etcd if not given",
     ),
     Flag::new(
         "wal-dir",
         Kind::Text,
         "",
-        "Path to the WAL directory (use --data-dir if none given)",
+        "Directory for the WAL, to keep it outside the data directory",
     ),
     Flag::new(
         "initial-cluster",
         Kind::Text,
         "default=http://localhost:2380",
-        "Initial cluster configuration for restore bootstrap",
+        "All members of the new cluster, as comma-separated name=peer URL pairs",
     ),
     Flag::new(
         "initial-cluster-token",
         Kind::Text,
         "etcd-cluster",
-        "Initial cluster token for the etcd cluster during restore bootstrap",
+        "Token from which the new cluster and member IDs are derived",
     ),
     Flag::new(
         "initial-advertise-peer-urls",
         Kind::Text,
         "http://localhost:2380",
-        "List of this member's peer URLs to advertise to the rest of the cluster",
+        "Comma-separated URLs at which the other members reach this one",
     ),
     Flag::new(
         "name",
         Kind::Text,
         "default",
-        "Human-readable name for this member",
+        "This member's name in --initial-cluster",
     ),
     Flag::switch(
         "skip-hash-check",
-        "Ignore snapshot integrity hash value (required if copied from data directory)",
+        "Do not verify the SHA-256 trailer; needed for a source that snapshot save did not write",
     ),
     Flag::new(
         "initial-memory-map-size",
         Kind::Unsigned,
         "10737418240",
-        "Initial memory map size of the database in bytes. It uses the default value if not \
-         defined or defined to 0",
+        "No effect: Pintle's backend is not memory-mapped",
     ),
     Flag::new(
         "bump-revision",
         Kind::Unsigned,
         "0",
-        "How much to increase the latest revision after restore",
+        "Add this to the snapshot's revision, so that clients never see it go back",
     ),
     Flag::switch(
         "mark-compacted",
-        "Mark the latest revision after restore as the point of scheduled compaction (required \
-         if --bump-revision > 0, disallowed otherwise)",
+        "Compact at the bumped revision, so that watchers must relist; use it together with \
+         --bump-revision",
     ),
 ];
 

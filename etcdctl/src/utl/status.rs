@@ -22,7 +22,7 @@ const LOCK_RETRY: Duration = Duration::from_millis(50);
 pub(super) const COMMAND: Command = Command {
     name: "status",
     synopsis: "status <filename>",
-    summary: "Gets backend snapshot status of a given file",
+    summary: "Prints a snapshot's hash, revision, key count and size",
     flags: &[],
     required: &[],
     takes: None,

@@ -1,4 +1,4 @@
-//! Our etcdutl next to the real one: same words, same exit codes; and what ours does better.
+//! Compares our etcdutl with the real one: the same output and exit codes, and no partial restore.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -22,10 +22,29 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
+/// Removes the descriptions from help, which are our own. Commands, flags, types and defaults remain.
+fn without_descriptions(output: &str) -> String {
+    let Some((before, usage)) = output.split_once("Usage:\n") else {
+        return output.to_owned();
+    };
+    let error = before.lines().filter(|line| line.starts_with("Error"));
+    let rows = usage.lines().map(|line| {
+        let line = line.trim_start();
+        let name = match line.starts_with('-') || line.starts_with("etcdutl") {
+            true => line.split("  ").next(),
+            false => line.split(' ').next(),
+        };
+        let default = line.rfind(" (default ").map_or("", |at| &line[at..]);
+        format!("{}{default}", name.unwrap())
+    });
+    let lines: Vec<String> = error.map(str::to_owned).chain(rows).collect();
+    lines.join("\n")
+}
+
 /// The lines of stderr that are no log: the real etcdutl logs each with a time, ours with a level.
 fn errors(output: &Output) -> Vec<String> {
     let is_log = |line: &str| line.contains("\tinfo\t") || line.starts_with("info\t");
-    let all = text(&output.stderr);
+    let all = without_descriptions(&text(&output.stderr));
     let lines = all.lines().filter(|line| !is_log(line));
     lines.map(str::to_owned).collect()
 }
@@ -111,7 +130,8 @@ fn words_and_exit_codes_are_those_of_etcdutl() {
         let _ = fs::remove_dir_all(directory.path().join("default.etcd"));
         let found = call(&ours, directory.path(), arguments);
         assert_eq!(found.status.code(), expected.status.code(), "{arguments:?}");
-        assert_eq!(text(&found.stdout), text(&expected.stdout), "{arguments:?}");
+        let stdout = |output: &Output| without_descriptions(&text(&output.stdout));
+        assert_eq!(stdout(&found), stdout(&expected), "{arguments:?}");
         assert_eq!(errors(&found), errors(&expected), "{arguments:?}");
     }
 }
