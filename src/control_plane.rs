@@ -12,7 +12,7 @@ use controllers::Settings;
 use controllers::certificates::Signer;
 use controllers::node_ipam::Range;
 use controllers::node_lifecycle;
-use reconcile::{Loop, supervise};
+use reconcile::{Controller, supervise};
 use scheduler::Scheduler;
 use tokio_util::sync::CancellationToken;
 
@@ -50,7 +50,7 @@ pub(crate) fn start(
         ..Settings::default()
     };
     let client = rbac::client(server, "system:kube-scheduler", &[]);
-    let scheduler: Arc<dyn Loop> = Arc::new(Scheduler::default());
+    let scheduler: Arc<dyn Controller> = Arc::new(Scheduler::default());
     tokio::spawn(supervise(vec![scheduler], client, stop.clone()));
     for (account, one) in controllers::all(settings) {
         let mut user = User::of_service_account("kube-system", account, "");

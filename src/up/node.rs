@@ -19,7 +19,7 @@ use kubelet::thresholds::{Least, Thresholds};
 use proxy::Proxy;
 use proxy::firewall::Firewall;
 use proxy::routes::PodRoutes;
-use reconcile::{Loop, supervise};
+use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -129,8 +129,8 @@ pub(crate) fn start(
         pods: vec![pods],
         ..Proxy::default()
     };
-    let loops: Vec<Arc<dyn Loop>> = vec![Arc::new(rules), Arc::new(routes)];
-    tokio::spawn(supervise(loops, proxy, stop.clone()));
+    let controllers: Vec<Arc<dyn Controller>> = vec![Arc::new(rules), Arc::new(routes)];
+    tokio::spawn(supervise(controllers, proxy, stop.clone()));
     Ok(components)
 }
 

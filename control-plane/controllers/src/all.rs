@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::ReplicationController;
-use reconcile::Loop;
+use reconcile::Controller;
 
 use crate::autoscaler::Autoscalers;
 use crate::certificates::{Certificates, Signer};
@@ -16,7 +16,7 @@ use crate::deployment::Deployments;
 use crate::disruption::Disruption;
 use crate::endpoint_slice::EndpointSlices;
 use crate::endpoint_slice_mirroring::EndpointSliceMirroring;
-use crate::endpoints::EndpointsLoop;
+use crate::endpoints::EndpointsController;
 use crate::ephemeral_volume::EphemeralVolumes;
 use crate::garbage::GarbageCollector;
 use crate::job::Jobs;
@@ -35,20 +35,20 @@ use crate::ttl_after_finished::TtlAfterFinished;
 use crate::volume_binder::VolumeBinder;
 use crate::volume_protection::{ClaimProtection, VolumeProtection};
 
-/// What differs from cluster to cluster.
+/// The cluster-specific settings of the controllers.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// How long after its deletion a namespace is emptied; see [`Namespaces::grace`].
     pub namespace_grace: Duration,
-    /// The certificates by which pods know the server, in PEM; they are not published if there are none.
+    /// The PEM CA bundle with which pods verify the API server; nothing is published if it is empty.
     pub root_ca: String,
-    /// When nodes count as lost.
+    /// The settings of the node lifecycle controller.
     pub nodes: node_lifecycle::Settings,
-    /// The ranges that pods have their addresses from, one of each family; nodes are given none if it is empty.
+    /// The cluster CIDRs, one per IP family; if empty, nodes get no pod CIDR.
     pub cluster_cidrs: Vec<Range>,
     /// How many finished pods are kept; all if 0.
     pub terminated_pods: usize,
-    /// Who signs requests for certificates; they wait for others if there is none.
+    /// The CSR signer; without one, approved CSRs wait for an external signer.
     pub signer: Option<Signer>,
 }
 
@@ -65,17 +65,20 @@ impl Default for Settings {
     }
 }
 
-/// The loops, by the names of their accounts in `kube-system`.
+/// All controllers, each with the name of its ServiceAccount in `kube-system`.
 #[must_use]
-pub fn all(settings: Settings) -> Vec<(&'static str, Arc<dyn Loop>)> {
+pub fn all(settings: Settings) -> Vec<(&'static str, Arc<dyn Controller>)> {
     all_with(settings, true)
 }
 
-/// The same; `approves` says whether the CertificateSigningRequests of kubelets are approved automatically.
-pub(crate) fn all_with(settings: Settings, approves: bool) -> Vec<(&'static str, Arc<dyn Loop>)> {
+/// As [`all()`]; `approves` sets whether the CertificateSigningRequests of kubelets are approved automatically.
+pub(crate) fn all_with(
+    settings: Settings,
+    approves: bool,
+) -> Vec<(&'static str, Arc<dyn Controller>)> {
     let informers = &SharedInformers::default();
     let grace = settings.namespace_grace;
-    let mut all: Vec<(&'static str, Arc<dyn Loop>)> = vec![
+    let mut all: Vec<(&'static str, Arc<dyn Controller>)> = vec![
         ("namespace-controller", Arc::new(Namespaces { grace })),
         ("generic-garbage-collector", Arc::new(GarbageCollector)),
         ("service-account-controller", Arc::new(ServiceAccounts)),
@@ -117,7 +120,7 @@ pub(crate) fn all_with(settings: Settings, approves: bool) -> Vec<(&'static str,
         ),
         (
             "endpoint-controller",
-            Arc::new(EndpointsLoop::new(informers)),
+            Arc::new(EndpointsController::new(informers)),
         ),
         (
             "endpointslice-controller",

@@ -5,7 +5,7 @@
 //! Source of the rules: Kubernetes, `pkg/controller/podautoscaler`. Only resource metrics are supported; Pods, Object
 //! and External metrics are reported as failures in the status.
 
-pub mod pace;
+pub mod behavior;
 mod status;
 pub mod usage;
 
@@ -22,23 +22,26 @@ use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, FailureLog, Loop, call, discovery};
+use reconcile::{Controller, Error, FailureLog, call, discovery};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
-use pace::Past;
+use behavior::Past;
 use status::{reason, set, status, target};
 use usage::{Proposal, Target};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_autoscaler::*;
+
 const NAME: &str = "horizontal-pod-autoscaler-controller";
-/// How often each is looked at.
+/// The interval between reconciles of each HPA.
 const PERIOD: Duration = Duration::from_secs(15);
-/// By which part of what is wanted the use may differ before anything changes.
+/// The fraction by which usage may differ from the target before the HPA scales.
 const TOLERANCE: f64 = 0.1;
 
-/// The loop.
+/// The HorizontalPodAutoscaler controller.
 #[derive(Debug)]
 pub struct Autoscalers {
     informers: SharedInformers,
@@ -54,7 +57,7 @@ impl Autoscalers {
 }
 
 #[async_trait]
-impl Loop for Autoscalers {
+impl Controller for Autoscalers {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -221,7 +224,7 @@ impl Sync<'_> {
         Ok(())
     }
 
-    /// The scale of what is scaled, and its path.
+    /// The `scale` subresource of the target, and its path.
     async fn target(
         &self,
         key: &Key,
@@ -250,7 +253,7 @@ impl Sync<'_> {
         Ok((path, scale))
     }
 
-    /// The size by what pods use.
+    /// The replica count that the metrics recommend.
     async fn measure(
         &self,
         key: &Key,

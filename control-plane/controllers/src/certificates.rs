@@ -17,7 +17,7 @@ use k8s_openapi::api::certificates::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{Client, ResourceExt};
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop, call};
+use reconcile::{Controller, Error, call};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -33,7 +33,7 @@ const DECIDED: Duration = Duration::from_secs(60 * 60);
 /// How long it stays without a decision.
 const PENDING: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The loop.
+/// The controller that approves, signs and cleans up CSRs.
 #[derive(Debug)]
 pub struct Certificates {
     informers: SharedInformers,
@@ -89,7 +89,7 @@ impl Certificates {
         Ok(Next::After(left))
     }
 
-    /// Kubelets may have certificates if those who ask for them may have them asked for.
+    /// Approves a kubelet's CSR if a SubjectAccessReview allows its requester.
     async fn approve(
         &self,
         client: &Client,
@@ -171,7 +171,7 @@ impl Certificates {
 }
 
 #[async_trait]
-impl Loop for Certificates {
+impl Controller for Certificates {
     fn name(&self) -> &'static str {
         NAME
     }

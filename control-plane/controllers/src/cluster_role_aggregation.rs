@@ -16,7 +16,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop};
+use reconcile::{Controller, Error, FailureLog};
 pub use union::{Role, rules};
 
 /// Upstream starts five workers.
@@ -27,7 +27,7 @@ const WORKERS: usize = 5;
 pub struct ClusterRoleAggregation;
 
 #[async_trait]
-impl Loop for ClusterRoleAggregation {
+impl Controller for ClusterRoleAggregation {
     fn name(&self) -> &'static str {
         "clusterrole-aggregation-controller"
     }

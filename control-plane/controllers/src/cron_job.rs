@@ -17,7 +17,7 @@ use kube::{Client, Resource, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::owner;
@@ -33,7 +33,7 @@ const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 /// How long after its time a job is looked for, so that clocks of different fineness agree.
 const DELTA: Duration = Duration::from_millis(100);
 
-/// The loop.
+/// The CronJob controller.
 #[derive(Debug)]
 pub struct CronJobs {
     informers: SharedInformers,
@@ -49,7 +49,7 @@ impl CronJobs {
 }
 
 #[async_trait]
-impl Loop for CronJobs {
+impl Controller for CronJobs {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -124,7 +124,7 @@ impl Sync<'_> {
         Ok(done?.map_or(Next::Done, Next::After))
     }
 
-    /// Takes in which jobs have ended, or are gone.
+    /// Removes finished and missing Jobs from `status.active`.
     fn observe(&self, cron: &mut CronJob, jobs: &[Arc<Job>]) {
         let mut status = cron.status.clone().unwrap_or_default();
         let mut active = status.active.take().unwrap_or_default();
@@ -156,7 +156,7 @@ impl Sync<'_> {
         }
     }
 
-    /// Deletes the oldest jobs that have ended, but for as many of each end as are kept.
+    /// Deletes the oldest finished Jobs beyond the history limits.
     async fn trim(&self, cron: &mut CronJob, jobs: &[Arc<Job>]) -> Result<(), Error> {
         let spec = cron.spec.clone();
         for (kind, limit) in [

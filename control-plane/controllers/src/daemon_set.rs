@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -35,17 +35,17 @@ use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
 use crate::{owner, pods};
-use plan::{Look, Plan};
+use plan::{DaemonSetState, Plan};
 
 const NAME: &str = "daemonset-controller";
 /// Upstream's default of `--concurrent-daemonset-syncs`.
 const WORKERS: usize = 2;
 /// Pods that are made or deleted at the same time.
 const BURST: usize = 250;
-/// How long a node waits after its first failed pod, and at most.
+/// The initial and the maximum backoff for replacing a failed pod on a node.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15 * 60));
 
-/// The loop.
+/// The DaemonSet controller.
 #[derive(Debug)]
 pub struct DaemonSets {
     informers: SharedInformers,
@@ -61,7 +61,7 @@ impl DaemonSets {
 }
 
 #[async_trait]
-impl Loop for DaemonSets {
+impl Controller for DaemonSets {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -163,19 +163,19 @@ impl Sync<'_> {
             .map(|(_, node)| node)
             .collect();
         let now = Timestamp::now();
-        let look = Look::new(&spec, &nodes, &pods, &hash, now);
-        let mut plan = look.missing_and_surplus();
+        let state = DaemonSetState::new(&spec, &nodes, &pods, &hash, now);
+        let mut plan = state.missing_and_surplus();
         let waits = self.hold_failed(&set, &mut plan);
         if plan.is_empty() && plan::is_rolling(&spec) {
-            plan = look.rolling();
+            plan = state.rolling();
         }
-        let done = self.carry_out(&set, &spec, &hash, plan).await;
+        let done = self.apply(&set, &spec, &hash, plan).await;
         let pods = self
             .informers
             .pods
             .within(&key.namespace, |pod| owner::controls(&*set, pod));
-        let look = Look::new(&spec, &nodes, &pods, &hash, now);
-        let status = look.status(set.status.as_ref(), set.metadata.generation);
+        let state = DaemonSetState::new(&spec, &nodes, &pods, &hash, now);
+        let status = state.status(set.status.as_ref(), set.metadata.generation);
         if Some(&status) != set.status.as_ref() {
             let mut changed = DaemonSet::clone(&set);
             changed.status = Some(status);
@@ -263,8 +263,8 @@ impl Sync<'_> {
         owner::claim_all(&self.client, set, informer, all, matches).await
     }
 
-    /// Failed pods are replaced later each time, so that one that always fails does not keep everybody busy.
-    /// Returns how long that takes for those that are left for now.
+    /// Delays replacing failed pods with exponential backoff, so that a pod that always fails causes no hot loop.
+    /// Returns the remaining delays.
     fn hold_failed(&self, set: &DaemonSet, plan: &mut Plan) -> Vec<Duration> {
         let uid = set.uid().unwrap_or_default();
         let (mut waits, now) = (Vec::new(), Instant::now());
@@ -305,7 +305,7 @@ impl Sync<'_> {
         waits
     }
 
-    async fn carry_out(
+    async fn apply(
         &self,
         set: &DaemonSet,
         spec: &DaemonSetSpec,
@@ -315,7 +315,7 @@ impl Sync<'_> {
         let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let template = fit::template(set, spec, hash);
         let nodes: Vec<String> = plan.create.into_iter().take(BURST).collect();
-        let made = pods::slowly(nodes.len(), async |at| {
+        let made = pods::slow_start(nodes.len(), async |at| {
             let mut pod = pods::from_template(&template, set);
             fit::bind(&mut pod, &nodes[at]);
             pods::create(client, informer, events, set, &pod)

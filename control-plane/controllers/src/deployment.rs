@@ -29,7 +29,7 @@ use kube::Client;
 use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::Queue;
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::selector::Selector;
@@ -40,7 +40,7 @@ use crate::{owner, pods};
 
 const NAME: &str = "deployment-controller";
 
-/// The loop.
+/// The Deployment controller.
 #[derive(Debug)]
 pub struct Deployments {
     informers: SharedInformers,
@@ -56,7 +56,7 @@ impl Deployments {
 }
 
 #[async_trait]
-impl Loop for Deployments {
+impl Controller for Deployments {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -85,7 +85,7 @@ impl Loop for Deployments {
     }
 }
 
-/// The deployment of a set is looked at, and those that may want one which has no owner.
+/// Enqueues a ReplicaSet's Deployment, or for an orphan the Deployments that may adopt it.
 fn wake(change: &Change<ReplicaSet>, deployments: &SharedInformer<Deployment>, queue: &Queue<Key>) {
     for set in change.states() {
         if let Some(key) = owner::controller_key::<Deployment>(&set.metadata) {
@@ -103,7 +103,7 @@ fn wake(change: &Change<ReplicaSet>, deployments: &SharedInformer<Deployment>, q
     }
 }
 
-/// Deployments that wait for all old pods to end are looked at when one has.
+/// Enqueues a `Recreate` Deployment when one of its old pods terminates.
 fn ended(
     change: &Change<Pod>,
     sets: &SharedInformer<ReplicaSet>,

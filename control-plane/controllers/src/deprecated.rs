@@ -119,3 +119,41 @@ pub(crate) mod moved_modules {
         pub use reconcile::events::{EventType as Type, Recorder};
     }
 }
+
+pub(crate) mod in_autoscaler {
+    /// The former name of `behavior`.
+    #[deprecated(note = "renamed to `behavior`")]
+    pub mod pace {
+        pub use crate::autoscaler::behavior::*;
+    }
+}
+
+pub(crate) mod in_job {
+    /// The former name of `state`.
+    #[deprecated(note = "renamed to `state`")]
+    pub mod look {
+        pub use crate::job::state::*;
+
+        /// The former name of `JobState`.
+        #[deprecated(note = "renamed to `JobState`")]
+        pub type Look<'a> = crate::job::state::JobState<'a>;
+    }
+}
+
+pub(crate) mod in_daemon_set_plan {
+    /// The former name of `DaemonSetState`.
+    #[deprecated(note = "renamed to `DaemonSetState`")]
+    pub type Look<'a> = crate::daemon_set::plan::DaemonSetState<'a>;
+}
+
+pub(crate) mod in_stateful_set_plan {
+    /// The former name of `StatefulSetState`.
+    #[deprecated(note = "renamed to `StatefulSetState`")]
+    pub type Look<'a> = crate::stateful_set::plan::StatefulSetState<'a>;
+}
+
+pub(crate) mod in_endpoints {
+    /// The former name of `EndpointsController`.
+    #[deprecated(note = "renamed to `EndpointsController`")]
+    pub type EndpointsLoop = crate::endpoints::EndpointsController;
+}

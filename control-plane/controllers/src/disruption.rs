@@ -17,7 +17,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop, call};
+use reconcile::{Controller, Error, call};
 use tokio_util::sync::CancellationToken;
 
 use crate::selector::Selector;
@@ -29,10 +29,10 @@ use crate::{owner, pods};
 const NAME: &str = "disruption-controller";
 /// Upstream has one worker for budgets.
 const WORKERS: usize = 1;
-/// How long a pod may be marked as about to go without going.
+/// How long a pod may have the `DisruptionTarget` condition without being deleted.
 const STALE: Duration = Duration::from_secs(120);
 
-/// The loop.
+/// The PodDisruptionBudget controller.
 #[derive(Debug)]
 pub struct Disruption {
     informers: SharedInformers,
@@ -55,7 +55,7 @@ enum Work {
 }
 
 #[async_trait]
-impl Loop for Disruption {
+impl Controller for Disruption {
     fn name(&self) -> &'static str {
         NAME
     }

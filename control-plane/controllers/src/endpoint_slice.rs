@@ -19,7 +19,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::shared_informer::{self, Change, SharedInformer};
@@ -28,10 +28,10 @@ use crate::work::{WORKERS, work};
 use pack::Packing;
 
 const NAME: &str = "endpointslice-controller";
-/// Who looks after a slice, as its label says.
+/// The `managed-by` label value of this controller's slices.
 const MANAGER: &str = "endpointslice-controller.k8s.io";
 
-/// The loop.
+/// The EndpointSlice controller.
 #[derive(Debug)]
 pub struct EndpointSlices {
     informers: SharedInformers,
@@ -86,7 +86,7 @@ impl EndpointSlices {
             .iter()
             .filter(|slice| !types.contains(&slice.address_type));
         plan.delete.extend(others.cloned());
-        if let Err(error) = plan.carry_out(client, slices).await {
+        if let Err(error) = plan.apply(client, slices).await {
             if error.is_namespace_terminating() {
                 return Ok(Next::Done);
             }
@@ -105,7 +105,7 @@ impl EndpointSlices {
 }
 
 #[async_trait]
-impl Loop for EndpointSlices {
+impl Controller for EndpointSlices {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -152,9 +152,9 @@ impl Loop for EndpointSlices {
     }
 }
 
-/// The services that select a pod, or did, are looked at, if what they tell of it has changed.
+/// Enqueues the Services that select or selected a pod, if the change affects their endpoints.
 pub(crate) fn wake(change: &Change<Pod>, services: &SharedInformer<Service>, queue: &Queue<Key>) {
-    let told = |pod: &Arc<Pod>| endpoint::told(pod);
+    let told = |pod: &Arc<Pod>| endpoint::relevant_fields(pod);
     if change.old.as_ref().map(told) == change.new.as_ref().map(told) {
         return;
     }

@@ -16,7 +16,7 @@ use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::endpoint_slice::pack::{self, MANAGED_BY, Packing, Plan, SERVICE, Wanted};
@@ -37,7 +37,7 @@ const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
 /// Addresses of one subset that are taken over.
 const MOST: usize = 1000;
 
-/// The loop.
+/// The EndpointSlice mirroring controller.
 #[derive(Debug)]
 pub struct EndpointSliceMirroring {
     informers: SharedInformers,
@@ -84,7 +84,7 @@ impl EndpointSliceMirroring {
         } else {
             plan.delete = existing;
         }
-        match plan.carry_out(client, slices).await {
+        match plan.apply(client, slices).await {
             Err(error) if !error.is_namespace_terminating() => Err(error),
             Ok(()) | Err(_) => Ok(Next::Done),
         }
@@ -92,7 +92,7 @@ impl EndpointSliceMirroring {
 }
 
 #[async_trait]
-impl Loop for EndpointSliceMirroring {
+impl Controller for EndpointSliceMirroring {
     fn name(&self) -> &'static str {
         NAME
     }

@@ -13,7 +13,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::endpoint_slice::endpoint::{is_headless, selects};
@@ -22,19 +22,22 @@ use crate::shared_informer::{Change, Grace};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_endpoints::*;
+
 const NAME: &str = "endpoints-controller";
 const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
 /// Old elections are kept in objects of this kind, without any service.
 const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
 
-/// The loop.
+/// The controller of legacy Endpoints objects.
 #[derive(Debug)]
-pub struct EndpointsLoop {
+pub struct EndpointsController {
     informers: SharedInformers,
 }
 
-impl EndpointsLoop {
+impl EndpointsController {
     /// Creates the controller on the shared informers.
     #[must_use]
     pub fn new(informers: &SharedInformers) -> Self {
@@ -98,7 +101,7 @@ impl EndpointsLoop {
 }
 
 #[async_trait]
-impl Loop for EndpointsLoop {
+impl Controller for EndpointsController {
     fn name(&self) -> &'static str {
         NAME
     }

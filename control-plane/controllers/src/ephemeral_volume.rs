@@ -14,7 +14,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::owner;
@@ -24,7 +24,7 @@ use crate::work::{WORKERS, work};
 
 const NAME: &str = "ephemeral-volume-controller";
 
-/// The loop.
+/// The generic ephemeral volume controller.
 #[derive(Debug)]
 pub struct EphemeralVolumes {
     informers: SharedInformers,
@@ -106,7 +106,7 @@ fn claim(pod: &Pod, volume: &Volume) -> Option<PersistentVolumeClaim> {
 }
 
 #[async_trait]
-impl Loop for EphemeralVolumes {
+impl Controller for EphemeralVolumes {
     fn name(&self) -> &'static str {
         NAME
     }

@@ -29,7 +29,7 @@ use identity::{Identity, Uid};
 use reconcile::discovery::{self, Catalog, Resource};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop};
+use reconcile::{Controller, Error, FailureLog};
 
 /// Objects that are examined at the same time; upstream's default of `--concurrent-gc-syncs`.
 const WORKERS: usize = 20;
@@ -41,7 +41,7 @@ const REPORTS: usize = 100;
 pub struct GarbageCollector;
 
 #[async_trait]
-impl Loop for GarbageCollector {
+impl Controller for GarbageCollector {
     fn name(&self) -> &'static str {
         "garbage-collector-controller"
     }

@@ -7,9 +7,9 @@
 //! Source of the rules: Kubernetes, `pkg/controller/job`. Pod groups for gang scheduling are not created.
 
 pub mod indexes;
-pub mod look;
 pub mod pod;
 pub mod policy;
+pub mod state;
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -30,13 +30,16 @@ use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
-use look::{Actions, Look};
+use state::{Actions, JobState};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_job::*;
 
 const NAME: &str = "job-controller";
-/// Who looks after a job, if it says so.
+/// The `spec.managedBy` value of this controller.
 const MANAGER: &str = "kubernetes.io/job-controller";
 
-/// The loop.
+/// The Job controller.
 #[derive(Debug)]
 pub struct Jobs {
     informers: SharedInformers,
@@ -60,7 +63,7 @@ enum Work {
 }
 
 #[async_trait]
-impl Loop for Jobs {
+impl Controller for Jobs {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -110,7 +113,7 @@ impl Loop for Jobs {
         work(&stop, &queue, WORKERS, NAME, |work: Work| async {
             match work {
                 Work::Job(key) => sync.sync(key).await,
-                Work::Pod(key) => sync.let_go(key).await,
+                Work::Pod(key) => sync.release_orphan(key).await,
             }
         })
         .await
@@ -120,7 +123,7 @@ impl Loop for Jobs {
 fn is_finished(job: &Job) -> bool {
     let is = |kind: &str| {
         let status = job.status.as_ref();
-        let condition = status.and_then(|status| look::find(status, kind));
+        let condition = status.and_then(|status| state::find(status, kind));
         condition.is_some_and(|condition| condition.status == "True")
     };
     is("Complete") || is("Failed")
@@ -149,14 +152,14 @@ impl Sync<'_> {
             return Ok(Next::Done);
         }
         let pods = self.claim(&job).await?;
-        let actions = Look::new(&job, &pods, Timestamp::now()).actions();
+        let actions = JobState::new(&job, &pods, Timestamp::now()).actions();
         let next = actions.next;
-        let done = self.carry_out(&job, actions).await;
+        let done = self.apply(&job, actions).await;
         let pods = self
             .informers
             .pods
             .within(&key.namespace, |pod| owner::controls(&*job, pod));
-        let (status, counted) = Look::new(&job, &pods, Timestamp::now()).status();
+        let (status, counted) = JobState::new(&job, &pods, Timestamp::now()).status();
         if Some(&status) != job.status.as_ref() {
             let mut changed = Job::clone(&job);
             changed.status = Some(status.clone());
@@ -168,7 +171,7 @@ impl Sync<'_> {
             {
                 Err(error) if error.is_not_found() => return Ok(Next::Done),
                 Err(error) => return Err(error),
-                Ok(written) => self.tell(&written, job.status.as_ref()),
+                Ok(written) => self.record_events(&written, job.status.as_ref()),
             }
         }
         // Only now that the status knows them.
@@ -189,7 +192,7 @@ impl Sync<'_> {
         owner::claim_all(&self.client, job, informer, all, matches).await
     }
 
-    async fn carry_out(&self, job: &Job, actions: Actions) -> Result<(), Error> {
+    async fn apply(&self, job: &Job, actions: Actions) -> Result<(), Error> {
         let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let ending = actions.delete.iter().map(|pod| async {
             if actions.is_uncounted {
@@ -202,7 +205,7 @@ impl Sync<'_> {
             .into_iter()
             .collect();
         let create = &actions.create;
-        let made = pods::slowly(create.len(), async |at| {
+        let made = pods::slow_start(create.len(), async |at| {
             pods::create(client, informer, events, job, &create[at])
                 .await
                 .map(drop)
@@ -210,8 +213,8 @@ impl Sync<'_> {
         ended.and(made.await)
     }
 
-    /// Lets go of a pod whose job is over, gone, or not interested.
-    async fn let_go(&self, key: Key) -> Result<Next, Error> {
+    /// Removes the tracking finalizer from a pod whose Job is finished, deleted, or no longer tracks it.
+    async fn release_orphan(&self, key: Key) -> Result<Next, Error> {
         let Some(pod) = self.informers.pods.get(&key) else {
             return Ok(Next::Done);
         };
@@ -242,11 +245,11 @@ impl Sync<'_> {
         }
     }
 
-    /// Tells of the turns that a job takes.
-    fn tell(&self, job: &Job, before: Option<&JobStatus>) {
+    /// Emits Events for a Job's state transitions.
+    fn record_events(&self, job: &Job, before: Option<&JobStatus>) {
         let new = |kind: &str, value: &str| {
             let find = |status: Option<&JobStatus>| {
-                let found = status.and_then(|status| look::find(status, kind));
+                let found = status.and_then(|status| state::find(status, kind));
                 found.filter(|condition| condition.status == value).cloned()
             };
             find(job.status.as_ref()).filter(|_| find(before).is_none())

@@ -1,6 +1,6 @@
 //! The built-in Kubernetes controllers (`kube-controller-manager`), one module each.
 //!
-//! Each is a [`reconcile::Loop`]; the machinery shared with other components (supervision, work queues, leader
+//! Each is a [`reconcile::Controller`]; the machinery shared with other components (supervision, work queues, leader
 //! election) is in the `reconcile` crate. Kinds that several controllers need come from shared informers, with one
 //! watch per kind. [`all()`] lists the controllers, and [`run`] is the `kube-controller-manager` program.
 //!

@@ -22,7 +22,7 @@ use reconcile::discovery::{self, Resource};
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop};
+use reconcile::{Controller, Error, FailureLog};
 use wake::Remaining;
 
 /// What keeps a namespace until this loop has emptied it.
@@ -52,7 +52,7 @@ impl Default for Namespaces {
 }
 
 #[async_trait]
-impl Loop for Namespaces {
+impl Controller for Namespaces {
     fn name(&self) -> &'static str {
         "namespace-controller"
     }

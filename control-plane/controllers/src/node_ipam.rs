@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::Client;
 use reconcile::events::{EventType, Recorder};
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -24,7 +24,7 @@ const NAME: &str = "node-ipam-controller";
 /// One after the other, so that none is given twice.
 const WORKERS: usize = 1;
 
-/// The loop.
+/// The controller that allocates pod CIDRs.
 #[derive(Debug)]
 pub struct NodeIpam {
     informers: SharedInformers,
@@ -73,7 +73,7 @@ fn given(node: &Node) -> Vec<String> {
 }
 
 #[async_trait]
-impl Loop for NodeIpam {
+impl Controller for NodeIpam {
     fn name(&self) -> &'static str {
         NAME
     }

@@ -21,7 +21,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::{Client, ResourceExt};
 use reconcile::events::Recorder;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -33,16 +33,16 @@ const NAME: &str = "node-lifecycle-controller";
 /// Nodes whose taints are set at the same time.
 const WORKERS: usize = 8;
 
-/// When a node counts as lost, and how fast its pods may go.
+/// The grace periods and eviction rates of the node lifecycle controller.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// How often all nodes are looked at.
+    /// The interval between node health checks.
     pub period: Duration,
-    /// How long a node may be silent.
+    /// How long a node may go without a heartbeat.
     pub grace: Duration,
-    /// How long a new node may take to speak for the first time.
+    /// How long a new node may take to post its first status.
     pub startup_grace: Duration,
-    /// How many nodes may be emptied, and where.
+    /// The per-zone eviction rate limits.
     pub rates: zones::Rates,
 }
 
@@ -57,7 +57,7 @@ impl Default for Settings {
     }
 }
 
-/// The loop.
+/// The node lifecycle controller.
 #[derive(Debug)]
 pub struct NodeLifecycle {
     informers: SharedInformers,
@@ -77,7 +77,7 @@ impl NodeLifecycle {
 }
 
 #[async_trait]
-impl Loop for NodeLifecycle {
+impl Controller for NodeLifecycle {
     fn name(&self) -> &'static str {
         NAME
     }

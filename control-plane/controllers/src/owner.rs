@@ -74,11 +74,11 @@ fn claim(owner: &ObjectMeta, object: &ObjectMeta, matches: bool) -> Claim {
     }
 }
 
-/// The objects that `owner` controls after it has taken and let go of what it has to.
+/// Adopts and releases objects as the selector requires, and returns those that `owner` then controls.
 ///
 /// # Errors
 ///
-/// If one could not be taken or let go of; all have been tried.
+/// If an adoption or a release failed; all have been attempted.
 pub(crate) async fn claim_all<O: Kind, K: Kind>(
     client: &Client,
     owner: &O,
@@ -126,8 +126,8 @@ pub(crate) async fn claim_all<O: Kind, K: Kind>(
     failed.map_or(Ok(claimed), Err)
 }
 
-/// Whether the owner is there and stays, as the server says now and not as it was told once: what an owner
-/// takes that is being deleted would never be let go of.
+/// Whether a live read, rather than the cache, shows that the owner exists and is not being deleted: an owner that is
+/// being deleted would never release what it adopts.
 async fn is_there<O: Kind>(client: &Client, owner: &O) -> Result<bool, Error> {
     let path = O::url_path(&(), owner.meta().namespace.as_deref());
     let path = format!("{path}/{}", owner.name_any());

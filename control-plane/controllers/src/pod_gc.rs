@@ -14,7 +14,7 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::{Client, ResourceExt};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop, call, discovery};
+use reconcile::{Controller, Error, FailureLog, call, discovery};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -22,13 +22,13 @@ use crate::shared_informer::Grace;
 use crate::shared_informers::SharedInformers;
 use crate::{nodes, pods};
 
-/// How often all pods are looked at.
+/// The interval between garbage collection passes.
 const PERIOD: Duration = Duration::from_secs(20);
-/// How long a node may be missing before the server is asked whether it is gone.
+/// How long a node may be missing from the cache before a live read checks that it is deleted.
 const QUARANTINE: Duration = Duration::from_secs(40);
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
-/// The loop.
+/// The pod garbage collector.
 #[derive(Debug)]
 pub struct PodGc {
     informers: SharedInformers,
@@ -58,7 +58,7 @@ enum Why {
 }
 
 #[async_trait]
-impl Loop for PodGc {
+impl Controller for PodGc {
     fn name(&self) -> &'static str {
         "pod-garbage-collector-controller"
     }

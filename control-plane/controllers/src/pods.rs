@@ -107,11 +107,11 @@ pub(crate) fn from_template<O: Kind>(template: &PodTemplateSpec, parent: &O) -> 
     }
 }
 
-/// Creates a pod for `parent` and tells of it.
+/// Creates a pod for `parent` and emits an Event.
 ///
 /// # Errors
 ///
-/// If it cannot be created, but for a namespace that is going: that is `None`.
+/// If the creation fails, except in a terminating namespace, which yields `None`.
 pub(crate) async fn create<O: Kind>(
     client: &Client,
     informer: &SharedInformer<Pod>,
@@ -134,7 +134,7 @@ pub(crate) async fn create<O: Kind>(
     }
 }
 
-/// Deletes a pod of `parent` and tells of it. One that is gone already is as good as deleted.
+/// Deletes a pod of `parent` and emits an Event. NotFound counts as success.
 ///
 /// # Errors
 ///
@@ -161,13 +161,13 @@ pub(crate) async fn delete<O: Kind>(
     }
 }
 
-/// Does something `count` times, at first once, then twice as often at a time: what fails for all fails
-/// once, and not as often as it would be done.
+/// Slow start: runs `act` `count` times in batches of 1, 2, 4 and so on, so that an error common to all happens once
+/// rather than `count` times.
 ///
 /// # Errors
 ///
-/// The first one; what was not begun then is left.
-pub(crate) async fn slowly<F, Fut>(count: usize, act: F) -> Result<(), Error>
+/// The first error; later batches are skipped.
+pub(crate) async fn slow_start<F, Fut>(count: usize, act: F) -> Result<(), Error>
 where
     F: Fn(usize) -> Fut,
     Fut: Future<Output = Result<(), Error>>,

@@ -16,7 +16,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::selector::Selector;
@@ -29,7 +29,7 @@ pub use kind::Replicated;
 /// Pods that are created or deleted at the same time.
 const BURST: usize = 500;
 
-/// The loop, for one of both kinds.
+/// The controller for ReplicaSets or ReplicationControllers.
 #[derive(Debug)]
 pub struct Replicas<K> {
     informers: SharedInformers,
@@ -48,7 +48,7 @@ impl<K: Replicated> Replicas<K> {
 }
 
 #[async_trait]
-impl<K: Replicated> Loop for Replicas<K> {
+impl<K: Replicated> Controller for Replicas<K> {
     fn name(&self) -> &'static str {
         K::LOOP
     }
@@ -75,7 +75,7 @@ impl<K: Replicated> Loop for Replicas<K> {
     }
 }
 
-/// The owner of a pod is looked at, and those that may want one which has no owner.
+/// Enqueues a pod's owner, or for an orphan the owners that may adopt it.
 fn wake<K: Replicated>(change: &Change<Pod>, owners: &SharedInformer<K>, queue: &Queue<Key>) {
     for pod in change.states() {
         if let Some(key) = owner::controller_key::<K>(&pod.metadata) {
@@ -150,7 +150,7 @@ impl<K: Replicated> Sync<'_, K> {
         Ok(next.map_or(Next::Done, Next::After))
     }
 
-    /// Makes or ends as many pods as it takes.
+    /// Creates or deletes pods to reach the desired count.
     async fn manage(&self, owner: &K, set: &ReplicaSet, active: &[Arc<Pod>]) -> Result<(), Error> {
         let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let wanted = set.spec.replicas.unwrap_or(1);
@@ -159,7 +159,7 @@ impl<K: Replicated> Sync<'_, K> {
             let template = set.spec.template.clone().unwrap_or_default();
             let pod = pods::from_template(&template, owner);
             let missing = (wanted - active.len()).min(BURST);
-            return pods::slowly(missing, async |_| {
+            return pods::slow_start(missing, async |_| {
                 pods::create(client, informer, events, owner, &pod)
                     .await
                     .map(drop)

@@ -22,7 +22,7 @@ use reconcile::discovery::{self, Catalog, Resource};
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop, call};
+use reconcile::{Controller, Error, FailureLog, call};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_resource_quota_evaluation::*;
@@ -32,12 +32,12 @@ const WORKERS: usize = 5;
 /// Resources that wait to be watched; if the channel is full, the quota is requeued.
 const PENDING_MONITORS: usize = 64;
 
-/// The loop.
+/// The ResourceQuota controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ResourceQuotas;
 
 #[async_trait]
-impl Loop for ResourceQuotas {
+impl Controller for ResourceQuotas {
     fn name(&self) -> &'static str {
         "resourcequota-controller"
     }

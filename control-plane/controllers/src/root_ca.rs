@@ -16,7 +16,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop};
+use reconcile::{Controller, Error, FailureLog};
 
 /// The name of the ConfigMap.
 pub const NAME: &str = "kube-root-ca.crt";
@@ -46,7 +46,7 @@ impl RootCa {
 }
 
 #[async_trait]
-impl Loop for RootCa {
+impl Controller for RootCa {
     fn name(&self) -> &'static str {
         "root-ca-certificate-publisher-controller"
     }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use reconcile::election::Election;
-use reconcile::{Loop, supervise};
+use reconcile::{Controller, supervise};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -116,7 +116,7 @@ async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
             } else {
                 client.clone()
             };
-            let loops: Vec<Arc<dyn Loop>> = vec![one];
+            let loops: Vec<Arc<dyn Controller>> = vec![one];
             running.spawn(supervise(loops, client, stop.clone()));
         }
         while running.join_next().await.is_some() {}

@@ -12,7 +12,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop, call};
+use reconcile::{Controller, Error, FailureLog, call};
 
 /// The account that pods have which name none.
 const NAME: &str = "default";
@@ -24,7 +24,7 @@ const WORKERS: usize = 5;
 pub struct ServiceAccounts;
 
 #[async_trait]
-impl Loop for ServiceAccounts {
+impl Controller for ServiceAccounts {
     fn name(&self) -> &'static str {
         "serviceaccount-controller"
     }

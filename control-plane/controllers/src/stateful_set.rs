@@ -21,7 +21,7 @@ use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::history::{self, History};
@@ -30,11 +30,11 @@ use crate::shared_informer::{self, Change, Grace};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
-use plan::{Look, Step};
+use plan::{StatefulSetState, Step};
 
 const NAME: &str = "statefulset-controller";
 
-/// The loop.
+/// The StatefulSet controller.
 #[derive(Debug)]
 pub struct StatefulSets {
     informers: SharedInformers,
@@ -50,7 +50,7 @@ impl StatefulSets {
 }
 
 #[async_trait]
-impl Loop for StatefulSets {
+impl Controller for StatefulSets {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -124,16 +124,16 @@ impl Sync<'_> {
         let now = Timestamp::now();
         let revisions = [&current, &history.current].map(|revision| &**revision);
         let steps = if set.metadata.deletion_timestamp.is_none() {
-            Look::new(&set, revisions, &pods, now).steps()
+            StatefulSetState::new(&set, revisions, &pods, now).steps()
         } else {
             Vec::new()
         };
-        let done = self.carry_out(&set, steps).await;
+        let done = self.apply(&set, steps).await;
         let pods = self
             .informers
             .pods
             .within(&key.namespace, |pod| owner::controls(&*set, pod));
-        let status = Look::new(&set, revisions, &pods, now).status();
+        let status = StatefulSetState::new(&set, revisions, &pods, now).status();
         if Some(&status) != set.status.as_ref() {
             let mut changed = StatefulSet::clone(&set);
             changed.status = Some(status);
@@ -208,13 +208,13 @@ impl Sync<'_> {
         owner::claim_all(&self.client, set, informer, all, matches).await
     }
 
-    async fn carry_out(&self, set: &StatefulSet, steps: Vec<Step>) -> Result<(), Error> {
+    async fn apply(&self, set: &StatefulSet, steps: Vec<Step>) -> Result<(), Error> {
         let steps = &steps;
-        pods::slowly(steps.len(), async |at| match &steps[at] {
+        pods::slow_start(steps.len(), async |at| match &steps[at] {
             Step::Create(pod) => {
                 self.claims(set, pod).await?;
                 let made = self.informers.pods.create(&self.client, pod).await;
-                self.told(set, "create", &pod.name_any(), made.map(drop))
+                self.record_event(set, "create", &pod.name_any(), made.map(drop))
             }
             Step::Delete(pod) => {
                 let ended = self
@@ -222,19 +222,19 @@ impl Sync<'_> {
                     .pods
                     .delete(&self.client, &**pod, Grace::Own)
                     .await;
-                self.told(set, "delete", &pod.name_any(), ended)
+                self.record_event(set, "delete", &pod.name_any(), ended)
             }
             Step::Correct(pod) => {
                 self.claims(set, pod).await?;
                 let written = self.informers.pods.replace(&self.client, pod).await;
-                self.told(set, "update", &pod.name_any(), written.map(drop))
+                self.record_event(set, "update", &pod.name_any(), written.map(drop))
             }
             Step::Claims(pod) => self.claims(set, pod).await,
         })
         .await
     }
 
-    fn told(
+    fn record_event(
         &self,
         set: &StatefulSet,
         verb: &str,
@@ -263,7 +263,7 @@ impl Sync<'_> {
         }
     }
 
-    /// The claims of a pod are there, and belong to whom the set says.
+    /// Ensures that a pod's PVCs exist and have the owners that the retention policy requires.
     async fn claims(&self, set: &StatefulSet, pod: &Pod) -> Result<(), Error> {
         let informer = &self.informers.claims;
         let namespace = set.namespace().unwrap_or_default();

@@ -1,7 +1,8 @@
-//! Pods leave nodes whose taints `NoExecute` they do not bear, or bear only for a while.
+//! Taint eviction controller: deletes pods that do not tolerate their node's `NoExecute` taints, or whose
+//! `tolerationSeconds` have run out.
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/tainteviction`. How long a taint has been borne is counted
-//! from when it was seen first; after a restart it is counted anew.
+//! Source of the rules: Kubernetes, `pkg/controller/tainteviction`. The toleration time counts from when the taint was
+//! first observed, and starts again after a restart.
 
 #[cfg(test)]
 mod tests;
@@ -19,7 +20,7 @@ use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::taints::tolerates;
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::nodes::{self, NO_EXECUTE};
@@ -31,7 +32,7 @@ use crate::work::work;
 const NAME: &str = "taint-eviction-controller";
 const WORKERS: usize = 8;
 
-/// The loop.
+/// The taint eviction controller.
 #[derive(Debug)]
 pub struct TaintEviction {
     informers: SharedInformers,
@@ -47,7 +48,7 @@ impl TaintEviction {
 }
 
 #[async_trait]
-impl Loop for TaintEviction {
+impl Controller for TaintEviction {
     fn name(&self) -> &'static str {
         NAME
     }
@@ -64,7 +65,8 @@ impl Loop for TaintEviction {
         });
         let (add, all) = (queue.clone(), pods.clone());
         let _nodes = nodes.listen(&client, move |change: &Change<Node>| {
-            let of = |node: Option<&Arc<Node>>| node.map_or(Vec::new(), |node| driving_away(node));
+            let of =
+                |node: Option<&Arc<Node>>| node.map_or(Vec::new(), |node| no_execute_taints(node));
             if of(change.old.as_ref()) == of(change.new.as_ref()) {
                 return;
             }
@@ -89,7 +91,7 @@ struct Eviction<'a> {
     client: Client,
     events: Recorder,
     informers: &'a SharedInformers,
-    /// Since when pods bear what they will not bear for ever.
+    /// When each pod began to tolerate a taint that it tolerates only for a limited time.
     since: Mutex<HashMap<Key, (String, Timestamp)>>,
 }
 
@@ -108,7 +110,8 @@ impl Eviction<'_> {
             return Ok(Next::Done);
         };
         let name = format!("{}/{}", key.namespace, key.name);
-        let Some(patience) = patience(&driving_away(&node), tolerations(&pod)) else {
+        let Some(toleration_time) = toleration_time(&no_execute_taints(&node), tolerations(&pod))
+        else {
             if self.since.lock().remove(&key).is_some() {
                 let message = format!("Cancelling deletion of Pod {name}");
                 self.events
@@ -127,7 +130,10 @@ impl Eviction<'_> {
             entry.1
         };
         let passed = Duration::try_from(since.duration_until(now)).unwrap_or_default();
-        if let Some(left) = patience.checked_sub(passed).filter(|left| !left.is_zero()) {
+        if let Some(left) = toleration_time
+            .checked_sub(passed)
+            .filter(|left| !left.is_zero())
+        {
             return Ok(Next::After(left));
         }
         let message = format!("Marking for deletion Pod {name}");
@@ -157,8 +163,8 @@ fn tolerations(pod: &Pod) -> &[Toleration] {
         .unwrap_or_default()
 }
 
-/// The taints of a node that pods have to bear to stay.
-fn driving_away(node: &Node) -> Vec<Taint> {
+/// The `NoExecute` taints of a node.
+fn no_execute_taints(node: &Node) -> Vec<Taint> {
     let taints = nodes::taints(node).iter();
     taints
         .filter(|taint| taint.effect == NO_EXECUTE)
@@ -166,8 +172,8 @@ fn driving_away(node: &Node) -> Vec<Taint> {
         .collect()
 }
 
-/// How long a pod bears taints; `None` if for ever. What it does not bear at all, it does not bear for a moment.
-fn patience(taints: &[Taint], tolerations: &[Toleration]) -> Option<Duration> {
+/// How long a pod tolerates the taints: `None` for ever, zero if one is not tolerated.
+fn toleration_time(taints: &[Taint], tolerations: &[Toleration]) -> Option<Duration> {
     let mut least: Option<i64> = None;
     for taint in taints {
         let bearing: Vec<_> = tolerations

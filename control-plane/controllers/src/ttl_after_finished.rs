@@ -18,7 +18,7 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
-use reconcile::{Error, FailureLog, Loop};
+use reconcile::{Controller, Error, FailureLog};
 
 /// Upstream's default of `--concurrent-ttl-after-finished-syncs`.
 const WORKERS: usize = 5;
@@ -28,7 +28,7 @@ const WORKERS: usize = 5;
 pub struct TtlAfterFinished;
 
 #[async_trait]
-impl Loop for TtlAfterFinished {
+impl Controller for TtlAfterFinished {
     fn name(&self) -> &'static str {
         "ttl-after-finished-controller"
     }

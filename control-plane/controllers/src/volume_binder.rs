@@ -23,7 +23,7 @@ use kube::Client;
 use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::Queue;
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::shared_informer::Change;
@@ -38,7 +38,7 @@ const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 /// That the other end was chosen here, and not by people.
 const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 
-/// The loop.
+/// The PersistentVolume binder controller.
 #[derive(Debug)]
 pub struct VolumeBinder {
     informers: SharedInformers,
@@ -66,7 +66,7 @@ struct Sync<'a> {
 }
 
 #[async_trait]
-impl Loop for VolumeBinder {
+impl Controller for VolumeBinder {
     fn name(&self) -> &'static str {
         NAME
     }

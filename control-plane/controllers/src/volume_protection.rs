@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Client, ResourceExt};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::pods;
@@ -23,13 +23,13 @@ use crate::work::{WORKERS, work};
 const CLAIM: &str = "kubernetes.io/pvc-protection";
 const VOLUME: &str = "kubernetes.io/pv-protection";
 
-/// The loop for claims.
+/// The PVC protection controller.
 #[derive(Debug)]
 pub struct ClaimProtection {
     informers: SharedInformers,
 }
 
-/// The loop for volumes.
+/// The PV protection controller.
 #[derive(Debug)]
 pub struct VolumeProtection {
     informers: SharedInformers,
@@ -130,7 +130,7 @@ fn uses(pod: &Pod, claim: &str) -> bool {
 }
 
 #[async_trait]
-impl Loop for ClaimProtection {
+impl Controller for ClaimProtection {
     fn name(&self) -> &'static str {
         "persistentvolumeclaim-protection-controller"
     }
@@ -162,7 +162,7 @@ impl Loop for ClaimProtection {
 }
 
 #[async_trait]
-impl Loop for VolumeProtection {
+impl Controller for VolumeProtection {
     fn name(&self) -> &'static str {
         "persistentvolume-protection-controller"
     }

@@ -18,7 +18,7 @@ use controllers::ttl_after_finished::TtlAfterFinished;
 use harness::{Options, Server, eventually_async};
 use kube::{Client, Config};
 use reconcile::election::Election;
-use reconcile::{Loop, call, supervise};
+use reconcile::{Controller, call, supervise};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
@@ -129,7 +129,7 @@ async fn a_server_with_its_loops_is_whole() {
     let client = cluster.client().await;
     create(&client, "/api/v1/namespaces", namespace("early")).await;
     let stop = CancellationToken::new();
-    let loops: Vec<Arc<dyn Loop>> = vec![
+    let loops: Vec<Arc<dyn Controller>> = vec![
         Arc::new(Namespaces {
             grace: Duration::ZERO,
         }),

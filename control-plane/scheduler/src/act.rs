@@ -23,10 +23,10 @@ use crate::view::Pod;
 use crate::view::pod::SCHEDULED;
 use crate::view::storage::SELECTED_NODE;
 
-/// How long volumes may take to be bound.
-const VOLUMES: Duration = Duration::from_secs(600);
+/// How long to wait for a pod's PVCs to be bound.
+const VOLUME_BIND_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Does the work.
+/// Executes scheduling decisions against the API server.
 #[derive(Clone)]
 pub(crate) struct Actor {
     pub(crate) client: Client,
@@ -40,11 +40,11 @@ fn is_pod_gone(error: &Error) -> bool {
 }
 
 impl Actor {
-    /// Does one piece of work. What fails is told to the state, and tried again by it.
+    /// Executes one work item. A failure is reported to the state, which requeues the pod.
     pub(crate) async fn act(self, work: Work) {
         match work {
             Work::Bind(pod, placement) => self.bind(&pod, &placement).await,
-            Work::Tell(pod, verdict) => self.tell(&pod, verdict).await,
+            Work::Tell(pod, verdict) => self.handle_failure(&pod, verdict).await,
         }
     }
 
@@ -81,7 +81,7 @@ impl Actor {
                 nominated: Some(String::new()),
                 ..Verdict::default()
             };
-            self.tell(pod, verdict).await;
+            self.handle_failure(pod, verdict).await;
         }
     }
 
@@ -99,7 +99,7 @@ impl Actor {
             .map_err(|error| format!("running Bind plugin \"DefaultBinder\": {error}"))
     }
 
-    /// Gives volumes to claims, and waits until they are theirs.
+    /// Binds PVs to PVCs or requests provisioning, and waits until the PVCs are bound.
     async fn bind_volumes(&self, bindings: &Bindings) -> Result<(), String> {
         if bindings.is_empty() {
             return Ok(());
@@ -122,7 +122,7 @@ impl Actor {
                 .await
                 .map_err(told)?;
         }
-        for (claim, node) in self.shared.look(|state| state.chosen(bindings)) {
+        for (claim, node) in self.shared.access(|state| state.chosen(bindings)) {
             let change = json!({"metadata": {"annotations": {SELECTED_NODE: node}}});
             let resource = Resource::core("persistentvolumeclaims", "PersistentVolumeClaim", true);
             let written = self
@@ -132,13 +132,13 @@ impl Actor {
         }
         let mut changes = self.shared.storage.subscribe();
         let are_bound = async {
-            while !self.shared.look(|state| state.are_bound(bindings)) {
+            while !self.shared.access(|state| state.are_bound(bindings)) {
                 if changes.changed().await.is_err() {
                     return;
                 }
             }
         };
-        let waited = tokio::time::timeout(VOLUMES, are_bound).await;
+        let waited = tokio::time::timeout(VOLUME_BIND_TIMEOUT, are_bound).await;
         waited.map_err(|_| "binding volumes: context deadline exceeded".to_owned())
     }
 
@@ -155,8 +155,8 @@ impl Actor {
         Ok(())
     }
 
-    /// Says why a pod has no node, and makes room for it if that was decided.
-    async fn tell(&self, pod: &Arc<Pod>, verdict: Verdict) {
+    /// Reports why a pod is unschedulable, and runs the preemption plan if there is one.
+    async fn handle_failure(&self, pod: &Arc<Pod>, verdict: Verdict) {
         let reason = if verdict.is_failure {
             "SchedulerError"
         } else {
@@ -187,7 +187,7 @@ impl Actor {
             }
         }
         if let Some(plan) = verdict.plan {
-            let made = self.make_room(pod, &plan).await;
+            let made = self.preempt(pod, &plan).await;
             if let Err(error) = &made {
                 self.failed("preempt pods", pod, error);
             }
@@ -223,13 +223,13 @@ impl Actor {
         Ok(())
     }
 
-    async fn make_room(&self, pod: &Arc<Pod>, plan: &Plan) -> Result<(), Error> {
+    async fn preempt(&self, pod: &Arc<Pod>, plan: &Plan) -> Result<(), Error> {
         for victim in plan
             .victims
             .iter()
             .filter(|victim| !victim.family.is_leaving)
         {
-            match self.ask_to_go(pod, victim).await {
+            match self.delete_victim(pod, victim).await {
                 Ok(()) => {}
                 Err(error) if error.is_not_found() => continue,
                 Err(error) => return Err(error),
@@ -244,7 +244,7 @@ impl Actor {
         Ok(())
     }
 
-    async fn ask_to_go(&self, pod: &Pod, victim: &Pod) -> Result<(), Error> {
+    async fn delete_victim(&self, pod: &Pod, victim: &Pod) -> Result<(), Error> {
         let scheduler = &pod.scheduler;
         let condition = json!({
             "type": "DisruptionTarget",
@@ -271,7 +271,7 @@ fn pods() -> Resource {
     Resource::core("pods", "Pod", true)
 }
 
-/// The condition that says why a pod has no node; nothing if the pod says so already.
+/// The `PodScheduled=False` condition; `None` if the pod already has it.
 fn condition(pod: &Pod, reason: &str, message: &str) -> Option<Value> {
     let known = pod
         .scheduled
@@ -294,7 +294,7 @@ fn condition(pod: &Pod, reason: &str, message: &str) -> Option<Value> {
     })
 }
 
-/// The time as the API has it: seconds.
+/// The current time as a `metav1.Time`, in whole seconds.
 fn now() -> String {
     Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }

@@ -16,7 +16,7 @@ use unenforced::Warnings;
 
 use crate::plugin::{self, Entry};
 use crate::profile::{DEFAULT, Profile};
-use crate::queue::Pauses;
+use crate::queue::Backoff;
 
 /// Kubernetes plugins that neither filter nor score here, and cannot be disabled.
 const BUILT_IN: [&str; 6] = [
@@ -35,7 +35,7 @@ pub struct Config {
     /// One profile for each `schedulerName`.
     pub profiles: Vec<Profile>,
     /// The backoff of unschedulable pods.
-    pub pauses: Pauses,
+    pub pauses: Backoff,
     /// `clientConnection.kubeconfig`, if set.
     pub kubeconfig: Option<String>,
     /// `leaderElection.leaderElect`, if set.
@@ -46,7 +46,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             profiles: vec![Profile::default()],
-            pauses: Pauses::default(),
+            pauses: Backoff::default(),
             kubeconfig: None,
             elects: None,
         }
@@ -202,7 +202,7 @@ impl Loaded {
             let told = "extenders are not supported";
             return Err(ConfigError::Meaning(told.to_owned()));
         }
-        let usual = Pauses::default();
+        let usual = Backoff::default();
         let pause = |seconds: Option<u64>, usual| seconds.map_or(usual, Duration::from_secs);
         let percentage = file.percentage_of_nodes_to_score.unwrap_or(0);
         let is_only = file.profiles.len() == 1;
@@ -219,7 +219,7 @@ impl Loaded {
         let kubeconfig = file.client_connection.kubeconfig;
         let config = Config {
             profiles,
-            pauses: Pauses {
+            pauses: Backoff {
                 first: pause(file.pod_initial_backoff_seconds, usual.first),
                 longest: pause(file.pod_max_backoff_seconds, usual.longest),
             },

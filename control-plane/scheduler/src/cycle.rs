@@ -5,20 +5,23 @@
 //! ```
 
 mod checks;
+mod fit_error;
 #[cfg(test)]
 mod tests;
-mod unfit;
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
 
 pub(crate) use checks::Checks;
-pub use unfit::{Refused, Unfit};
+pub use fit_error::{FitError, RejectedNode};
 
 use crate::plugin::volume_binding::{self, Bindings};
 use crate::profile::Profile;
-use crate::snapshot::{Host, Snapshot};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_cycle::*;
 
 /// State carried from one scheduling cycle to the next.
 #[derive(Clone, Debug)]
@@ -52,12 +55,12 @@ pub fn decide(
     pod: &Pod,
     world: &Snapshot,
     turn: &mut Turn,
-) -> Result<Placement, Box<Unfit>> {
+) -> Result<Placement, Box<FitError>> {
     if world.is_empty() {
-        return Err(Box::new(Unfit::without_nodes()));
+        return Err(Box::new(FitError::without_nodes()));
     }
     let checks = Checks::prepare(profile, pod, world)?;
-    let placement = |host: &Host, evaluated, feasible| Placement {
+    let placement = |host: &NodeInfo, evaluated, feasible| Placement {
         node: host.node.name.clone(),
         volumes: volume_binding::bindings(pod, &host.node, &world.storage),
         evaluated,
@@ -72,7 +75,7 @@ pub fn decide(
     let (found, refused) = search(profile, world, &checks, turn);
     let evaluated = found.len() + refused.len();
     match found[..] {
-        [] => Err(Box::new(checks.unfit(refused))),
+        [] => Err(Box::new(checks.fit_error(refused))),
         [only] => Ok(placement(only, evaluated, 1)),
         _ => {
             let scores = score(profile, pod, world, &found);
@@ -88,7 +91,7 @@ fn search<'w>(
     world: &'w Snapshot,
     checks: &Checks<'_>,
     turn: &mut Turn,
-) -> (Vec<&'w Host>, Vec<Refused>) {
+) -> (Vec<&'w NodeInfo>, Vec<RejectedNode>) {
     let all = world.in_turn();
     let named: Option<Vec<usize>> = checks.among().map(|names| {
         let hosts = names.iter().filter_map(|name| world.host(name));
@@ -102,7 +105,7 @@ fn search<'w>(
     for host in first.iter().chain(later).filter_map(|slot| world.at(*slot)) {
         match checks.fits(host) {
             Ok(()) => found.push(host),
-            Err((plugin, refusal)) => refused.push(Refused {
+            Err((plugin, refusal)) => refused.push(RejectedNode {
                 slot: host.slot,
                 plugin,
                 refusal,
@@ -118,7 +121,7 @@ fn search<'w>(
 
 /// The weighted sum of all plugins' scores for each node, in order.
 #[must_use]
-pub fn score(profile: &Profile, pod: &Pod, world: &Snapshot, hosts: &[&Host]) -> Vec<i64> {
+pub fn score(profile: &Profile, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]) -> Vec<i64> {
     let mut sums = vec![0; hosts.len()];
     for entry in profile.plugins.iter().filter(|entry| entry.weight != 0) {
         let scores = entry.plugin.score(pod, world, hosts);

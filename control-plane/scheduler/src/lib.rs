@@ -1,14 +1,15 @@
-//! The scheduler: filters and ranks nodes, and binds pods to the best.
+//! The Kubernetes scheduler (`kube-scheduler`): filters and scores nodes, and binds each pod to the best one.
 //!
 //! ```text
-//! source (API server) ─▶ state: snapshot, queue ─▶ cycle::decide (pure) ─▶ act: a binding, or why there is none
-//!                                                   └─ nowhere? preempt::plan (pure) ─▶ act: others have to go
+//! source (informers) ─▶ state: snapshot, queue ─▶ cycle::decide (pure) ─▶ act: a binding, or why there is none
+//!                                                  └─ no node? preempt::plan (pure) ─▶ act: delete the victims
 //! ```
 //!
-//! What decides is in [`plugin`], one file for each rule; [`view`] is what is known of objects. [`Scheduler`] is
-//! the loop, [`run`] a process with upstream's flags.
+//! [`plugin`] has the scheduling plugins, one file each; [`view`] has the scheduler's projections of API objects.
+//! [`Scheduler`] is the control loop, and [`run`] the program with the `kube-scheduler` flags.
 
 mod act;
+pub mod cluster_event;
 pub mod config;
 pub mod cycle;
 mod deprecated;
@@ -16,7 +17,6 @@ mod events;
 #[cfg(test)]
 mod fixture;
 mod flags;
-pub mod news;
 pub mod plugin;
 pub mod preempt;
 pub mod profile;
@@ -30,3 +30,6 @@ pub mod state;
 pub mod view;
 
 pub use scheduler::Scheduler;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_root::*;

@@ -31,23 +31,26 @@ pub use inter_pod_affinity::InterPodAffinity;
 pub use node_resources::{Fit, Ranked, Strategy};
 pub use pod_topology_spread::PodTopologySpread;
 
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_plugin::*;
 
 /// The maximum node score.
 pub const BEST: i64 = 100;
 
 /// Why a plugin rejects a node, or all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct Unschedulable {
     /// The same reason strings as in Kubernetes; several if, for example, several resources are insufficient.
     pub reasons: Vec<Cow<'static, str>>,
     /// Whether preemption cannot help (`UnschedulableAndUnresolvable`).
     pub is_final: bool,
 }
 
-impl Refusal {
+impl Unschedulable {
     /// A rejection that preemption cannot resolve.
     pub fn lasting(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
@@ -91,11 +94,11 @@ pub trait Check<'a> {
     /// # Errors
     ///
     /// The reasons why it does not.
-    fn fits(&self, host: &Host) -> Result<(), Refusal>;
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable>;
 
     /// Simulates adding another pod to a node (`by` 1) or removing it (-1). Only filters with state beyond the node
     /// itself need this.
-    fn count(&mut self, _other: &Pod, _host: &Host, _by: i64) {}
+    fn count(&mut self, _other: &Pod, _host: &NodeInfo, _by: i64) {}
 
     /// Clones the filter, for an independent simulation.
     fn copy(&self) -> Box<dyn Check<'a> + 'a>;
@@ -111,17 +114,21 @@ pub trait Plugin: Debug + Send + Sync {
     /// # Errors
     ///
     /// If no node can be feasible.
-    fn prepare<'a>(&'a self, _pod: &'a Pod, _world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(
+        &'a self,
+        _pod: &'a Pod,
+        _world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
         Ok(Scope::default())
     }
 
     /// Score: one score from 0 to [`BEST`] for each node, in order; `None` if all are equal.
-    fn score(&self, _pod: &Pod, _world: &Snapshot, _hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, _pod: &Pod, _world: &Snapshot, _hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         None
     }
 
     /// Queueing hint: whether the event may make a pod schedulable that this plugin rejected.
-    fn helps(&self, _pod: &Pod, _news: &News<'_>, _world: &Snapshot) -> bool {
+    fn helps(&self, _pod: &Pod, _event: &ClusterEvent<'_>, _world: &Snapshot) -> bool {
         false
     }
 }

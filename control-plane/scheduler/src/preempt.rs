@@ -11,11 +11,14 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use rand::Rng as _;
 
-use crate::cycle::{Checks, Refused, Turn, Unfit};
-use crate::plugin::Refusal;
+use crate::cycle::{Checks, FitError, RejectedNode, Turn};
+use crate::plugin::Unschedulable;
 use crate::profile::Profile;
-use crate::snapshot::{Host, Snapshot};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_preempt::*;
 
 /// How many nodes are compared at least, if there are so many.
 const LEAST_NODES: usize = 100;
@@ -35,7 +38,7 @@ pub struct Plan {
 
 /// Why preemption cannot help a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Helpless {
+pub struct PreemptionFailed {
     /// The same message as in Kubernetes.
     pub reason: String,
     /// Whether the pod keeps its `nominatedNodeName` from an earlier preemption.
@@ -51,26 +54,26 @@ pub fn plan(
     profile: &Profile,
     pod: &Pod,
     world: &Snapshot,
-    unfit: &Unfit,
+    fit_error: &FitError,
     turn: &mut Turn,
-) -> Result<Plan, Helpless> {
-    may_preempt(pod, world, unfit).map_err(|reason| Helpless {
+) -> Result<Plan, PreemptionFailed> {
+    may_preempt(pod, world, fit_error).map_err(|reason| PreemptionFailed {
         reason: reason.to_owned(),
         is_hopeful: true,
     })?;
-    let helpless = |refused| Helpless {
-        reason: Unfit::even_so(world.len(), refused).to_string(),
+    let failed = |refused| PreemptionFailed {
+        reason: FitError::even_so(world.len(), refused).to_string(),
         is_hopeful: false,
     };
-    let passing = unfit
+    let passing = fit_error
         .refused
         .iter()
         .filter(|refused| !refused.refusal.is_final);
-    let hosts: Vec<&Host> = passing
+    let hosts: Vec<&NodeInfo> = passing
         .filter_map(|refused| world.at(refused.slot))
         .collect();
     let Ok(checks) = Checks::prepare(profile, pod, world) else {
-        return Err(helpless(Vec::new()));
+        return Err(failed(Vec::new()));
     };
     let enough = (hosts.len() * PERCENTAGE / 100).max(LEAST_NODES);
     let start = turn.random.random_range(0..hosts.len().max(1));
@@ -79,7 +82,7 @@ pub fn plan(
     for host in first.iter().chain(later) {
         match on_host(&checks, pod, world, host) {
             Ok(plan) => plans.push(plan),
-            Err((plugin, refusal)) => refused.push(Refused {
+            Err((plugin, refusal)) => refused.push(RejectedNode {
                 slot: host.slot,
                 plugin,
                 refusal,
@@ -90,18 +93,18 @@ pub fn plan(
         }
     }
     let best = plans.into_iter().min_by_key(harm);
-    best.ok_or_else(|| helpless(refused))
+    best.ok_or_else(|| failed(refused))
 }
 
 /// Whether a pod is eligible to preempt others.
-fn may_preempt(pod: &Pod, world: &Snapshot, unfit: &Unfit) -> Result<(), &'static str> {
+fn may_preempt(pod: &Pod, world: &Snapshot, fit_error: &FitError) -> Result<(), &'static str> {
     if !pod.preempts {
         return Err("not eligible due to preemptionPolicy=Never.");
     }
     let Some(host) = world.hoped_for(pod) else {
         return Ok(());
     };
-    let here = unfit
+    let here = fit_error
         .refused
         .iter()
         .find(|refused| refused.slot == host.slot);
@@ -121,8 +124,8 @@ fn on_host(
     checks: &Checks<'_>,
     pod: &Pod,
     world: &Snapshot,
-    host: &Host,
-) -> Result<Plan, (&'static str, Refusal)> {
+    host: &NodeInfo,
+) -> Result<Plan, (&'static str, Unschedulable)> {
     let less = host
         .pods
         .iter()
@@ -130,7 +133,7 @@ fn on_host(
     let mut possible: Vec<Arc<Pod>> = less.cloned().collect();
     if possible.is_empty() {
         let reason = "No preemption victims found for incoming pod";
-        return Err(("DefaultPreemption", Refusal::lasting(reason)));
+        return Err(("DefaultPreemption", Unschedulable::lasting(reason)));
     }
     let (mut checks, mut host) = (checks.clone(), host.clone());
     for victim in &possible {
@@ -156,7 +159,7 @@ fn on_host(
     if victims.is_empty() {
         // It fits as it is: what has refused it has gone in between.
         let reason = "No preemption victims found for incoming pod";
-        return Err(("DefaultPreemption", Refusal::lasting(reason)));
+        return Err(("DefaultPreemption", Unschedulable::lasting(reason)));
     }
     Ok(Plan {
         node: host.node.name.clone(),

@@ -26,22 +26,25 @@ use tokio::time::Instant;
 
 use crate::view::Pod;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_queue::*;
+
 /// An unschedulable pod is retried after this long even without a cluster event, in case one was missed.
 const LONGEST_WAIT: Duration = Duration::from_secs(5 * 60);
 
 /// The plugins that rejected a pod; empty after an error.
-pub type Refusers = BTreeSet<&'static str>;
+pub type UnschedulablePlugins = BTreeSet<&'static str>;
 
 /// The backoff of pods that failed to schedule.
 #[derive(Clone, Copy, Debug)]
-pub struct Pauses {
+pub struct Backoff {
     /// The initial backoff: 1 s.
     pub first: Duration,
     /// The maximum backoff: 10 s.
     pub longest: Duration,
 }
 
-impl Default for Pauses {
+impl Default for Backoff {
     fn default() -> Self {
         Self {
             first: Duration::from_secs(1),
@@ -53,12 +56,12 @@ impl Default for Pauses {
 /// The scheduling queue.
 #[derive(Debug, Default)]
 pub struct Queue {
-    pauses: Pauses,
+    pauses: Backoff,
     entries: HashMap<Arc<str>, Entry>,
     /// The active queue, ordered by priority and time.
     ready: BTreeSet<(Reverse<i32>, Instant, Arc<str>)>,
     /// Pods in backoff, ordered by its end.
-    pausing: BTreeSet<(Instant, Arc<str>)>,
+    backing_off: BTreeSet<(Instant, Arc<str>)>,
     /// Unschedulable pods that wait for a cluster event, ordered by since when.
     waiting: BTreeSet<(Instant, Arc<str>)>,
 }
@@ -66,11 +69,11 @@ pub struct Queue {
 #[derive(Debug)]
 struct Entry {
     pod: Arc<Pod>,
-    place: Place,
+    state: QueueState,
     since: Instant,
     refusals: u32,
     failures: u32,
-    refusers: Refusers,
+    unschedulable_plugins: UnschedulablePlugins,
     /// Whether its preemption is in flight; until that ends it is not scheduled.
     is_busy: bool,
     /// Whether a helpful cluster event arrived meanwhile.
@@ -78,9 +81,9 @@ struct Entry {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum QueueState {
     Ready,
-    Pausing(Instant),
+    BackingOff(Instant),
     Waiting,
     Gated,
     Taken,
@@ -89,7 +92,7 @@ enum Place {
 impl Queue {
     /// Creates an empty queue with the given backoff.
     #[must_use]
-    pub fn new(pauses: Pauses) -> Self {
+    pub fn new(pauses: Backoff) -> Self {
         Self {
             pauses,
             ..Self::default()
@@ -103,29 +106,31 @@ impl Queue {
         let Some(entry) = self.entries.get_mut(&uid) else {
             let entry = Entry {
                 pod,
-                place: Place::Gated,
+                state: QueueState::Gated,
                 since: now,
                 refusals: 0,
                 failures: 0,
-                refusers: Refusers::new(),
+                unschedulable_plugins: UnschedulablePlugins::new(),
                 is_busy: false,
                 is_helped: false,
             };
             self.entries.insert(uid.clone(), entry);
             if !is_gated {
-                self.put(&uid, Place::Ready);
+                self.put(&uid, QueueState::Ready);
             }
             return None;
         };
-        let place = entry.place;
+        let state = entry.state;
         // Its place in the order depends on how it was.
         self.lift(&uid);
         let entry = self.entries.get_mut(&uid)?;
         let old = std::mem::replace(&mut entry.pod, pod);
-        let next = match place {
-            Place::Gated if !is_gated => Place::Ready,
-            Place::Ready | Place::Pausing(_) | Place::Waiting if is_gated => Place::Gated,
-            place => place,
+        let next = match state {
+            QueueState::Gated if !is_gated => QueueState::Ready,
+            QueueState::Ready | QueueState::BackingOff(_) | QueueState::Waiting if is_gated => {
+                QueueState::Gated
+            }
+            state => state,
         };
         self.put(&uid, next);
         Some(old)
@@ -149,32 +154,32 @@ impl Queue {
         let next = self.ready.first().map(|(_, _, uid)| uid.clone());
         // Nobody else wants to be served: why pause? Only after failures, which may hurt somebody.
         let next = next.or_else(|| {
-            let mut pausing = self.pausing.iter().map(|(_, uid)| uid);
-            pausing
+            let mut backing_off = self.backing_off.iter().map(|(_, uid)| uid);
+            backing_off
                 .find(|uid| self.entries.get(*uid).is_some_and(|it| it.failures == 0))
                 .cloned()
         })?;
-        self.put(&next, Place::Taken);
+        self.put(&next, QueueState::Taken);
         self.get(&next).cloned()
     }
 
     /// When [`Queue::take`] may have something that it does not have now.
     #[must_use]
     pub fn next(&self) -> Option<Instant> {
-        let paused = self.pausing.first().map(|(until, _)| *until);
+        let paused = self.backing_off.first().map(|(until, _)| *until);
         let waited = self.waiting.first().map(|(since, _)| *since + LONGEST_WAIT);
         paused.into_iter().chain(waited).min()
     }
 
     /// Marks a popped pod as unschedulable.
-    pub fn refused(&mut self, uid: &str, by: Refusers, now: Instant) {
+    pub fn refused(&mut self, uid: &str, by: UnschedulablePlugins, now: Instant) {
         self.lift(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
             entry.refusals += 1;
             entry.failures = 0;
-            entry.refusers = by;
+            entry.unschedulable_plugins = by;
             entry.since = now;
-            self.put(uid, Place::Waiting);
+            self.put(uid, QueueState::Waiting);
         }
     }
 
@@ -183,7 +188,7 @@ impl Queue {
         self.lift(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
             entry.failures += 1;
-            entry.refusers.clear();
+            entry.unschedulable_plugins.clear();
             entry.since = now;
             self.wake(uid, now);
         }
@@ -201,11 +206,15 @@ impl Queue {
     }
 
     /// Handles a cluster event: requeues the pods for which `helps`, given the pod and its rejecting plugins, is true.
-    pub fn hear(&mut self, now: Instant, mut helps: impl FnMut(&Pod, &Refusers) -> bool) {
+    pub fn hear(
+        &mut self,
+        now: Instant,
+        mut helps: impl FnMut(&Pod, &UnschedulablePlugins) -> bool,
+    ) {
         let waiting = self.waiting.iter().map(|(_, uid)| uid);
         let helped = waiting.filter(|uid| {
             let entry = self.entries.get(*uid);
-            entry.is_some_and(|entry| helps(&entry.pod, &entry.refusers))
+            entry.is_some_and(|entry| helps(&entry.pod, &entry.unschedulable_plugins))
         });
         let helped: Vec<Arc<str>> = helped.cloned().collect();
         for uid in helped {
@@ -242,24 +251,24 @@ impl Queue {
         self.put(
             uid,
             if until > now {
-                Place::Pausing(until)
+                QueueState::BackingOff(until)
             } else {
-                Place::Ready
+                QueueState::Ready
             },
         );
     }
 
     /// Moves on those whose time has come.
     fn advance(&mut self, now: Instant) {
-        while let Some((until, uid)) = self.pausing.first().cloned()
+        while let Some((until, uid)) = self.backing_off.first().cloned()
             && until <= now
         {
-            self.put(&uid, Place::Ready);
+            self.put(&uid, QueueState::Ready);
         }
         while let Some((since, uid)) = self.waiting.first().cloned()
             && since + LONGEST_WAIT <= now
         {
-            self.put(&uid, Place::Ready);
+            self.put(&uid, QueueState::Ready);
         }
     }
 
@@ -268,34 +277,34 @@ impl Queue {
             return;
         };
         let uid = entry.pod.uid.clone();
-        match entry.place {
-            Place::Ready => drop(self.ready.remove(&(
+        match entry.state {
+            QueueState::Ready => drop(self.ready.remove(&(
                 Reverse(entry.pod.priority),
                 entry.since,
                 uid,
             ))),
-            Place::Pausing(until) => drop(self.pausing.remove(&(until, uid))),
-            Place::Waiting => drop(self.waiting.remove(&(entry.since, uid))),
-            Place::Gated | Place::Taken => {}
+            QueueState::BackingOff(until) => drop(self.backing_off.remove(&(until, uid))),
+            QueueState::Waiting => drop(self.waiting.remove(&(entry.since, uid))),
+            QueueState::Gated | QueueState::Taken => {}
         }
     }
 
-    fn put(&mut self, uid: &str, place: Place) {
+    fn put(&mut self, uid: &str, state: QueueState) {
         self.lift(uid);
         let Some(entry) = self.entries.get_mut(uid) else {
             return;
         };
-        entry.place = place;
+        entry.state = state;
         let uid = entry.pod.uid.clone();
-        match place {
-            Place::Ready => drop(self.ready.insert((
+        match state {
+            QueueState::Ready => drop(self.ready.insert((
                 Reverse(entry.pod.priority),
                 entry.since,
                 uid,
             ))),
-            Place::Pausing(until) => drop(self.pausing.insert((until, uid))),
-            Place::Waiting => drop(self.waiting.insert((entry.since, uid))),
-            Place::Gated | Place::Taken => {}
+            QueueState::BackingOff(until) => drop(self.backing_off.insert((until, uid))),
+            QueueState::Waiting => drop(self.waiting.insert((entry.since, uid))),
+            QueueState::Gated | QueueState::Taken => {}
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use gocompat::duration;
 use reconcile::election::Election;
 use reconcile::process::{self, Failure};
-use reconcile::{Loop, supervise};
+use reconcile::{Controller, supervise};
 use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
@@ -69,7 +69,7 @@ async fn schedule(
     let kubeconfig = of_file.or_else(|| flags.kubeconfig.clone());
     let client = process::client(kubeconfig.as_deref(), flags.master.as_deref()).await?;
     let elects = flags.leader_elect.or(config.elects).unwrap_or(true);
-    let scheduler: Arc<dyn Loop> = Arc::new(Scheduler { config });
+    let scheduler: Arc<dyn Controller> = Arc::new(Scheduler { config });
     if !elects {
         supervise(vec![scheduler], client, stop).await;
         return Ok(());

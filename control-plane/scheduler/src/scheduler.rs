@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use kube::Client;
 use reconcile::run::until;
-use reconcile::{Error, Loop};
+use reconcile::{Controller, Error};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -17,18 +17,18 @@ use crate::shared::Shared;
 use crate::state::State;
 use crate::{events, source};
 
-/// Pods that are on their way to their nodes at a time; the next decision waits for one to arrive.
+/// Maximum concurrent binding cycles; at the limit the next scheduling cycle waits.
 const AT_ONCE: usize = 64;
 
-/// The scheduler.
+/// The scheduler's control loop.
 #[derive(Clone, Debug, Default)]
 pub struct Scheduler {
-    /// How it decides.
+    /// The profiles and queue settings.
     pub config: Config,
 }
 
 #[async_trait]
-impl Loop for Scheduler {
+impl Controller for Scheduler {
     fn name(&self) -> &'static str {
         "kube-scheduler"
     }
@@ -59,7 +59,7 @@ impl Loop for Scheduler {
     }
 }
 
-/// Decides about one pod after the other, for as long as it is polled.
+/// Runs one scheduling cycle after another, for as long as it is polled.
 async fn work(actor: Actor) {
     let places = Arc::new(Semaphore::new(AT_ONCE));
     let mut acting = JoinSet::new();
@@ -70,7 +70,7 @@ async fn work(actor: Actor) {
         };
         let (work, next) = actor
             .shared
-            .look(|state| (state.step(Instant::now()), state.next()));
+            .access(|state| (state.step(Instant::now()), state.next()));
         if let Some(work) = work {
             let actor = actor.clone();
             acting.spawn(async move {

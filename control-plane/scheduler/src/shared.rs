@@ -35,7 +35,7 @@ impl Shared {
     }
 
     /// Accesses the state without waking the scheduling loop.
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&mut State) -> T) -> T {
-        look(&mut self.state.lock())
+    pub(crate) fn access<T>(&self, access: impl FnOnce(&mut State) -> T) -> T {
+        access(&mut self.state.lock())
     }
 }

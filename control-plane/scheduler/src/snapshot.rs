@@ -1,13 +1,13 @@
 //! The scheduler cache: a snapshot of all nodes with their pods' summed requests, updated incrementally.
 //!
-//! Invariants: the sums of a [`Host`] are those of its pods; a pod is on at most one node; pods whose node is unknown
+//! Invariants: the sums of a [`NodeInfo`] are those of its pods; a pod is on at most one node; pods whose node is unknown
 //! are set aside until it appears, and count for nothing. Derived data (node order, label values) is built on first
 //! use, and invalidated or updated when nodes change.
 
 mod families;
-mod host;
 mod images;
 mod namespaces;
+mod node_info;
 mod nominated;
 mod storage;
 #[cfg(test)]
@@ -22,20 +22,23 @@ use crate::view::budget::Budget;
 use crate::view::{Node, Pod};
 
 pub use families::Families;
-pub use host::Host;
 pub use images::Images;
 pub use namespaces::Namespaces;
+pub use node_info::NodeInfo;
 pub use nominated::Nominated;
 pub use storage::Storage;
 pub use topology::Column;
 use topology::Columns;
 pub use workloads::{Owner, Workloads};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_snapshot::*;
+
 /// The scheduler's cache of nodes, pods and related objects.
 #[derive(Debug, Default)]
 pub struct Snapshot {
     /// By slot; a slot is used again after its node has gone.
-    hosts: Vec<Option<Host>>,
+    hosts: Vec<Option<NodeInfo>>,
     slots: HashMap<String, usize>,
     /// All assigned pods, by UID.
     pods: HashMap<Arc<str>, Arc<Pod>>,
@@ -74,13 +77,13 @@ impl Snapshot {
 
     /// A node by its name.
     #[must_use]
-    pub fn host(&self, name: &str) -> Option<&Host> {
+    pub fn host(&self, name: &str) -> Option<&NodeInfo> {
         self.at(*self.slots.get(name)?)
     }
 
     /// The node that a pod is nominated for.
     #[must_use]
-    pub fn hoped_for(&self, pod: &Pod) -> Option<&Host> {
+    pub fn hoped_for(&self, pod: &Pod) -> Option<&NodeInfo> {
         self.host(match self.nominated.node(&pod.uid) {
             "" => &pod.nominated,
             known => known,
@@ -89,12 +92,12 @@ impl Snapshot {
 
     /// The node of a slot.
     #[must_use]
-    pub fn at(&self, slot: usize) -> Option<&Host> {
+    pub fn at(&self, slot: usize) -> Option<&NodeInfo> {
         self.hosts.get(slot)?.as_ref()
     }
 
     /// Iterates over all nodes, in slot order.
-    pub fn hosts(&self) -> impl Iterator<Item = &Host> {
+    pub fn hosts(&self) -> impl Iterator<Item = &NodeInfo> {
         self.hosts.iter().flatten()
     }
 
@@ -154,7 +157,7 @@ impl Snapshot {
         self.order.take();
         self.slots.insert(node.name.clone(), slot);
         let astray = self.astray.remove(&node.name).unwrap_or_default();
-        self.hosts[slot] = Some(Host::new(slot, node));
+        self.hosts[slot] = Some(NodeInfo::new(slot, node));
         for pod in astray {
             self.put(&pod);
         }

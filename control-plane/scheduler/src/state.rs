@@ -13,12 +13,12 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use tokio::time::Instant;
 
-use crate::cycle::{self, Placement, Turn, Unfit};
-use crate::news::{News, Storage as Change};
+use crate::cluster_event::{ClusterEvent, Storage as Change};
+use crate::cycle::{self, FitError, Placement, Turn};
 use crate::plugin::volume_binding::Bindings;
 use crate::preempt::{self, Plan};
 use crate::profile::Profile;
-use crate::queue::{Pauses, Queue, Refusers};
+use crate::queue::{Backoff, Queue, UnschedulablePlugins};
 use crate::snapshot::Snapshot;
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{Node, Pod};
@@ -62,7 +62,7 @@ pub struct State {
 impl State {
     /// Creates a state with an empty cache and queue.
     #[must_use]
-    pub fn new(profiles: Vec<Profile>, pauses: Pauses) -> Self {
+    pub fn new(profiles: Vec<Profile>, pauses: Backoff) -> Self {
         Self {
             profiles,
             world: Snapshot::default(),
@@ -93,8 +93,8 @@ impl State {
                         self.place(&pod, &placement);
                         Work::Bind(pod, placement)
                     }
-                    Err(unfit) => {
-                        let verdict = self.refuse(&pod, unfit, now);
+                    Err(fit_error) => {
+                        let verdict = self.refuse(&pod, fit_error, now);
                         Work::Tell(pod, verdict)
                     }
                 },
@@ -120,7 +120,7 @@ impl State {
         self.binding.insert(pod.uid.clone(), placement.clone());
     }
 
-    fn refuse(&mut self, pod: &Arc<Pod>, mut unfit: Box<Unfit>, now: Instant) -> Verdict {
+    fn refuse(&mut self, pod: &Arc<Pod>, mut fit_error: Box<FitError>, now: Instant) -> Verdict {
         let mut verdict = Verdict {
             nominated: Some(String::new()),
             ..Verdict::default()
@@ -131,10 +131,10 @@ impl State {
             .find(|profile| profile.name == pod.scheduler);
         if let Some(profile) = profile.filter(|profile| profile.preempts && !self.world.is_empty())
         {
-            match preempt::plan(profile, pod, &self.world, &unfit, &mut self.turn) {
+            match preempt::plan(profile, pod, &self.world, &fit_error, &mut self.turn) {
                 Ok(plan) => {
                     let (node, count) = (&plan.node, plan.victims.len());
-                    unfit.afterwards = format!(
+                    fit_error.afterwards = format!(
                         "preemption: found a potential placement for pod on node {node}, preempting {count} victims"
                     );
                     verdict.nominated = Some(node.clone());
@@ -143,22 +143,22 @@ impl State {
                     verdict.losers = losers.cloned().collect();
                     verdict.plan = Some(plan);
                 }
-                Err(helpless) => {
-                    unfit.afterwards = format!("preemption: {}", helpless.reason);
-                    if helpless.is_hopeful {
+                Err(failed) => {
+                    fit_error.afterwards = format!("preemption: {}", failed.reason);
+                    if failed.is_hopeful {
                         verdict.nominated = None;
                     }
                 }
             }
         }
-        verdict.message = unfit.to_string();
+        verdict.message = fit_error.to_string();
         for loser in &verdict.losers {
             self.world.nominated.remove(&loser.uid);
         }
         if let Some(node) = &verdict.nominated {
             self.world.nominated.set(pod, node);
         }
-        self.queue.refused(&pod.uid, unfit.plugins, now);
+        self.queue.refused(&pod.uid, fit_error.plugins, now);
         // Until the victims are asked to go, another try would choose others.
         self.queue.set_busy(&pod.uid, verdict.plan.is_some(), now);
         verdict
@@ -179,7 +179,7 @@ impl State {
         };
         self.release(&placement);
         if let Some(gone) = self.world.remove_pod(&pod.uid) {
-            self.tell(&News::PodGone(&gone), now);
+            self.requeue_for(&ClusterEvent::PodGone(&gone), now);
         }
         self.queue.failed(&pod.uid, now);
         let waiting = self.queue.get(&pod.uid);
@@ -256,16 +256,17 @@ impl State {
         let Some(old) = old else {
             return;
         };
-        let news = News::Itself(&old, &pod);
+        let event = ClusterEvent::Itself(&old, &pod);
         let mut is_helped = false;
         let (profiles, world) = (&self.profiles, &self.world);
-        self.queue.hear(now, |waiting, refusers| {
-            let helps = waiting.uid == pod.uid && helps(profiles, world, waiting, refusers, &news);
+        self.queue.hear(now, |waiting, unschedulable_plugins| {
+            let helps = waiting.uid == pod.uid
+                && helps(profiles, world, waiting, unschedulable_plugins, &event);
             is_helped |= helps;
             helps
         });
         if !is_same && !old.nominated.is_empty() {
-            self.tell(&News::PodGone(&old), now);
+            self.requeue_for(&ClusterEvent::PodGone(&old), now);
         }
     }
 
@@ -280,9 +281,9 @@ impl State {
         self.world.set_pod(pod.clone());
         match old {
             Some(old) if !was_waiting && is_expected.is_none() => {
-                self.tell(&News::PodChanged(&old, &pod), now);
+                self.requeue_for(&ClusterEvent::PodChanged(&old, &pod), now);
             }
-            _ => self.tell(&News::PodPlaced(&pod), now),
+            _ => self.requeue_for(&ClusterEvent::PodPlaced(&pod), now),
         }
     }
 
@@ -295,8 +296,8 @@ impl State {
             self.release(&placement);
         }
         match self.world.remove_pod(&pod.uid) {
-            Some(gone) => self.tell(&News::PodGone(&gone), now),
-            None if was_hoping => self.tell(&News::PodGone(pod), now),
+            Some(gone) => self.requeue_for(&ClusterEvent::PodGone(&gone), now),
+            None if was_hoping => self.requeue_for(&ClusterEvent::PodGone(pod), now),
             None => {}
         }
     }
@@ -306,24 +307,24 @@ impl State {
         let old = self.world.host(&node.name).map(|host| host.node.clone());
         self.world.set_node(node.clone());
         match old {
-            None => self.tell(&News::NodeAdded(&node), now),
+            None => self.requeue_for(&ClusterEvent::NodeAdded(&node), now),
             // Most changes are signs of life.
             Some(old) if old == node => {}
-            Some(old) => self.tell(&News::NodeChanged(&old, &node), now),
+            Some(old) => self.requeue_for(&ClusterEvent::NodeChanged(&old, &node), now),
         }
     }
 
     /// Handles a deleted node.
     pub fn remove_node(&mut self, node: &Node, now: Instant) {
         self.world.remove_node(&node.name);
-        self.tell(&News::NodeGone(node), now);
+        self.requeue_for(&ClusterEvent::NodeGone(node), now);
     }
 
     /// Handles an added or updated PVC.
     pub fn set_claim(&mut self, claim: Arc<Claim>, now: Instant) {
         let key = (claim.namespace.clone(), claim.name.clone());
         self.world.storage.claims.insert(key, claim.clone());
-        self.tell(&News::Storage(Change::Claim(&claim)), now);
+        self.requeue_for(&ClusterEvent::Storage(Change::Claim(&claim)), now);
     }
 
     /// Handles an added or updated PV.
@@ -332,19 +333,19 @@ impl State {
             .storage
             .volumes
             .insert(volume.name.clone(), volume);
-        self.tell(&News::Storage(Change::Volume), now);
+        self.requeue_for(&ClusterEvent::Storage(Change::Volume), now);
     }
 
     /// Handles an added or updated StorageClass.
     pub fn set_class(&mut self, class: Arc<Class>, now: Instant) {
         self.world.storage.classes.insert(class.name.clone(), class);
-        self.tell(&News::Storage(Change::Class), now);
+        self.requeue_for(&ClusterEvent::Storage(Change::Class), now);
     }
 
-    fn tell(&mut self, news: &News<'_>, now: Instant) {
+    fn requeue_for(&mut self, event: &ClusterEvent<'_>, now: Instant) {
         let (profiles, world) = (&self.profiles, &self.world);
-        self.queue.hear(now, |pod, refusers| {
-            helps(profiles, world, pod, refusers, news)
+        self.queue.hear(now, |pod, unschedulable_plugins| {
+            helps(profiles, world, pod, unschedulable_plugins, event)
         });
     }
 }
@@ -354,18 +355,18 @@ fn helps(
     profiles: &[Profile],
     world: &Snapshot,
     pod: &Pod,
-    refusers: &Refusers,
-    news: &News<'_>,
+    unschedulable_plugins: &UnschedulablePlugins,
+    event: &ClusterEvent<'_>,
 ) -> bool {
-    if refusers.is_empty() {
+    if unschedulable_plugins.is_empty() {
         // There were no nodes.
-        return matches!(news, News::NodeAdded(_));
+        return matches!(event, ClusterEvent::NodeAdded(_));
     }
-    let refusers: HashSet<&str> = refusers.iter().copied().collect();
+    let unschedulable_plugins: HashSet<&str> = unschedulable_plugins.iter().copied().collect();
     let profile = profiles
         .iter()
         .find(|profile| profile.name == pod.scheduler);
     let plugins = profile.into_iter().flat_map(|profile| &profile.plugins);
-    let mut plugins = plugins.filter(|entry| refusers.contains(entry.plugin.name()));
-    plugins.any(|entry| entry.plugin.helps(pod, news, world))
+    let mut plugins = plugins.filter(|entry| unschedulable_plugins.contains(entry.plugin.name()));
+    plugins.any(|entry| entry.plugin.helps(pod, event, world))
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use api::selector::LabelSelector;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
-use scheduler::plugin::{self, Refusal, Scope};
-use scheduler::snapshot::{Host, Snapshot};
+use scheduler::plugin::{self, Scope, Unschedulable};
+use scheduler::snapshot::{NodeInfo, Snapshot};
 use scheduler::view;
 use serde::Deserialize;
 use serde_json::json;
@@ -43,7 +43,7 @@ struct Verdict {
 }
 
 impl Verdict {
-    fn refused(refusal: &Refusal) -> Self {
+    fn refused(refusal: &Unschedulable) -> Self {
         let mut reasons: Vec<String> = refusal.reasons.iter().map(ToString::to_string).collect();
         // Upstream's order is by chance.
         reasons.sort();
@@ -92,7 +92,7 @@ fn judge(case: &Case) -> BTreeMap<String, Verdict> {
     let scopes = plugins
         .iter()
         .map(|entry| entry.plugin.prepare(&pod, &world));
-    let scopes: Result<Vec<Scope<'_>>, Refusal> = scopes.collect();
+    let scopes: Result<Vec<Scope<'_>>, Unschedulable> = scopes.collect();
     let all = || world.hosts().map(|host| host.node.name.clone());
     let scopes = match scopes {
         Ok(scopes) => scopes,
@@ -103,7 +103,7 @@ fn judge(case: &Case) -> BTreeMap<String, Verdict> {
         }
     };
     let mut verdicts = BTreeMap::new();
-    let mut fitting: Vec<&Host> = Vec::new();
+    let mut fitting: Vec<&NodeInfo> = Vec::new();
     for host in world.hosts() {
         let name = &host.node.name;
         let among = scopes.iter().filter_map(|scope| scope.among.as_ref());

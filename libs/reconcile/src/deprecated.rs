@@ -28,3 +28,9 @@ impl crate::events::Recorder {
         self.record_ref(about, kind, reason, message);
     }
 }
+
+pub(crate) mod in_run {
+    /// The former name of `Controller`.
+    #[deprecated(note = "renamed to `Controller`")]
+    pub use crate::run::Controller as Loop;
+}

@@ -1,8 +1,8 @@
-//! Following the objects of a resource: a store of what is of interest in them, and its changes.
+//! Informers: a local cache of a resource's objects, reduced to the fields of interest, with change notifications.
 //!
-//! A change is told after the store has it. What vanished while the server was not heard is told as deleted;
-//! an object that was deleted and recreated under its name is reported as both. An object that cannot be decoded keeps
-//! its last decoded state, if it has one.
+//! A change is reported after the store has it. An object that disappeared while the watch was down is reported as
+//! deleted; one that was deleted and recreated under its name is reported as both. An object that cannot be decoded
+//! keeps its last decoded state, if it has one.
 
 #[cfg(test)]
 mod tests;
@@ -23,12 +23,12 @@ use crate::decode::Lenient;
 use crate::discovery::Resource;
 use crate::list_watch::{self, Event};
 
-/// Where an object is.
+/// The namespace and name of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// Its namespace; empty for objects of the cluster.
     pub namespace: String,
-    /// Its name.
+    /// The object's name.
     pub name: String,
 }
 
@@ -56,15 +56,15 @@ impl std::fmt::Display for Key {
 /// What happened to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change<T> {
-    /// It is there, or is other than before.
+    /// The object was added or updated.
     Applied(Key, Arc<T>),
-    /// It is gone; this is how it was.
+    /// The object was deleted; this is its last state.
     Deleted(Key, Arc<T>),
-    /// All objects that were there at the start have been told.
+    /// All objects of the initial list have been reported.
     Synced,
 }
 
-/// What is known of the objects of a resource. Clones are the same store.
+/// An informer's cache of one resource. Clones share the same store.
 #[derive(Debug)]
 pub struct Store<T> {
     entries: Arc<RwLock<BTreeMap<Key, Entry<T>>>>,
@@ -143,13 +143,13 @@ impl<T> Store<T> {
         self.undecodable.read().values().any(|known| known == uid)
     }
 
-    /// Whether all objects of the start are known.
+    /// Whether the initial list is complete.
     #[must_use]
     pub fn is_synced(&self) -> bool {
         *self.synced.borrow()
     }
 
-    /// Waits for that.
+    /// Waits until the initial list is complete.
     pub async fn synced(&self) {
         let mut synced = self.synced.subscribe();
         // The sender lives in `self`, so that waiting cannot fail.

@@ -1,13 +1,14 @@
-//! What all components that follow the API server share: controllers, scheduler, kubelet, proxy, DNS.
+//! The controller runtime shared by all API server clients: controllers, scheduler, kubelet, kube-proxy and DNS.
 //!
-//! Each of them is a [`Loop`]: it is handed a [`kube::Client`] and does not know what is behind it. All are
-//! level-triggered: an event only names what to look at, the decision is made from the current state, and
-//! what failed is looked at again after a growing pause. Nothing is asked for while nothing changes.
+//! Each of them is a [`Controller`]: it is given a [`kube::Client`] and does not know what is behind it. All are
+//! level-triggered: an event only names the key to reconcile, the decision is made from the current state, and a failed
+//! key is requeued with backoff. No request is sent while nothing changes.
 //!
-//! [`run`] starts and restarts, [`queue`] and [`limiter`] order the work, [`informer`] follows changes,
-//! [`discovery`] knows the kinds, [`call`] speaks to the server; [`election`] chooses among several;
-//! [`process`] is for those that run alone. [`list_watch`] keeps informers in sync through restarts and lost
-//! connections, [`client`] does the same for single requests, and [`decode`] and [`time`] cope with extreme values.
+//! [`run`] supervises controllers, [`queue`] and [`limiter`] are the work queue, [`informer`] caches and watches
+//! objects, [`discovery`] maps kinds to resources, [`call`] sends requests, [`events`] records Events, [`election`] is
+//! leader election, and [`process`] sets up standalone components. [`list_watch`] keeps informers in sync through
+//! restarts and lost connections, [`client`] does the same for single requests, and [`decode`] and [`time`] cope with
+//! extreme values.
 
 pub mod call;
 pub mod client;
@@ -31,4 +32,7 @@ pub mod time;
 
 pub use error::Error;
 pub use failures::FailureLog;
-pub use run::{Loop, supervise};
+pub use run::{Controller, supervise};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_run::*;

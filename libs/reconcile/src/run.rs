@@ -14,6 +14,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Error;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_run::*;
+
 /// The backoff before the first restart of a controller.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 /// The maximum backoff between restarts.
@@ -23,7 +26,7 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(120);
 
 /// A controller: a control loop that runs against the API server until it is stopped.
 #[async_trait]
-pub trait Loop: Send + Sync + 'static {
+pub trait Controller: Send + Sync + 'static {
     /// The controller's name in logs; the same as in Kubernetes, if it exists there.
     fn name(&self) -> &'static str;
 
@@ -37,9 +40,13 @@ pub trait Loop: Send + Sync + 'static {
 
 /// Runs controllers until `stop`, each in its own task. One that exits early or panics is restarted with a backoff from
 /// 1 s to 60 s. Returns when all have stopped.
-pub async fn supervise(loops: Vec<Arc<dyn Loop>>, client: Client, stop: CancellationToken) {
+pub async fn supervise(
+    controllers: Vec<Arc<dyn Controller>>,
+    client: Client,
+    stop: CancellationToken,
+) {
     let mut tasks = tokio::task::JoinSet::new();
-    for one in loops {
+    for one in controllers {
         let (client, stop) = (client.clone(), stop.clone());
         tasks.spawn(keep(one.name(), stop.clone(), move || {
             let (one, client, stop) = (one.clone(), client.clone(), stop.clone());

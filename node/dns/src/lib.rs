@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use kube::Client;
-use reconcile::{Error, Loop, run::until};
+use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
 use crate::forward::Forwarder;
@@ -45,7 +45,7 @@ pub struct Dns {
 }
 
 #[async_trait]
-impl Loop for Dns {
+impl Controller for Dns {
     fn name(&self) -> &'static str {
         "dns"
     }

@@ -12,7 +12,7 @@ use harness::{Kubernetes, eventually_async, netns};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use proxy::Proxy;
-use reconcile::{Loop, call, supervise};
+use reconcile::{Controller, call, supervise};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
@@ -66,7 +66,7 @@ async fn whole(server: &Kubernetes) {
         resolv_conf,
     };
     let stop = CancellationToken::new();
-    let loops: Vec<Arc<dyn Loop>> = vec![
+    let loops: Vec<Arc<dyn Controller>> = vec![
         Arc::new(one(
             "node",
             "10.244.0.1:5301",

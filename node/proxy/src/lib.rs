@@ -26,7 +26,7 @@ mod table;
 use async_trait::async_trait;
 use kube::Client;
 use nftables::{Batch, Family, Prefix, Table};
-use reconcile::{Error, Loop, run::until};
+use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
 use crate::endpoint::NodeTopology;
@@ -48,7 +48,7 @@ pub struct Proxy {
 }
 
 #[async_trait]
-impl Loop for Proxy {
+impl Controller for Proxy {
     fn name(&self) -> &'static str {
         "kube-proxy"
     }

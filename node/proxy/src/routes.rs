@@ -17,7 +17,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client};
 use nftables::Prefix;
 use reconcile::informer::{self, Key, Store};
-use reconcile::{Error, Loop, run::until};
+use reconcile::{Controller, Error, run::until};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -57,7 +57,7 @@ struct NodeNetwork {
 }
 
 #[async_trait]
-impl Loop for PodRoutes {
+impl Controller for PodRoutes {
     fn name(&self) -> &'static str {
         "pod-routes"
     }

@@ -9,7 +9,7 @@ use api::cron::Schedule;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
 
-/// So many missed times are told of.
+/// The number of missed start times that triggers a warning.
 const MANY: usize = 100;
 
 /// The latest time that has come since the last job.
@@ -32,7 +32,7 @@ fn since(cron: &CronJob) -> Timestamp {
         .map_or(Timestamp::UNIX_EPOCH, |time| time.0)
 }
 
-/// Finds it.
+/// Finds the most recent schedule time that has passed.
 #[must_use]
 pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     let deadline = cron.spec.starting_deadline_seconds;

@@ -1,4 +1,4 @@
-//! Which nodes are fit for a daemon, and how its pods are made for them.
+//! DaemonSet node eligibility (node selector, affinity, taints), and the tolerations and node affinity of daemon pods.
 
 #[cfg(test)]
 mod tests;
@@ -14,8 +14,8 @@ use reconcile::taints::is_tolerated;
 use crate::history;
 use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE, affinity};
 
-/// Troubles of nodes that daemons bear, for they may be there to end them.
-const BORNE: [(&str, &str); 6] = [
+/// The node condition taints that daemon pods tolerate, since a daemon may be what fixes the condition.
+const TOLERATED_TAINTS: [(&str, &str); 6] = [
     ("node.kubernetes.io/not-ready", NO_EXECUTE),
     ("node.kubernetes.io/unreachable", NO_EXECUTE),
     ("node.kubernetes.io/disk-pressure", NO_SCHEDULE),
@@ -26,18 +26,18 @@ const BORNE: [(&str, &str); 6] = [
 const NO_NETWORK: &str = "node.kubernetes.io/network-unavailable";
 const GENERATION: &str = "deprecated.daemonset.template.generation";
 
-/// What a node is to a daemon.
+/// A node's eligibility for a daemon pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fit {
-    /// It is to run there.
+    /// The pod should run there.
     Runs,
-    /// It is not to be started there, but what runs may stay.
+    /// No new pod should be scheduled there, but a running one may stay.
     Stays,
-    /// It has nothing to do there.
+    /// The pod should not run there.
     Not,
 }
 
-/// Judges one node.
+/// Decides whether a pod with this spec should run on a node.
 #[must_use]
 pub fn fit(spec: &PodSpec, node: &Node) -> Fit {
     let only = spec.node_name.as_deref().filter(|name| !name.is_empty());
@@ -63,7 +63,7 @@ pub fn fit(spec: &PodSpec, node: &Node) -> Fit {
 /// The tolerations of a daemon's pods.
 fn tolerations(spec: &PodSpec) -> Vec<Toleration> {
     let mut all = spec.tolerations.clone().unwrap_or_default();
-    let own = BORNE.into_iter();
+    let own = TOLERATED_TAINTS.into_iter();
     let own = own.chain((spec.host_network == Some(true)).then_some((NO_NETWORK, NO_SCHEDULE)));
     for (key, effect) in own {
         let toleration = Toleration {

@@ -16,6 +16,9 @@ use super::fit::{self, Fit};
 use crate::amount::{Round, amount};
 use crate::{history, pods};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_daemon_set_plan::*;
+
 /// The pods that a reconcile creates and deletes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
@@ -35,7 +38,7 @@ impl Plan {
 
 /// A DaemonSet with the nodes and its pods, as one reconcile sees them.
 #[derive(Debug)]
-pub struct Look<'a> {
+pub struct DaemonSetState<'a> {
     spec: &'a DaemonSetSpec,
     nodes: Vec<(&'a Arc<Node>, Fit)>,
     pods: ByNode<'a>,
@@ -76,7 +79,7 @@ pub fn target(pod: &Pod) -> Option<String> {
     name.values.as_ref()?.first().cloned()
 }
 
-impl<'a> Look<'a> {
+impl<'a> DaemonSetState<'a> {
     /// `hash` is that of the current revision.
     #[must_use]
     pub fn new(

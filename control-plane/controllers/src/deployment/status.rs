@@ -181,7 +181,7 @@ fn due(condition: &DeploymentCondition, deadline: i32) -> Timestamp {
 }
 
 /// When to requeue for checking the progress deadline.
-pub(super) fn next_look(
+pub(super) fn requeue_after(
     deployment: &Deployment,
     status: &DeploymentStatus,
     now: Timestamp,

@@ -24,14 +24,14 @@ pub(super) struct Sync<'a> {
     pub(super) informers: &'a SharedInformers,
 }
 
-/// A deployment and its sets as they are known while it is looked at.
-struct Look {
+/// A Deployment and its ReplicaSets during one reconcile.
+struct Rollout {
     deployment: Deployment,
     new: Option<Arc<ReplicaSet>>,
     old: Vec<Arc<ReplicaSet>>,
 }
 
-impl Look {
+impl Rollout {
     fn new(deployment: Deployment, mut sets: Vec<Arc<ReplicaSet>>) -> Self {
         sets.sort_by_key(|set| (set.creation_timestamp(), set.name_any()));
         let wanted = deployment.spec.template.clone();
@@ -86,10 +86,10 @@ impl Sync<'_> {
         let informer = &self.informers.replica_sets;
         let matches = |set: &ReplicaSet| selector.matches(set);
         let sets = owner::claim_all(&self.client, &*known, informer, sets, matches).await?;
-        let mut look = Look::new(Deployment::clone(&known), sets);
-        let ended = self.step(&mut look).await;
+        let mut rollout = Rollout::new(Deployment::clone(&known), sets);
+        let ended = self.step(&mut rollout).await;
         // What was found out is told in any case, above all why it failed.
-        let told = self.finish(&known, &look.deployment).await;
+        let told = self.finish(&known, &rollout.deployment).await;
         ended?;
         told
     }
@@ -108,79 +108,94 @@ impl Sync<'_> {
             }
         }
         let status = now.status.clone().unwrap_or_default();
-        let next = status::next_look(now, &status, Timestamp::now());
+        let next = status::requeue_after(now, &status, Timestamp::now());
         let is_paused = now.spec.paused == Some(true);
         Ok(next.filter(|_| !is_paused).map_or(Next::Done, Next::After))
     }
 
-    async fn step(&self, look: &mut Look) -> Result<(), Error> {
+    async fn step(&self, rollout: &mut Rollout) -> Result<(), Error> {
         let now = Timestamp::now();
-        if look.deployment.metadata.deletion_timestamp.is_some() {
-            *look.status() = status::plain(&look.deployment, &look.all(), look.new.as_deref(), now);
+        if rollout.deployment.metadata.deletion_timestamp.is_some() {
+            *rollout.status() = status::plain(
+                &rollout.deployment,
+                &rollout.all(),
+                rollout.new.as_deref(),
+                now,
+            );
             return Ok(());
         }
-        conditions::pause(&mut look.deployment, now);
-        self.annotate(look).await?;
-        let is_paused = look.deployment.spec.paused == Some(true);
-        if is_paused || scaling::is_scaled(&look.deployment, &look.all()) {
-            let sizes = scaling::sizes(&look.deployment, look.new.as_ref(), &look.old);
-            self.resize(look, sizes, true).await?;
+        conditions::pause(&mut rollout.deployment, now);
+        self.annotate(rollout).await?;
+        let is_paused = rollout.deployment.spec.paused == Some(true);
+        if is_paused || scaling::is_scaled(&rollout.deployment, &rollout.all()) {
+            let sizes = scaling::sizes(&rollout.deployment, rollout.new.as_ref(), &rollout.old);
+            self.resize(rollout, sizes, true).await?;
             if is_paused {
-                self.forget(look).await?;
+                self.forget(rollout).await?;
             }
-            *look.status() = status::plain(&look.deployment, &look.all(), look.new.as_deref(), now);
+            *rollout.status() = status::plain(
+                &rollout.deployment,
+                &rollout.all(),
+                rollout.new.as_deref(),
+                now,
+            );
             return Ok(());
         }
-        let is_busy = if bounds::is_recreated(&look.deployment) {
-            self.recreate(look).await?
+        let is_busy = if bounds::is_recreated(&rollout.deployment) {
+            self.recreate(rollout).await?
         } else {
-            self.roll(look).await?
+            self.roll(rollout).await?
         };
-        let status = look.deployment.status.clone().unwrap_or_default();
-        if !is_busy && status::is_complete(&look.deployment, &status) {
-            self.forget(look).await?;
+        let status = rollout.deployment.status.clone().unwrap_or_default();
+        if !is_busy && status::is_complete(&rollout.deployment, &status) {
+            self.forget(rollout).await?;
         }
         let now = Timestamp::now();
-        *look.status() = status::rolling(&look.deployment, &look.all(), look.new.as_deref(), now);
+        *rollout.status() = status::rolling(
+            &rollout.deployment,
+            &rollout.all(),
+            rollout.new.as_deref(),
+            now,
+        );
         Ok(())
     }
 
-    /// One step from old to new; tells whether there was anything to do.
-    async fn roll(&self, look: &mut Look) -> Result<bool, Error> {
-        let new = self.new_set(look).await?;
-        let sizes = rolling::step(&look.deployment, &new, &look.old);
-        self.resize(look, sizes, false).await
+    /// Makes one rolling update step; returns whether anything changed.
+    async fn roll(&self, rollout: &mut Rollout) -> Result<bool, Error> {
+        let new = self.new_set(rollout).await?;
+        let sizes = rolling::step(&rollout.deployment, &new, &rollout.old);
+        self.resize(rollout, sizes, false).await
     }
 
     /// Ends all old pods, waits until they have ended, and begins new ones.
-    async fn recreate(&self, look: &mut Look) -> Result<bool, Error> {
-        let ending = look.old.iter().map(|set| (set.clone(), 0)).collect();
-        if self.resize(look, ending, false).await? || self.has_old_pods(look) {
+    async fn recreate(&self, rollout: &mut Rollout) -> Result<bool, Error> {
+        let ending = rollout.old.iter().map(|set| (set.clone(), 0)).collect();
+        if self.resize(rollout, ending, false).await? || self.has_old_pods(rollout) {
             return Ok(true);
         }
-        let new = self.new_set(look).await?;
-        let wanted = bounds::wanted(&look.deployment);
-        self.resize(look, vec![(new, wanted)], false).await
+        let new = self.new_set(rollout).await?;
+        let wanted = bounds::wanted(&rollout.deployment);
+        self.resize(rollout, vec![(new, wanted)], false).await
     }
 
-    fn has_old_pods(&self, look: &Look) -> bool {
+    fn has_old_pods(&self, rollout: &Rollout) -> bool {
         let of = |set: &Arc<ReplicaSet>| set.status.as_ref().map_or(0, |status| status.replicas);
-        let uids: Vec<_> = look.old.iter().filter_map(|set| set.uid()).collect();
-        let namespace = look.deployment.namespace().unwrap_or_default();
+        let uids: Vec<_> = rollout.old.iter().filter_map(|set| set.uid()).collect();
+        let namespace = rollout.deployment.namespace().unwrap_or_default();
         let is_old = |pod: &_| {
             !pods::is_finished(pod)
                 && owner::controller(&pod.metadata).is_some_and(|it| uids.contains(&it.uid))
         };
-        look.old.iter().map(of).sum::<i32>() > 0
+        rollout.old.iter().map(of).sum::<i32>() > 0
             || !self.informers.pods.within(&namespace, is_old).is_empty()
     }
 
     /// Has the new set carry what it should, and the deployment its revision.
-    async fn annotate(&self, look: &mut Look) -> Result<(), Error> {
-        let Some(new) = look.new.clone() else {
+    async fn annotate(&self, rollout: &mut Rollout) -> Result<(), Error> {
+        let Some(new) = rollout.new.clone() else {
             return Ok(());
         };
-        let next = look
+        let next = rollout
             .old
             .iter()
             .map(|set| revision::of(set))
@@ -188,28 +203,31 @@ impl Sync<'_> {
             .unwrap_or_default()
             + 1;
         let mut wanted = ReplicaSet::clone(&new);
-        wanted.metadata.annotations = Some(revision::annotations(&look.deployment, &new, next));
-        wanted.spec.min_ready_seconds = look.deployment.spec.min_ready_seconds;
+        wanted.metadata.annotations = Some(revision::annotations(&rollout.deployment, &new, next));
+        wanted.spec.min_ready_seconds = rollout.deployment.spec.min_ready_seconds;
         if wanted != *new {
             let written = self
                 .informers
                 .replica_sets
                 .replace(&self.client, &wanted)
                 .await?;
-            look.replace(written);
+            rollout.replace(written);
         }
         let message = format!("Found new replica set {:?}", new.name_any());
-        self.revise(look, "FoundNewReplicaSet", message, false);
+        self.revise(rollout, "FoundNewReplicaSet", message, false);
         Ok(())
     }
 
     /// The deployment has the revision of its new set, and tells of it if it is new or nothing else is told.
-    fn revise(&self, look: &mut Look, reason: &str, message: String, is_new: bool) {
-        let revision = look.new.as_ref().map(|new| revision::of(new).to_string());
-        let annotations = look.deployment.annotations_mut();
+    fn revise(&self, rollout: &mut Rollout, reason: &str, message: String, is_new: bool) {
+        let revision = rollout
+            .new
+            .as_ref()
+            .map(|new| revision::of(new).to_string());
+        let annotations = rollout.deployment.annotations_mut();
         annotations.extend(revision.map(|revision| (revision::REVISION.to_owned(), revision)));
-        let has_deadline = conditions::deadline(&look.deployment).is_some();
-        let status = look.status();
+        let has_deadline = conditions::deadline(&rollout.deployment).is_some();
+        let status = rollout.status();
         if has_deadline && (is_new || conditions::find(status, PROGRESSING).is_none()) {
             let now = Timestamp::now();
             conditions::set(status, condition(PROGRESSING, "True", reason, message, now));
@@ -217,24 +235,24 @@ impl Sync<'_> {
     }
 
     /// The new set, which is made if it is not there.
-    async fn new_set(&self, look: &mut Look) -> Result<Arc<ReplicaSet>, Error> {
-        if let Some(new) = &look.new {
+    async fn new_set(&self, rollout: &mut Rollout) -> Result<Arc<ReplicaSet>, Error> {
+        if let Some(new) = &rollout.new {
             return Ok(new.clone());
         }
-        let next = look
+        let next = rollout
             .old
             .iter()
             .map(|set| revision::of(set))
             .max()
             .unwrap_or_default()
             + 1;
-        let others = bounds::total(look.old.iter().map(|set| &**set));
-        let set = create::new_set(&look.deployment, others, next);
+        let others = bounds::total(rollout.old.iter().map(|set| &**set));
+        let set = create::new_set(&rollout.deployment, others, next);
         let made = match self.informers.replica_sets.create(&self.client, &set).await {
             Ok(made) => made,
             Err(error) if error.is_already_exists() => {
                 // Another template has the same hash, or what it belonged to has just gone.
-                *look.status().collision_count.get_or_insert_default() += 1;
+                *rollout.status().collision_count.get_or_insert_default() += 1;
                 return Err(error);
             }
             Err(error) if error.is_namespace_terminating() => return Err(error),
@@ -244,13 +262,13 @@ impl Sync<'_> {
                     set.name_any()
                 );
                 let reason = "ReplicaSetCreateError";
-                if conditions::deadline(&look.deployment).is_some() {
+                if conditions::deadline(&rollout.deployment).is_some() {
                     let now = Timestamp::now();
                     let told = condition(PROGRESSING, "False", reason, message.clone(), now);
-                    conditions::set(look.status(), told);
+                    conditions::set(rollout.status(), told);
                 }
                 self.events
-                    .record(&look.deployment, EventType::Warning, reason, message);
+                    .record(&rollout.deployment, EventType::Warning, reason, message);
                 return Err(error);
             }
         };
@@ -258,29 +276,29 @@ impl Sync<'_> {
         if size > 0 {
             let message = format!("Scaled up replica set {name} from 0 to {size}");
             self.events.record(
-                &look.deployment,
+                &rollout.deployment,
                 EventType::Normal,
                 "ScalingReplicaSet",
                 message,
             );
         }
         let new = Arc::new(made);
-        look.new = Some(new.clone());
+        rollout.new = Some(new.clone());
         let message = format!("Created new replica set {name:?}");
-        self.revise(look, "NewReplicaSetCreated", message, true);
+        self.revise(rollout, "NewReplicaSetCreated", message, true);
         Ok(new)
     }
 
-    /// Gives sets their sizes; tells whether any has another one now.
+    /// Scales ReplicaSets; returns whether any size changed.
     async fn resize(
         &self,
-        look: &mut Look,
+        rollout: &mut Rollout,
         sizes: Vec<Resize>,
         always: bool,
     ) -> Result<bool, Error> {
         let mut any = false;
         for (set, next) in sizes {
-            let Some(changed) = revision::resized(&look.deployment, &set, next, always) else {
+            let Some(changed) = revision::resized(&rollout.deployment, &set, next, always) else {
                 continue;
             };
             let written = self
@@ -288,14 +306,14 @@ impl Sync<'_> {
                 .replica_sets
                 .replace(&self.client, &changed)
                 .await?;
-            look.replace(written);
+            rollout.replace(written);
             let before = bounds::size(&set);
             if before != next {
                 let way = if before < next { "up" } else { "down" };
                 let name = set.name_any();
                 let message = format!("Scaled {way} replica set {name} from {before} to {next}");
                 self.events.record(
-                    &look.deployment,
+                    &rollout.deployment,
                     EventType::Normal,
                     "ScalingReplicaSet",
                     message,
@@ -306,9 +324,9 @@ impl Sync<'_> {
         Ok(any)
     }
 
-    /// Deletes the oldest sets without pods, but for as many as are kept to go back to.
-    async fn forget(&self, look: &mut Look) -> Result<(), Error> {
-        for set in forgotten(&look.deployment, &look.old) {
+    /// Deletes the oldest empty ReplicaSets beyond `revisionHistoryLimit`.
+    async fn forget(&self, rollout: &mut Rollout) -> Result<(), Error> {
+        for set in forgotten(&rollout.deployment, &rollout.old) {
             match self
                 .informers
                 .replica_sets
@@ -316,7 +334,7 @@ impl Sync<'_> {
                 .await
             {
                 Err(error) if !error.is_not_found() => return Err(error),
-                Ok(()) | Err(_) => look.old.retain(|old| old.uid() != set.uid()),
+                Ok(()) | Err(_) => rollout.old.retain(|old| old.uid() != set.uid()),
             }
         }
         Ok(())

@@ -149,26 +149,26 @@ fn the_oldest_sets_without_pods_are_forgotten() {
 fn progress_is_told_until_all_is_new() {
     let mut deployment = deployment(2, json!(1), json!(0));
     let now: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
-    let mut look = |sets: &[Arc<ReplicaSet>], seconds: i64| {
+    let mut rollout = |sets: &[Arc<ReplicaSet>], seconds: i64| {
         let now = now + jiff::SignedDuration::from_secs(seconds);
         let told = status::rolling(&deployment, sets, sets.last().map(|set| &**set), now);
         deployment.status = Some(told.clone());
         let progress = conditions::find(&told, "Progressing").cloned().unwrap();
         (progress.reason.unwrap(), progress.message.unwrap())
     };
-    let (reason, message) = look(&[set(1, 2, 2), set(2, 1, 0)], 0);
+    let (reason, message) = rollout(&[set(1, 2, 2), set(2, 1, 0)], 0);
     assert_eq!(
         (&*reason, &*message),
         ("ReplicaSetUpdated", "ReplicaSet \"s2\" is progressing.")
     );
     assert_eq!(
-        look(&[set(1, 2, 2), set(2, 1, 0)], 599).0,
+        rollout(&[set(1, 2, 2), set(2, 1, 0)], 599).0,
         "ReplicaSetUpdated"
     );
-    let (reason, message) = look(&[set(1, 2, 2), set(2, 1, 0)], 601);
+    let (reason, message) = rollout(&[set(1, 2, 2), set(2, 1, 0)], 601);
     assert_eq!(reason, "ProgressDeadlineExceeded");
     assert_eq!(message, "ReplicaSet \"s2\" has timed out progressing.");
-    let (reason, message) = look(&[set(2, 2, 2)], 700);
+    let (reason, message) = rollout(&[set(2, 2, 2)], 700);
     assert_eq!(reason, "NewReplicaSetAvailable");
     assert_eq!(message, "ReplicaSet \"s2\" has successfully progressed.");
 }

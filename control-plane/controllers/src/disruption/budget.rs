@@ -20,7 +20,7 @@ use crate::amount::{Round, amount};
 use crate::pods;
 
 /// How long an evicted pod may take until it is being deleted.
-const PATIENCE: SignedDuration = SignedDuration::from_secs(120);
+const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
 
 /// Whether it has to be known how many pods are wanted, and not only how many there are.
 #[must_use]
@@ -52,11 +52,11 @@ pub fn status(
             .iter()
             .filter(staying)
             .any(|pod| pod.name_any() == *name);
-        is_there && reconcile::time::add(since.0, PATIENCE) >= now
+        is_there && reconcile::time::add(since.0, DELETION_TIMEOUT) >= now
     });
     let next = disrupted
         .values()
-        .map(|since| now.duration_until(reconcile::time::add(since.0, PATIENCE)))
+        .map(|since| now.duration_until(reconcile::time::add(since.0, DELETION_TIMEOUT)))
         .min();
     let healthy = pods
         .iter()

@@ -29,7 +29,7 @@ pub(crate) fn selects(selector: &BTreeMap<String, String>, pod: &Pod) -> bool {
 }
 
 /// The pod fields that affect endpoints; changes to other fields trigger no reconcile.
-pub(crate) fn told(pod: &Pod) -> impl PartialEq + use<> {
+pub(crate) fn relevant_fields(pod: &Pod) -> impl PartialEq + use<> {
     let spec = pod.spec.as_ref();
     let status = pod.status.as_ref();
     (
@@ -45,7 +45,7 @@ pub(crate) fn told(pod: &Pod) -> impl PartialEq + use<> {
 }
 
 /// Whether a pod is listed in endpoints at all.
-pub(crate) fn is_told(pod: &Pod, also_ending: bool) -> bool {
+pub(crate) fn is_listed(pod: &Pod, also_ending: bool) -> bool {
     let is_ending = pod.metadata.deletion_timestamp.is_some();
     !pods::is_finished(pod) && !addresses(pod).is_empty() && (also_ending || !is_ending)
 }
@@ -149,7 +149,7 @@ pub(super) fn wanted(
 ) -> Vec<Wanted> {
     let publishes_all = publishes_all(service);
     let mut all: Vec<Wanted> = Vec::new();
-    for pod in pods.iter().filter(|pod| is_told(pod, true)) {
+    for pod in pods.iter().filter(|pod| is_listed(pod, true)) {
         let node = node(pods::node(pod));
         // The service is looked at again when the node is known.
         if node.is_none() && !publishes_all {

@@ -35,7 +35,7 @@ pub(crate) struct Packing<'a> {
     pub(crate) keeps_empty: bool,
 }
 
-/// What is written for it.
+/// The EndpointSlices to create, update and delete.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) create: Vec<EndpointSlice>,
@@ -43,8 +43,8 @@ pub(crate) struct Plan {
     pub(crate) delete: Vec<Arc<EndpointSlice>>,
 }
 
-/// A slice that is there, and what becomes of it.
-struct Known {
+/// An existing slice, and its planned content.
+struct ExistingSlice {
     slice: Arc<EndpointSlice>,
     endpoints: Vec<Endpoint>,
     has_changed: bool,
@@ -92,7 +92,7 @@ impl Packing<'_> {
 
     fn spread(&self, wanted: &Wanted, existing: Vec<Arc<EndpointSlice>>, plan: &mut Plan) {
         let mut left: Vec<&Endpoint> = wanted.endpoints.iter().collect();
-        let mut known: Vec<Known> = existing
+        let mut known: Vec<ExistingSlice> = existing
             .into_iter()
             .map(|slice| {
                 let mut endpoints = Vec::new();
@@ -102,7 +102,7 @@ impl Packing<'_> {
                     }
                 }
                 let has_changed = endpoints != self::endpoints(&slice);
-                Known {
+                ExistingSlice {
                     slice,
                     endpoints,
                     has_changed,
@@ -121,7 +121,9 @@ impl Packing<'_> {
         }
         // One more is written if all that is left fits into it.
         let count = left.len();
-        let fits = |known: &&mut Known| !known.has_changed && known.endpoints.len() + count <= MOST;
+        let fits = |known: &&mut ExistingSlice| {
+            !known.has_changed && known.endpoints.len() + count <= MOST
+        };
         if count > 0
             && let Some(known) = known.iter_mut().find(fits)
         {
@@ -204,8 +206,8 @@ impl Plan {
         self.delete.extend(other.delete);
     }
 
-    /// Writes everything: first what is new, so that nothing is missing in between.
-    pub(crate) async fn carry_out(
+    /// Applies the plan, creations first, so that no endpoint is missing in between.
+    pub(crate) async fn apply(
         self,
         client: &Client,
         informer: &SharedInformer<EndpointSlice>,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Pod, Service};
 
 use crate::endpoint_slice::endpoint::{
-    addresses, hostname, is_told, port_of, publishes_all, target,
+    addresses, hostname, is_listed, port_of, publishes_all, target,
 };
 use crate::pods;
 
@@ -35,7 +35,7 @@ pub fn of(service: &Service, pods: &[Arc<Pod>]) -> Subsets {
     let all = publishes_all(service);
     let mut told: Vec<(bool, EndpointAddress, Ports)> = pods
         .iter()
-        .filter(|pod| is_told(pod, all))
+        .filter(|pod| is_listed(pod, all))
         .filter_map(|pod| {
             let ready = all || pods::is_ready(pod);
             Some((ready, address(service, pod)?, ports(service, pod)?))

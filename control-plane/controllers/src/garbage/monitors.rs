@@ -20,7 +20,7 @@ use reconcile::informer::{self, Change, Store};
 
 /// How long new informers are waited for. One that cannot list, as of a resource whose conversion is broken,
 /// does not hold back the rest for longer; upstream waits as long at the start.
-const PATIENCE: Duration = Duration::from_secs(30);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 /// Informers that tell of themselves at once.
 const NOTES: usize = 16;
 
@@ -58,7 +58,7 @@ pub(super) async fn run(collector: Arc<Collector>, synced: watch::Sender<bool>) 
                     let one = follow(collector.clone(), resource.clone(), store.clone(), note.clone());
                     running.push(Abortable::new(one.boxed(), registration));
                     monitors.insert(resource.clone(), Monitor { store, stop });
-                    deadline = Instant::now() + PATIENCE;
+                    deadline = Instant::now() + SYNC_TIMEOUT;
                 }
             }
             Some(_) = running.next(), if !running.is_empty() => {}

@@ -115,12 +115,12 @@ pub fn new(job: &Job, index: Option<i32>, before: Option<(i32, i32)>) -> Pod {
     spec.containers
         .iter_mut()
         .chain(before)
-        .for_each(tell_index);
+        .for_each(add_index_env);
     pod
 }
 
 /// Adds the completion index variable to a container's environment.
-fn tell_index(container: &mut Container) {
+fn add_index_env(container: &mut Container) {
     let variables = container.env.get_or_insert_default();
     if variables.iter().any(|variable| variable.name == VARIABLE) {
         return;

@@ -1,4 +1,4 @@
-//! Ranges of addresses, and their parts.
+//! The cluster CIDR, and the allocation of per-node pod CIDRs from it.
 
 #[cfg(test)]
 mod tests;
@@ -8,30 +8,32 @@ use std::str::FromStr;
 
 use ipnet::IpNet;
 
-/// A range that is given out in parts of equal size.
+/// A cluster CIDR that is divided into node CIDRs of equal size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
     network: IpNet,
-    /// The length of the prefix of a part.
+    /// The prefix length of a node CIDR.
     part: u8,
 }
 
 impl FromStr for Range {
     type Err = String;
 
-    /// `10.244.0.0/16`; its parts have 256 addresses, those of IPv6 2^64.
+    /// Parses a CIDR such as `10.244.0.0/16`. Node CIDRs default to /24 for IPv4 and /64 for IPv6.
     fn from_str(text: &str) -> Result<Self, String> {
-        let network = parse(text).ok_or_else(|| format!("{text} is no range of addresses"))?;
+        let network = parse(text).ok_or_else(|| format!("invalid CIDR {text}"))?;
         let part = if network.addr().is_ipv4() { 24 } else { 64 };
         if network.prefix_len() > part {
-            return Err(format!("{text} is too small to have parts of /{part}"));
+            return Err(format!(
+                "CIDR {text} is too small for node CIDRs of /{part}"
+            ));
         }
         Ok(Self { network, part })
     }
 }
 
 impl Range {
-    /// With parts of another size.
+    /// Sets the prefix length of node CIDRs.
     ///
     /// # Errors
     ///
@@ -39,7 +41,7 @@ impl Range {
     pub fn with_part(self, part: u8) -> Result<Self, String> {
         if part < self.network.prefix_len() || part > self.network.max_prefix_len() {
             return Err(format!(
-                "parts of /{part} do not fit into /{}",
+                "node CIDR mask size /{part} is invalid for a cluster CIDR of /{}",
                 self.network.prefix_len()
             ));
         }
@@ -52,7 +54,7 @@ impl Range {
         self.network.addr().is_ipv4()
     }
 
-    /// The first part that does not touch any of those that are taken.
+    /// The first node CIDR that overlaps none of `taken`.
     #[must_use]
     pub fn free(&self, taken: &[String]) -> Option<String> {
         // Another allocator may have assigned subnets of other sizes.

@@ -15,7 +15,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use crate::nodes;
 
 /// The conditions that a kubelet reports.
-const TOLD: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
+const KUBELET_CONDITIONS: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
 /// The last observed heartbeat of a node.
 #[derive(Clone, Debug)]
@@ -86,7 +86,7 @@ pub fn unknown(node: &Node, now: Timestamp) -> Option<Node> {
         .get_or_insert_default()
         .conditions
         .get_or_insert_default();
-    for kind in TOLD {
+    for kind in KUBELET_CONDITIONS {
         match conditions
             .iter_mut()
             .find(|condition| condition.type_ == kind)

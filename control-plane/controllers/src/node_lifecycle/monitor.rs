@@ -23,7 +23,7 @@ const LEASES: &str = "kube-node-lease";
 /// Nodes with this label do not count when a zone is judged.
 const EXCLUDED: &str = "node.kubernetes.io/exclude-disruption";
 
-/// What is known from look to look.
+/// The state kept between health checks.
 pub(super) struct Monitor<'a> {
     client: Client,
     events: Recorder,
@@ -34,13 +34,13 @@ pub(super) struct Monitor<'a> {
     failures: reconcile::FailureLog,
 }
 
-/// Looks again and again.
+/// Checks all nodes periodically, forever.
 pub(super) async fn run(mut monitor: Monitor<'_>) -> Infallible {
     let mut ticks = tokio::time::interval(monitor.settings.period);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        monitor.look().await;
+        monitor.check_nodes().await;
     }
 }
 
@@ -62,7 +62,7 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    async fn look(&mut self) {
+    async fn check_nodes(&mut self) {
         let all = self.informers.nodes.all();
         self.known.retain(|name, _| {
             let is_there = all.iter().any(|(key, _)| key.name == *name);
@@ -74,7 +74,7 @@ impl<'a> Monitor<'a> {
         let mut counts: BTreeMap<String, Count> = BTreeMap::new();
         let mut lost = Vec::new();
         for (key, node) in all {
-            let node = match self.look_at(node).await {
+            let node = match self.check_node(node).await {
                 Ok(node) => node,
                 Err(error) => {
                     self.failures.warn("monitor a node", key, error);
@@ -113,8 +113,8 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// Judges one node and does what follows for it and its pods, but for driving them away.
-    async fn look_at(&mut self, node: Arc<Node>) -> Result<Arc<Node>, Error> {
+    /// Checks one node's health and updates it and its pods; eviction is handled separately.
+    async fn check_node(&mut self, node: Arc<Node>) -> Result<Arc<Node>, Error> {
         let (name, now) = (node.name_any(), Timestamp::now());
         if !self.known.contains_key(&name) {
             let message = format!("Node {name} event: Registered Node {name} in Controller");
@@ -166,7 +166,7 @@ impl<'a> Monitor<'a> {
         Ok(node)
     }
 
-    /// Pods that nobody hears of are not ready, so that services do not lead to them.
+    /// Marks a node's pods as not ready, so that Services stop routing to them.
     async fn mark_pods(&self, node: &str) -> Result<(), Error> {
         let informer = &self.informers.pods;
         for (_, pod) in informer.all() {

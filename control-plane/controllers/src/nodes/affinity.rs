@@ -1,4 +1,4 @@
-//! Which nodes a pod may be on, by their names and labels.
+//! Matches a pod's `nodeSelector` and required node affinity against a node.
 //!
 //! Source of the rules: Kubernetes, `k8s.io/component-helpers/scheduling/corev1/nodeaffinity`.
 

@@ -45,14 +45,14 @@ fn a_pod_is_available_once_it_was_ready_for_long_enough() {
 #[tokio::test]
 async fn what_fails_for_all_is_tried_once() {
     let tried = AtomicUsize::new(0);
-    let failing = slowly(100, async |_| {
+    let failing = slow_start(100, async |_| {
         tried.fetch_add(1, Ordering::Relaxed);
         Err(Error::Malformed("no".to_owned()))
     });
     assert!(failing.await.is_err());
     assert_eq!(tried.load(Ordering::Relaxed), 1);
     let all = AtomicUsize::new(0);
-    slowly(100, async |_| {
+    slow_start(100, async |_| {
         all.fetch_add(1, Ordering::Relaxed);
         Ok(())
     })

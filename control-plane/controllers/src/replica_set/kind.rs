@@ -13,11 +13,11 @@ use crate::shared_informers::SharedInformers;
 
 /// A kind that wants a number of equal pods. Decisions are made on a `ReplicaSet`.
 pub trait Replicated: Kind {
-    /// The name of the loop.
+    /// The controller's name.
     const LOOP: &'static str;
-    /// Who writes events.
+    /// The source component of its Events.
     const SOURCE: &'static str;
-    /// Whether the status tells of pods that are being deleted.
+    /// Whether the status has `terminatingReplicas`.
     const TELLS_TERMINATING: bool;
 
     /// What is known of the objects.

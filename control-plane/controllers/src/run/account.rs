@@ -24,7 +24,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// The requested lifetime of a token.
-const LASTS: Duration = Duration::from_secs(3600);
+const TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
 /// The fraction of that lifetime after which the token is renewed.
 const RENEWED_AFTER: f64 = 0.8;
 const NAMESPACE: &str = "kube-system";
@@ -65,7 +65,7 @@ impl Account {
         let client = reconcile::client::connect(config)?;
         *current = Some((
             client.clone(),
-            Instant::now() + LASTS.mul_f64(RENEWED_AFTER),
+            Instant::now() + TOKEN_LIFETIME.mul_f64(RENEWED_AFTER),
         ));
         Ok(client)
     }
@@ -77,7 +77,7 @@ impl Account {
         let request = json!({
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenRequest",
-            "spec": {"expirationSeconds": LASTS.as_secs()},
+            "spec": {"expirationSeconds": TOKEN_LIFETIME.as_secs()},
         });
         let mut answer = call::create(&self.manager, &path, &request).await;
         if answer.as_ref().is_err_and(Error::is_not_found) {

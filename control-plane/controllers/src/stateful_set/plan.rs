@@ -16,6 +16,9 @@ use super::pod;
 use crate::amount::{Round, amount};
 use crate::pods;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_stateful_set_plan::*;
+
 /// One step of a StatefulSet reconcile.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
@@ -31,7 +34,7 @@ pub enum Step {
 
 /// A StatefulSet with its pods and its current and update revisions, as one reconcile sees them.
 #[derive(Debug)]
-pub struct Look<'a> {
+pub struct StatefulSetState<'a> {
     set: &'a StatefulSet,
     current: &'a ControllerRevision,
     update: &'a ControllerRevision,
@@ -40,7 +43,7 @@ pub struct Look<'a> {
     now: Timestamp,
 }
 
-impl<'a> Look<'a> {
+impl<'a> StatefulSetState<'a> {
     /// `revisions` are the one that pods are in, and the one that they are to have.
     #[must_use]
     pub fn new(

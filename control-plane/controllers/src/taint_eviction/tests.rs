@@ -35,7 +35,7 @@ fn pods_stay_as_long_as_they_bear_all_taints() {
         ),
     ] {
         assert_eq!(
-            patience(&taints, &tolerations),
+            toleration_time(&taints, &tolerations),
             expected,
             "{taints:?} {tolerations:?}"
         );

@@ -20,7 +20,7 @@ const PROVISIONER: [&str; 2] = [
     "volume.beta.kubernetes.io/storage-provisioner",
 ];
 /// The provisioner of classes whose volumes people make.
-const NOBODY: &str = "kubernetes.io/no-provisioner";
+const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 
 /// Whether a claim has been bound once.
 pub(super) fn is_bound(claim: &PersistentVolumeClaim) -> bool {
@@ -183,7 +183,7 @@ impl Sync<'_> {
         class: &StorageClass,
     ) -> Result<(), Error> {
         let who = &class.provisioner;
-        if who == NOBODY {
+        if who == NO_PROVISIONER {
             return self.pending(claim).await;
         }
         let mut changed = claim.clone();

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Refused, Unfit};
-use crate::plugin::{Check, Refusal};
+use super::{FitError, RejectedNode};
+use crate::plugin::{Check, Unschedulable};
 use crate::profile::Profile;
-use crate::snapshot::{Host, Snapshot};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// The filters of all plugins, prepared for one pod. Preemption modifies a clone to simulate removing pods.
@@ -39,7 +39,7 @@ impl<'a> Checks<'a> {
         profile: &'a Profile,
         pod: &'a Pod,
         world: &'a Snapshot,
-    ) -> Result<Self, Box<Unfit>> {
+    ) -> Result<Self, Box<FitError>> {
         let mut all = Self {
             pod,
             world,
@@ -49,7 +49,8 @@ impl<'a> Checks<'a> {
         for entry in profile.plugins.iter().filter(|entry| entry.filters) {
             let name = entry.plugin.name();
             let scope = entry.plugin.prepare(pod, world);
-            let scope = scope.map_err(|refusal| Unfit::everywhere(world.len(), name, &refusal))?;
+            let scope =
+                scope.map_err(|refusal| FitError::everywhere(world.len(), name, &refusal))?;
             all.checks.extend(scope.check.map(|check| (name, check)));
             if let Some(names) = scope.among {
                 all.restrict(name, names)?;
@@ -58,7 +59,7 @@ impl<'a> Checks<'a> {
         Ok(all)
     }
 
-    fn restrict(&mut self, plugin: &'static str, names: Vec<&'a str>) -> Result<(), Box<Unfit>> {
+    fn restrict(&mut self, plugin: &'static str, names: Vec<&'a str>) -> Result<(), Box<FitError>> {
         let mut names: BTreeSet<&str> = names.into_iter().collect();
         let mut plugins = BTreeSet::from([plugin]);
         if let Some((known, others)) = self.among.take() {
@@ -68,10 +69,10 @@ impl<'a> Checks<'a> {
         if names.is_empty() {
             let list = list(&plugins);
             let reason = format!("node(s) didn't satisfy plugin(s) {list} simultaneously");
-            return Err(Unfit::everywhere(
+            return Err(FitError::everywhere(
                 self.world.len(),
                 plugin,
-                &Refusal::lasting(reason),
+                &Unschedulable::lasting(reason),
             ));
         }
         self.among = Some((names, plugins));
@@ -85,7 +86,7 @@ impl<'a> Checks<'a> {
 
     /// Whether the pod fits on a node, also with the nominated pods of equal or higher priority on it. The error names
     /// the rejecting plugin and its reason.
-    pub(crate) fn fits(&self, host: &Host) -> Result<(), (&'static str, Refusal)> {
+    pub(crate) fn fits(&self, host: &NodeInfo) -> Result<(), (&'static str, Unschedulable)> {
         let hoping = self.world.nominated.on(&host.node.name).iter();
         let before =
             |other: &&Arc<Pod>| other.priority >= self.pod.priority && other.uid != self.pod.uid;
@@ -101,7 +102,7 @@ impl<'a> Checks<'a> {
         self.fits_now(host)
     }
 
-    fn fits_now(&self, host: &Host) -> Result<(), (&'static str, Refusal)> {
+    fn fits_now(&self, host: &NodeInfo) -> Result<(), (&'static str, Unschedulable)> {
         for (name, check) in &self.checks {
             check.fits(host).map_err(|refusal| (*name, refusal))?;
         }
@@ -109,7 +110,7 @@ impl<'a> Checks<'a> {
     }
 
     /// Simulates adding a pod to a node.
-    pub(crate) fn add(&mut self, pod: &Arc<Pod>, host: &mut Host) {
+    pub(crate) fn add(&mut self, pod: &Arc<Pod>, host: &mut NodeInfo) {
         host.add(pod.clone());
         for (_, check) in &mut self.checks {
             check.count(pod, host, 1);
@@ -117,7 +118,7 @@ impl<'a> Checks<'a> {
     }
 
     /// Simulates removing a pod from a node.
-    pub(crate) fn remove(&mut self, pod: &Pod, host: &mut Host) {
+    pub(crate) fn remove(&mut self, pod: &Pod, host: &mut NodeInfo) {
         host.remove(&pod.uid);
         for (_, check) in &mut self.checks {
             check.count(pod, host, -1);
@@ -125,12 +126,12 @@ impl<'a> Checks<'a> {
     }
 
     /// Builds the error for a cycle that found no feasible node.
-    pub(super) fn unfit(&self, refused: Vec<Refused>) -> Unfit {
+    pub(super) fn fit_error(&self, refused: Vec<RejectedNode>) -> FitError {
         let others = self.among.as_ref().map(|(_, plugins)| {
             let reason = format!("node(s) didn't satisfy plugin(s) {}", list(plugins));
             (reason, plugins)
         });
-        Unfit::after(self.world.len(), refused, others)
+        FitError::after(self.world.len(), refused, others)
     }
 }
 

@@ -1,8 +1,8 @@
 //! The DynamicResources plugin (DRA). Device allocation is not implemented, so pods with ResourceClaims stay Pending
 //! instead of starting without their devices.
 
-use super::{Plugin, Refusal, Scope};
-use crate::news::News;
+use super::{Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
 use crate::snapshot::Snapshot;
 use crate::view::Pod;
 
@@ -15,15 +15,15 @@ impl Plugin for DynamicResources {
         "DynamicResources"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         if pod.wants_devices {
             let reason = "resource claims cannot be allocated by this scheduler";
-            return Err(Refusal::lasting(reason));
+            return Err(Unschedulable::lasting(reason));
         }
         Ok(Scope::default())
     }
 
-    fn helps(&self, _: &Pod, _: &News<'_>, _: &Snapshot) -> bool {
+    fn helps(&self, _: &Pod, _: &ClusterEvent<'_>, _: &Snapshot) -> bool {
         false
     }
 }

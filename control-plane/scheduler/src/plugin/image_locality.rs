@@ -2,7 +2,7 @@
 //! on few nodes counts less, so that its pods do not all land on them.
 
 use super::{BEST, Plugin};
-use crate::snapshot::{Host, Snapshot};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 const MIB: i64 = 1024 * 1024;
@@ -20,7 +20,7 @@ impl Plugin for ImageLocality {
         "ImageLocality"
     }
 
-    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let found: Vec<_> = pod
             .images
             .iter()
@@ -35,7 +35,7 @@ impl Plugin for ImageLocality {
             .map(|image| (image, scaled(image.size, image.slots.len(), nodes)))
             .collect();
         let most = MOST * i64::try_from(pod.images.len()).unwrap_or(1);
-        let score = |host: &&Host| {
+        let score = |host: &&NodeInfo| {
             let there = worth
                 .iter()
                 .filter(|(image, _)| image.slots.contains(&host.slot));

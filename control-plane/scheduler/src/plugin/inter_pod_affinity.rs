@@ -5,9 +5,9 @@
 mod filter;
 mod score;
 
-use super::{Plugin, Refusal, Scope};
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use super::{Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::affinity::{Family, Term};
 use crate::view::{Node, Pod};
 
@@ -34,18 +34,22 @@ impl Plugin for InterPodAffinity {
         "InterPodAffinity"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
-        Ok(match filter::Together::new(pod, world) {
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
+        Ok(match filter::AffinityFilter::new(pod, world) {
             Some(check) => Scope::each(check),
             None => Scope::default(),
         })
     }
 
-    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         score::score(self, pod, world, hosts)
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, world: &Snapshot) -> bool {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, world: &Snapshot) -> bool {
         let terms = &pod.family.terms;
         let selects = |term: &Term, other: &Family| term.selects(other, &world.namespaces);
         let is_wanted = |other: &Pod| {
@@ -65,16 +69,16 @@ impl Plugin for InterPodAffinity {
             let mut all = terms.near.iter().chain(&terms.apart);
             all.any(|term| old.labels.get(&term.topology) != new.labels.get(&term.topology))
         };
-        match news {
-            News::PodPlaced(other) => is_wanted(other),
-            News::PodGone(other) => is_in_the_way(other),
-            News::PodChanged(old, new) => {
+        match event {
+            ClusterEvent::PodPlaced(other) => is_wanted(other),
+            ClusterEvent::PodGone(other) => is_in_the_way(other),
+            ClusterEvent::PodChanged(old, new) => {
                 (!is_wanted(old) && is_wanted(new)) || (is_in_the_way(old) && !is_in_the_way(new))
             }
-            News::Itself(old, new) => old.family.labels != new.family.labels,
-            News::NodeAdded(_) => true,
-            News::NodeChanged(old, new) => moved(old, new),
-            News::NodeGone(_) | News::Storage(_) => false,
+            ClusterEvent::Itself(old, new) => old.family.labels != new.family.labels,
+            ClusterEvent::NodeAdded(_) => true,
+            ClusterEvent::NodeChanged(old, new) => moved(old, new),
+            ClusterEvent::NodeGone(_) | ClusterEvent::Storage(_) => false,
         }
     }
 }

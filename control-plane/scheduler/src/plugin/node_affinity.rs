@@ -1,8 +1,8 @@
 //! The NodeAffinity plugin: `nodeSelector`, and required and preferred node affinity.
 
-use super::{Check, Plugin, Refusal, Scope, normalize};
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use super::{Check, Plugin, Scope, Unschedulable, normalize};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::{Node, Pod, node_affinity};
 
 /// `addedAffinity`: node affinity that applies to all pods of a profile, in addition to their own.
@@ -20,13 +20,13 @@ impl Plugin for NodeAffinity {
         "NodeAffinity"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         if pod.node_affinity.takes_all() && self.added.takes_all() {
             return Ok(Scope::default());
         }
         let among = pod.node_affinity.named();
         if among.as_ref().is_some_and(Vec::is_empty) {
-            return Err(Refusal::lasting("pod affinity terms conflict"));
+            return Err(Unschedulable::lasting("pod affinity terms conflict"));
         }
         Ok(Scope {
             among,
@@ -37,7 +37,7 @@ impl Plugin for NodeAffinity {
         })
     }
 
-    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let wishes = || {
             self.added
                 .preferred
@@ -55,11 +55,11 @@ impl Plugin for NodeAffinity {
         ))
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
         let takes = |node: &Node| self.added.takes(node) && pod.node_affinity.takes(node);
-        match news {
-            News::NodeAdded(node) => takes(node),
-            News::NodeChanged(old, new) => !takes(old) && takes(new),
+        match event {
+            ClusterEvent::NodeAdded(node) => takes(node),
+            ClusterEvent::NodeChanged(old, new) => !takes(old) && takes(new),
             _ => false,
         }
     }
@@ -72,14 +72,14 @@ struct Takes<'a> {
 }
 
 impl<'a> Check<'a> for Takes<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if !self.added.takes(&host.node) {
             let reason = "node(s) didn't match scheduler-enforced node affinity";
-            return Err(Refusal::lasting(reason));
+            return Err(Unschedulable::lasting(reason));
         }
         if !self.pod.takes(&host.node) {
             let reason = "node(s) didn't match Pod's node affinity/selector";
-            return Err(Refusal::lasting(reason));
+            return Err(Unschedulable::lasting(reason));
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! The NodeName plugin: restricts a pod with `spec.nodeName` to that node.
 
-use super::{Plugin, Refusal, Scope};
-use crate::news::News;
+use super::{Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
 use crate::snapshot::Snapshot;
 use crate::view::Pod;
 
@@ -14,14 +14,14 @@ impl Plugin for NodeName {
         "NodeName"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         Ok(Scope {
             among: (!pod.node.is_empty()).then(|| vec![pod.node.as_str()]),
             check: None,
         })
     }
 
-    fn helps(&self, _: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
-        matches!(news, News::NodeAdded(_))
+    fn helps(&self, _: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+        matches!(event, ClusterEvent::NodeAdded(_))
     }
 }

@@ -1,8 +1,8 @@
 //! The NodePorts plugin: filters out nodes on which one of the pod's `hostPort`s is in use.
 
-use super::{Check, Plugin, Refusal, Scope};
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use super::{Check, Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 use crate::view::pod::Port;
 
@@ -15,17 +15,17 @@ impl Plugin for NodePorts {
         "NodePorts"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         if pod.ports.is_empty() {
             return Ok(Scope::default());
         }
         Ok(Scope::each(AreFree(&pod.ports)))
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
-        match news {
-            News::NodeAdded(_) => true,
-            News::PodGone(gone) => overlap(&pod.ports, &gone.ports),
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+        match event {
+            ClusterEvent::NodeAdded(_) => true,
+            ClusterEvent::PodGone(gone) => overlap(&pod.ports, &gone.ports),
             _ => false,
         }
     }
@@ -41,10 +41,10 @@ fn overlap(wanted: &[Port], taken: &[Port]) -> bool {
 struct AreFree<'a>(&'a [Port]);
 
 impl<'a> Check<'a> for AreFree<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if overlap(self.0, &host.ports) {
             let reason = "node(s) didn't have free ports for the requested pod ports";
-            return Err(Refusal::passing(reason));
+            return Err(Unschedulable::passing(reason));
         }
         Ok(())
     }

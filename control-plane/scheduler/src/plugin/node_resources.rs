@@ -3,9 +3,9 @@
 
 use std::borrow::Cow;
 
-use super::{BEST, Check, Plugin, Refusal, Scope};
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use super::{BEST, Check, Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::resources::is_countable;
 use crate::view::{Node, Pod, Resources};
 
@@ -70,13 +70,13 @@ impl Plugin for Fit {
         "NodeResourcesFit"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         Ok(Scope::each(HasRoom { of: self, pod }))
     }
 
-    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let asked: Vec<(&Ranked, i64)> = asked(&self.ranked, &pod.requests.expected);
-        let score = |host: &&Host| {
+        let score = |host: &&NodeInfo| {
             let mut sum = Weighted::default();
             for (ranked, asked) in &asked {
                 let capacity = host.node.allocatable.get(&ranked.name);
@@ -99,14 +99,14 @@ impl Plugin for Fit {
         Some(hosts.iter().map(score).collect())
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
         let has_room = |node: &Node| self.lacking(pod, node, &Resources::default(), 0).is_empty();
-        match news {
-            News::NodeAdded(node) => has_room(node),
-            News::NodeChanged(old, new) => has_room(new) && has_more(pod, old, new),
-            News::PodGone(_) => true,
-            News::PodChanged(old, new) => takes_less(pod, old, new),
-            News::Itself(old, new) => takes_less(old, old, new),
+        match event {
+            ClusterEvent::NodeAdded(node) => has_room(node),
+            ClusterEvent::NodeChanged(old, new) => has_room(new) && has_more(pod, old, new),
+            ClusterEvent::PodGone(_) => true,
+            ClusterEvent::PodChanged(old, new) => takes_less(pod, old, new),
+            ClusterEvent::Itself(old, new) => takes_less(old, old, new),
             _ => false,
         }
     }
@@ -148,14 +148,14 @@ struct HasRoom<'a> {
 }
 
 impl<'a> Check<'a> for HasRoom<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         let lacking = self
             .of
             .lacking(self.pod, &host.node, &host.requested, host.pods.len());
         if lacking.is_empty() {
             return Ok(());
         }
-        Err(Refusal {
+        Err(Unschedulable {
             is_final: lacking.iter().any(|(_, is_final)| *is_final),
             reasons: lacking.into_iter().map(|(reason, _)| reason).collect(),
         })
@@ -297,12 +297,12 @@ impl Plugin for Balanced {
         "NodeResourcesBalancedAllocation"
     }
 
-    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let asked = asked(&self.ranked, &pod.requests.total);
         if asked.iter().all(|(_, asked)| *asked == 0) {
             return None;
         }
-        let evenness = |host: &Host, with_pod: bool| {
+        let evenness = |host: &NodeInfo, with_pod: bool| {
             let parts = asked.iter().filter_map(|(ranked, asked)| {
                 let all = host.node.allocatable.get(&ranked.name);
                 let used = host.requested.get(&ranked.name);
@@ -315,7 +315,7 @@ impl Plugin for Balanced {
             });
             evenness(parts)
         };
-        let score = |host: &&Host| {
+        let score = |host: &&NodeInfo| {
             let change = evenness(host, true) - evenness(host, false);
             BEST / 2 + (BEST / 2 + change) / 2
         };

@@ -1,14 +1,14 @@
-//! Nodes that are closed take only pods that tolerate the taint which says so.
+//! The NodeUnschedulable plugin: a cordoned node accepts only pods that tolerate the `unschedulable` taint.
 
 use k8s_openapi::api::core::v1::Taint;
 use reconcile::taints::is_tolerated;
 
-use super::{Check, Plugin, Refusal, Scope};
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use super::{Check, Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
-/// See the module.
+/// Rejects cordoned nodes, unless the pod tolerates the `unschedulable` taint.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NodeUnschedulable;
 
@@ -17,18 +17,18 @@ impl Plugin for NodeUnschedulable {
         "NodeUnschedulable"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         if does_not_mind(pod) {
             return Ok(Scope::default());
         }
         Ok(Scope::each(IsOpen))
     }
 
-    fn helps(&self, _: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
-        match news {
-            News::NodeAdded(node) => !node.is_unschedulable,
-            News::NodeChanged(old, new) => old.is_unschedulable && !new.is_unschedulable,
-            News::Itself(_, new) => does_not_mind(new),
+    fn helps(&self, _: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+        match event {
+            ClusterEvent::NodeAdded(node) => !node.is_unschedulable,
+            ClusterEvent::NodeChanged(old, new) => old.is_unschedulable && !new.is_unschedulable,
+            ClusterEvent::Itself(_, new) => does_not_mind(new),
             _ => false,
         }
     }
@@ -47,9 +47,9 @@ fn does_not_mind(pod: &Pod) -> bool {
 struct IsOpen;
 
 impl<'a> Check<'a> for IsOpen {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if host.node.is_unschedulable {
-            return Err(Refusal::lasting("node(s) were unschedulable"));
+            return Err(Unschedulable::lasting("node(s) were unschedulable"));
         }
         Ok(())
     }

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use api::selector::LabelSelector;
 
 use super::taint_toleration::welcomes;
-use super::{Plugin, Refusal, Scope};
-use crate::news::News;
-use crate::snapshot::{Column, Host, Snapshot};
+use super::{Plugin, Scope, Unschedulable};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{Column, NodeInfo, Snapshot};
 use crate::view::spread::Constraint;
 use crate::view::{Labels, Node, Pod, selects};
 
@@ -52,15 +52,19 @@ impl Plugin for PodTopologySpread {
         "PodTopologySpread"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
         let rules = self.rules(pod, world, true);
         if rules.is_empty() {
             return Ok(Scope::default());
         }
-        Ok(Scope::each(filter::Evenly::new(pod, world, rules)))
+        Ok(Scope::each(filter::SpreadFilter::new(pod, world, rules)))
     }
 
-    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let rules = self.rules(pod, world, false);
         if rules.is_empty() {
             return None;
@@ -69,7 +73,7 @@ impl Plugin for PodTopologySpread {
         Some(score::score(pod, world, hosts, &rules, needs_all))
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, world: &Snapshot) -> bool {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, world: &Snapshot) -> bool {
         let rules = self.rules(pod, world, true);
         let is_near = |other: &Pod| {
             let mut rules = rules.iter();
@@ -79,21 +83,21 @@ impl Plugin for PodTopologySpread {
             let mut rules = rules.iter();
             rules.all(|rule| node.labels.contains_key(&rule.constraint.topology))
         };
-        match news {
-            News::PodPlaced(other) | News::PodGone(other) => is_near(other),
-            News::PodChanged(old, new) => {
+        match event {
+            ClusterEvent::PodPlaced(other) | ClusterEvent::PodGone(other) => is_near(other),
+            ClusterEvent::PodChanged(old, new) => {
                 old.family.labels != new.family.labels && (is_near(old) || is_near(new))
             }
-            News::Itself(old, new) => {
+            ClusterEvent::Itself(old, new) => {
                 old.family.labels != new.family.labels
                     || old.tolerations.len() != new.tolerations.len()
             }
-            News::NodeAdded(node) | News::NodeGone(node) => has_keys(node),
-            News::NodeChanged(old, new) => {
+            ClusterEvent::NodeAdded(node) | ClusterEvent::NodeGone(node) => has_keys(node),
+            ClusterEvent::NodeChanged(old, new) => {
                 (has_keys(old) || has_keys(new))
                     && (old.labels != new.labels || old.taints != new.taints)
             }
-            News::Storage(_) => false,
+            ClusterEvent::Storage(_) => false,
         }
     }
 }

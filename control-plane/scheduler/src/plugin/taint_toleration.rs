@@ -1,15 +1,16 @@
-//! Taints keep away pods that do not tolerate them, or make them prefer other nodes.
+//! The TaintToleration plugin: filters out nodes with taints that the pod does not tolerate, and prefers nodes with
+//! fewer untolerated `PreferNoSchedule` taints.
 
 use reconcile::taints::is_tolerated;
 
-use super::{Check, Plugin, Refusal, Scope, normalize};
-use crate::news::News;
-use crate::snapshot::{Host, Snapshot};
+use super::{Check, Plugin, Scope, Unschedulable, normalize};
+use crate::cluster_event::ClusterEvent;
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::{Node, Pod};
 
 const PREFERS_NOT: &str = "PreferNoSchedule";
 
-/// See the module.
+/// Rejects nodes with untolerated taints, and scores by untolerated `PreferNoSchedule` taints.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TaintToleration;
 
@@ -18,11 +19,11 @@ impl Plugin for TaintToleration {
         "TaintToleration"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         Ok(Scope::each(Tolerates(pod)))
     }
 
-    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let counts = hosts.iter().map(|host| {
             let taints = host
                 .node
@@ -37,11 +38,11 @@ impl Plugin for TaintToleration {
         Some(normalize(counts.collect(), true))
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
-        match news {
-            News::NodeAdded(node) => welcomes(node, pod),
-            News::NodeChanged(old, new) => !welcomes(old, pod) && welcomes(new, pod),
-            News::Itself(old, new) => old.tolerations.len() != new.tolerations.len(),
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+        match event {
+            ClusterEvent::NodeAdded(node) => welcomes(node, pod),
+            ClusterEvent::NodeChanged(old, new) => !welcomes(old, pod) && welcomes(new, pod),
+            ClusterEvent::Itself(old, new) => old.tolerations.len() != new.tolerations.len(),
             _ => false,
         }
     }
@@ -51,11 +52,11 @@ impl Plugin for TaintToleration {
 struct Tolerates<'a>(&'a Pod);
 
 impl<'a> Check<'a> for Tolerates<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if welcomes(&host.node, self.0) {
             return Ok(());
         }
-        Err(Refusal::lasting("node(s) had untolerated taint(s)"))
+        Err(Unschedulable::lasting("node(s) had untolerated taint(s)"))
     }
 
     fn copy(&self) -> Box<dyn Check<'a> + 'a> {

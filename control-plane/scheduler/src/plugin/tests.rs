@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::cluster_event::ClusterEvent;
 use crate::fixture::{cpu, labelled, node, pod, world};
-use crate::news::News;
 use crate::view::Node;
 
 fn plugin(name: &str) -> Arc<dyn Plugin> {
@@ -19,7 +19,7 @@ fn verdict(name: &str, pod: &Pod, node: Node) -> Result<(), String> {
 
 fn on_world(name: &str, pod: &Pod, world: &Snapshot) -> Result<(), String> {
     let plugin = plugin(name);
-    let told = |refusal: Refusal| refusal.reasons.join(", ");
+    let told = |refusal: Unschedulable| refusal.reasons.join(", ");
     let scope = plugin.prepare(pod, world).map_err(told)?;
     let host = world.hosts().next().unwrap();
     scope
@@ -29,7 +29,7 @@ fn on_world(name: &str, pod: &Pod, world: &Snapshot) -> Result<(), String> {
 }
 
 fn scores(name: &str, pod: &Pod, world: &Snapshot) -> Option<Vec<i64>> {
-    let hosts: Vec<&Host> = world.hosts().collect();
+    let hosts: Vec<&NodeInfo> = world.hosts().collect();
     plugin(name).score(pod, world, &hosts)
 }
 
@@ -179,7 +179,7 @@ fn fuller_nodes_can_be_better() {
         "x",
         json!({"nodeName": "a", "containers": cpu("2")["containers"]}),
     )));
-    let hosts: Vec<&Host> = world.hosts().collect();
+    let hosts: Vec<&NodeInfo> = world.hosts().collect();
     let score = |fit: Fit| fit.score(&pod("p", cpu("1")), &world, &hosts).unwrap();
     assert_eq!(score(fit(Strategy::MostAllocated)), [39, 13]);
     let ratio = Strategy::RequestedToCapacityRatio(vec![(0, 0), (100, 100)]);
@@ -306,7 +306,7 @@ fn pods_that_want_devices_wait() {
 }
 
 #[test]
-fn only_what_may_help_is_news() {
+fn only_what_may_help_is_event() {
     let world = Snapshot::default();
     let big = pod("p", cpu("3"));
     let small = node(
@@ -314,29 +314,38 @@ fn only_what_may_help_is_news() {
         &json!({}),
         &json!({"status": {"allocatable": {"cpu": "1", "pods": "1"}}}),
     );
-    let helps = |name: &str, pod: &Pod, news: &News<'_>| plugin(name).helps(pod, news, &world);
+    let helps =
+        |name: &str, pod: &Pod, event: &ClusterEvent<'_>| plugin(name).helps(pod, event, &world);
     let gone = pod("q", json!({"nodeName": "n"}));
-    assert!(helps("NodeResourcesFit", &big, &News::PodGone(&gone)));
     assert!(helps(
         "NodeResourcesFit",
         &big,
-        &News::NodeAdded(&plain("n"))
+        &ClusterEvent::PodGone(&gone)
     ));
-    assert!(!helps("NodeResourcesFit", &big, &News::NodeAdded(&small)));
     assert!(helps(
         "NodeResourcesFit",
         &big,
-        &News::NodeChanged(&small, &plain("n"))
+        &ClusterEvent::NodeAdded(&plain("n"))
     ));
     assert!(!helps(
         "NodeResourcesFit",
         &big,
-        &News::NodeChanged(&plain("n"), &plain("n"))
+        &ClusterEvent::NodeAdded(&small)
     ));
-    assert!(!helps("NodePorts", &big, &News::PodGone(&gone)));
+    assert!(helps(
+        "NodeResourcesFit",
+        &big,
+        &ClusterEvent::NodeChanged(&small, &plain("n"))
+    ));
+    assert!(!helps(
+        "NodeResourcesFit",
+        &big,
+        &ClusterEvent::NodeChanged(&plain("n"), &plain("n"))
+    ));
+    assert!(!helps("NodePorts", &big, &ClusterEvent::PodGone(&gone)));
     let tainted = tainted(json!([{"key": "k", "effect": "NoSchedule"}]));
     let untainted = plain("n");
-    let news = News::NodeChanged(&tainted, &untainted);
-    assert!(helps("TaintToleration", &big, &news));
-    assert!(!helps("NodeUnschedulable", &big, &news));
+    let event = ClusterEvent::NodeChanged(&tainted, &untainted);
+    assert!(helps("TaintToleration", &big, &event));
+    assert!(!helps("NodeUnschedulable", &big, &event));
 }

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::node_resources::line;
-use super::{BEST, Check, Plugin, Refusal, Scope};
-use crate::news::{News, Storage as Change};
-use crate::snapshot::{Host, Snapshot, Storage};
+use super::{BEST, Check, Plugin, Scope, Unschedulable};
+use crate::cluster_event::{ClusterEvent, Storage as Change};
+use crate::snapshot::{NodeInfo, Snapshot, Storage};
 use crate::view::storage::{Claim, Volume};
 use crate::view::{Node, Pod, selects};
 
@@ -55,7 +55,11 @@ impl Plugin for VolumeBinding {
         "VolumeBinding"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
         if pod.claims.is_empty() {
             return Ok(Scope::default());
         }
@@ -65,23 +69,25 @@ impl Plugin for VolumeBinding {
         }))
     }
 
-    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&Host]) -> Option<Vec<i64>> {
+    fn score(&self, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         let claims = claims(pod, &world.storage).ok()?;
         if claims.waiting.is_empty() {
             return None;
         }
-        let score = |host: &&Host| {
+        let score = |host: &&NodeInfo| {
             let bindings = find(&claims, &host.node, &world.storage).unwrap_or_default();
             worth(&bindings)
         };
         Some(hosts.iter().map(score).collect())
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
-        match news {
-            News::NodeAdded(_) | News::Storage(Change::Volume | Change::Class) => true,
-            News::NodeChanged(old, new) => old.labels != new.labels,
-            News::Storage(Change::Claim(claim)) => {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+        match event {
+            ClusterEvent::NodeAdded(_) | ClusterEvent::Storage(Change::Volume | Change::Class) => {
+                true
+            }
+            ClusterEvent::NodeChanged(old, new) => old.labels != new.labels,
+            ClusterEvent::Storage(Change::Claim(claim)) => {
                 claim.namespace == pod.namespace()
                     && pod.claims.iter().any(|used| used.name == claim.name)
             }
@@ -97,7 +103,7 @@ struct HasVolumes<'a> {
 }
 
 impl<'a> Check<'a> for HasVolumes<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         find(&self.claims, &host.node, self.storage).map(drop)
     }
 
@@ -117,13 +123,13 @@ pub fn bindings(pod: &Pod, node: &Node, storage: &Storage) -> Bindings {
 }
 
 /// Finds the claims of a pod.
-fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Refusal> {
+fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Unschedulable> {
     let mut claims = Claims::default();
     let mut is_waited_for = false;
     for used in &pod.claims {
         let name = &used.name;
         let Some(claim) = storage.claim(pod.namespace(), name) else {
-            return Err(Refusal::lasting(match used.is_ephemeral {
+            return Err(Unschedulable::lasting(match used.is_ephemeral {
                 true => format!(
                     "waiting for ephemeral volume controller to create the persistentvolumeclaim {name:?}"
                 ),
@@ -132,17 +138,17 @@ fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Refusal> {
         };
         if claim.is_lost {
             let volume = &claim.volume;
-            return Err(Refusal::lasting(format!(
+            return Err(Unschedulable::lasting(format!(
                 "persistentvolumeclaim {name:?} bound to non-existent persistentvolume {volume:?}"
             )));
         }
         if claim.is_leaving {
             let reason = format!("persistentvolumeclaim {name:?} is being deleted");
-            return Err(Refusal::lasting(reason));
+            return Err(Unschedulable::lasting(reason));
         }
         if used.is_ephemeral && claim.owner.as_deref() != Some(&*pod.uid) {
             let (namespace, pod) = (pod.namespace(), &pod.name);
-            return Err(Refusal::lasting(format!(
+            return Err(Unschedulable::lasting(format!(
                 "PVC {namespace}/{name} was not created for pod {namespace}/{pod} (pod is not owner)"
             )));
         }
@@ -162,14 +168,14 @@ fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Refusal> {
     }
     if is_waited_for {
         let reason = "pod has unbound immediate PersistentVolumeClaims";
-        return Err(Refusal::lasting(reason));
+        return Err(Unschedulable::lasting(reason));
     }
     claims.waiting.sort_by_key(|claim| claim.size);
     Ok(claims)
 }
 
 /// Finds volumes for claims on a node.
-fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Refusal> {
+fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Unschedulable> {
     let mut reasons: Vec<Cow<'static, str>> = Vec::new();
     for claim in &claims.bound {
         let Some(volume) = storage.volumes.get(&claim.volume) else {
@@ -196,7 +202,7 @@ fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Ref
     }
     match bindings.filter(|_| reasons.is_empty()) {
         Some(bindings) => Ok(bindings),
-        None => Err(Refusal {
+        None => Err(Unschedulable {
             reasons,
             is_final: true,
         }),

@@ -1,8 +1,8 @@
 //! The VolumeRestrictions plugin: disks that one pod per node may mount, and `ReadWriteOncePod` PVCs.
 
-use super::{Check, Plugin, Refusal, Scope};
-use crate::news::{News, Storage as Change};
-use crate::snapshot::{Host, Snapshot};
+use super::{Check, Plugin, Scope, Unschedulable};
+use crate::cluster_event::{ClusterEvent, Storage as Change};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// Rejects nodes with a conflicting disk, and pods whose `ReadWriteOncePod` PVC is in use.
@@ -14,14 +14,18 @@ impl Plugin for VolumeRestrictions {
         "VolumeRestrictions"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
         let (mut alone, mut users) = (Vec::new(), 0);
         // Claims made for the pod are nobody else's.
         for claim in pod.claims.iter().filter(|claim| !claim.is_ephemeral) {
             let name = &claim.name;
             let Some(known) = world.storage.claim(pod.namespace(), name) else {
                 let reason = format!("persistentvolumeclaim {name:?} not found");
-                return Err(Refusal::lasting(reason));
+                return Err(Unschedulable::lasting(reason));
             };
             if known.modes.contains("ReadWriteOncePod") {
                 alone.push(name.as_str());
@@ -34,15 +38,15 @@ impl Plugin for VolumeRestrictions {
         Ok(Scope::each(AreFree { pod, alone, users }))
     }
 
-    fn helps(&self, pod: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
         let uses = |name: &str| pod.claims.iter().any(|claim| claim.name == name);
-        match news {
-            News::NodeAdded(_) => true,
-            News::PodGone(gone) => {
+        match event {
+            ClusterEvent::NodeAdded(_) => true,
+            ClusterEvent::PodGone(gone) => {
                 gone.namespace() == pod.namespace()
                     && (conflict(pod, gone) || gone.claims.iter().any(|claim| uses(&claim.name)))
             }
-            News::Storage(Change::Claim(claim)) => {
+            ClusterEvent::Storage(Change::Claim(claim)) => {
                 claim.namespace == pod.namespace() && uses(&claim.name)
             }
             _ => false,
@@ -65,19 +69,19 @@ struct AreFree<'a> {
 }
 
 impl<'a> Check<'a> for AreFree<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if host.pods.iter().any(|other| conflict(self.pod, other)) {
-            return Err(Refusal::passing("node(s) had no available disk"));
+            return Err(Unschedulable::passing("node(s) had no available disk"));
         }
         if self.users > 0 {
-            return Err(Refusal::passing(
+            return Err(Unschedulable::passing(
                 "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod",
             ));
         }
         Ok(())
     }
 
-    fn count(&mut self, other: &Pod, _: &Host, by: i64) {
+    fn count(&mut self, other: &Pod, _: &NodeInfo, by: i64) {
         if other.namespace() != self.pod.namespace() {
             return;
         }

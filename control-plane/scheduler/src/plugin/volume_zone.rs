@@ -1,8 +1,8 @@
 //! The VolumeZone plugin: restricts a pod to the zones and regions in the labels of its PersistentVolumes.
 
-use super::{Check, Plugin, Refusal, Scope};
-use crate::news::{News, Storage as Change};
-use crate::snapshot::{Host, Snapshot};
+use super::{Check, Plugin, Scope, Unschedulable};
+use crate::cluster_event::{ClusterEvent, Storage as Change};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// The labels, with the newer name for each.
@@ -31,7 +31,11 @@ impl Plugin for VolumeZone {
         "VolumeZone"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, world: &'a Snapshot) -> Result<Scope<'a>, Refusal> {
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
         let storage = &world.storage;
         let claims = pod
             .claims
@@ -45,43 +49,45 @@ impl Plugin for VolumeZone {
                 Some((*label, *newer, values.split("__").collect()))
             })
         });
-        let places: Vec<Place<'_>> = places.collect();
+        let places: Vec<ZoneLabel<'_>> = places.collect();
         if places.is_empty() {
             return Ok(Scope::default());
         }
         Ok(Scope::each(IsThere(places)))
     }
 
-    fn helps(&self, _: &Pod, news: &News<'_>, _: &Snapshot) -> bool {
-        match news {
-            News::NodeAdded(_) => true,
-            News::NodeChanged(old, new) => old.labels != new.labels,
-            News::Storage(Change::Claim(_) | Change::Volume | Change::Class) => true,
+    fn helps(&self, _: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+        match event {
+            ClusterEvent::NodeAdded(_) => true,
+            ClusterEvent::NodeChanged(old, new) => old.labels != new.labels,
+            ClusterEvent::Storage(Change::Claim(_) | Change::Volume | Change::Class) => true,
             _ => false,
         }
     }
 }
 
 /// A label, its newer name, and the values of which a node has to have one.
-type Place<'a> = (&'static str, &'static str, Vec<&'a str>);
+type ZoneLabel<'a> = (&'static str, &'static str, Vec<&'a str>);
 
 #[derive(Clone)]
-struct IsThere<'a>(Vec<Place<'a>>);
+struct IsThere<'a>(Vec<ZoneLabel<'a>>);
 
 impl<'a> Check<'a> for IsThere<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         let labels = &host.node.labels;
         if !LABELS.iter().any(|(label, _)| labels.contains_key(*label)) {
             return Ok(());
         }
-        let is_there = |(label, newer, values): &Place<'_>| {
+        let is_there = |(label, newer, values): &ZoneLabel<'_>| {
             let found = labels.get(*label).or_else(|| labels.get(*newer));
             found.is_some_and(|value| values.contains(&value.as_str()))
         };
         if self.0.iter().all(is_there) {
             return Ok(());
         }
-        Err(Refusal::lasting("node(s) had no available volume zone"))
+        Err(Unschedulable::lasting(
+            "node(s) had no available volume zone",
+        ))
     }
 
     fn copy(&self) -> Box<dyn Check<'a> + 'a> {

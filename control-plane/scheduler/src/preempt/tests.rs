@@ -23,10 +23,10 @@ fn cluster(nodes: &[&str], pods: &[Arc<Pod>]) -> Snapshot {
     world
 }
 
-fn plan_for(pod: &Pod, world: &Snapshot) -> Result<Plan, Helpless> {
+fn plan_for(pod: &Pod, world: &Snapshot) -> Result<Plan, PreemptionFailed> {
     let (profile, mut turn) = (Profile::default(), turn());
-    let unfit = decide(&profile, pod, world, &mut turn).unwrap_err();
-    plan(&profile, pod, world, &unfit, &mut turn)
+    let fit_error = decide(&profile, pod, world, &mut turn).unwrap_err();
+    plan(&profile, pod, world, &fit_error, &mut turn)
 }
 
 fn names(plan: &Plan) -> Vec<&str> {
@@ -104,12 +104,12 @@ fn who_waits_for_others_to_go_asks_no_more_of_them() {
     let mut world = cluster(&["a"], &[Arc::new(leaving)]);
     let waiting = asking("p", 9, "4", json!({}));
     world.nominated.set(&Arc::new(waiting.clone()), "a");
-    let helpless = plan_for(&waiting, &world).unwrap_err();
+    let failed = plan_for(&waiting, &world).unwrap_err();
     assert_eq!(
-        helpless.reason,
+        failed.reason,
         "not eligible due to a terminating pod on the nominated node."
     );
-    assert!(helpless.is_hopeful);
+    assert!(failed.is_hopeful);
 }
 
 #[test]

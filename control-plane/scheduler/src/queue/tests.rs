@@ -37,12 +37,16 @@ fn refused_pods_wait_for_help_and_then_pause() {
     queue.set(with("a", 0), start);
     queue.set(with("b", 0), start);
     queue.take(start);
-    queue.refused("a", Refusers::from(["X"]), start);
-    queue.hear(start, |_, refusers| refusers.contains("Y"));
+    queue.refused("a", UnschedulablePlugins::from(["X"]), start);
+    queue.hear(start, |_, unschedulable_plugins| {
+        unschedulable_plugins.contains("Y")
+    });
     assert_eq!(name(queue.take(start)), Some("b".to_owned()));
     assert_eq!(name(queue.take(start)), None);
     queue.set(with("c", 0), start);
-    queue.hear(start, |_, refusers| refusers.contains("X"));
+    queue.hear(start, |_, unschedulable_plugins| {
+        unschedulable_plugins.contains("X")
+    });
     // It pauses while others want to be served.
     assert_eq!(queue.next(), Some(start + second(1)));
     assert_eq!(name(queue.take(start)), Some("c".to_owned()));
@@ -78,7 +82,7 @@ fn whoever_makes_room_is_served_afterwards() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     queue.take(now);
-    queue.refused("a", Refusers::from(["X"]), now);
+    queue.refused("a", UnschedulablePlugins::from(["X"]), now);
     queue.set_busy("a", true, now);
     queue.hear(now, |_, _| true);
     assert!(queue.take(now).is_none());
@@ -91,7 +95,7 @@ fn nobody_is_forgotten() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     queue.take(now);
-    queue.refused("a", Refusers::from(["X"]), now);
+    queue.refused("a", UnschedulablePlugins::from(["X"]), now);
     assert_eq!(queue.next(), Some(now + LONGEST_WAIT));
     assert!(queue.take(now + LONGEST_WAIT).is_some());
     assert!(queue.remove("a").is_some());

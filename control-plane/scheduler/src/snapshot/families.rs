@@ -7,8 +7,8 @@ use std::sync::Arc;
 use crate::view::affinity::Family;
 
 /// How many pods are on which slots, by slot.
-type Places = Vec<(usize, u32)>;
-type Counted = HashMap<Arc<Family>, Places>;
+type SlotCounts = Vec<(usize, u32)>;
+type Counted = HashMap<Arc<Family>, SlotCounts>;
 
 /// Pod counts by family and node slot.
 #[derive(Debug, Default)]

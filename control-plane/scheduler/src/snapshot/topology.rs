@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-use super::Host;
+use super::NodeInfo;
 use crate::view::Labels;
 
 /// No value: the node does not have the label, or there is no node.
@@ -56,7 +56,7 @@ pub(super) struct Columns(RwLock<HashMap<String, Arc<Column>>>);
 
 impl Columns {
     /// The column of a label; made if it is not there.
-    pub(super) fn get<'a, H: Iterator<Item = &'a Host>>(
+    pub(super) fn get<'a, H: Iterator<Item = &'a NodeInfo>>(
         &self,
         label: &str,
         slots: usize,

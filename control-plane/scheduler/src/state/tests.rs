@@ -4,7 +4,7 @@ use super::*;
 use crate::fixture::{cpu, node, pod};
 
 fn state() -> State {
-    State::new(vec![Profile::default()], Pauses::default())
+    State::new(vec![Profile::default()], Backoff::default())
 }
 
 fn add_node(state: &mut State, name: &str) {
@@ -82,7 +82,7 @@ fn a_pod_that_is_deleted_on_its_way_is_not_tried_again() {
     state.not_bound(&sent, Instant::now());
     assert!(
         state
-            .step(Instant::now() + Pauses::default().longest)
+            .step(Instant::now() + Backoff::default().longest)
             .is_none()
     );
 }

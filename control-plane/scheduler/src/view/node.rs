@@ -1,22 +1,22 @@
-//! Nodes.
+//! The scheduler's view of a Node: labels, taints, allocatable resources and images.
 
 use k8s_openapi::api::core::v1::{Node as Written, Taint};
 use reconcile::pod_resources;
 
 use super::{Labels, Resources};
 
-/// What the scheduler knows of a node by itself.
+/// The fields of a Node that scheduling needs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Node {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its labels.
+    /// The node's labels.
     pub labels: Labels,
-    /// What keeps pods away that do not tolerate it.
+    /// The node's taints.
     pub taints: Vec<Taint>,
-    /// Whether it takes no new pods.
+    /// Whether the node is cordoned.
     pub is_unschedulable: bool,
-    /// What it has for pods.
+    /// The node's allocatable resources.
     pub allocatable: Resources,
     /// The images it has, under each of their names, and their sizes in bytes.
     pub images: Vec<(String, i64)>,

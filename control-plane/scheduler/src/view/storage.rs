@@ -1,4 +1,4 @@
-//! Persistent volumes, what claims them, and classes of them.
+//! The scheduler's views of PersistentVolumes, PersistentVolumeClaims and StorageClasses.
 
 use std::collections::BTreeSet;
 
@@ -17,20 +17,20 @@ pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// What a claim has once its volume is its own.
 const IS_BOUND: &str = "pv.kubernetes.io/bind-completed";
 
-/// A claim.
+/// A PersistentVolumeClaim.
 #[derive(Clone, Debug, Default)]
 pub struct Claim {
-    /// Its namespace.
+    /// The PVC's namespace.
     pub namespace: String,
-    /// Its name.
+    /// The PVC's name.
     pub name: String,
-    /// Its identity.
+    /// The PVC's UID.
     pub uid: String,
     /// Its class; empty for none.
     pub class: String,
     /// The volume it has, or is to have; empty for none.
     pub volume: String,
-    /// Whether volume and claim know each other.
+    /// Whether the binding is complete.
     pub is_bound: bool,
     /// Whether its volume is gone.
     pub is_lost: bool,
@@ -42,13 +42,13 @@ pub struct Claim {
     pub size: i64,
     /// Which volumes will do.
     pub selector: Option<LabelSelector>,
-    /// How it is used.
+    /// `accessModes`.
     pub modes: BTreeSet<String>,
-    /// `Filesystem` or `Block`.
+    /// `volumeMode`: `Filesystem` or `Block`.
     pub form: String,
     /// The identity of its owner, for one that was made for a pod.
     pub owner: Option<String>,
-    /// What its volume has to be like; empty for no matter.
+    /// `volumeAttributesClassName`; empty for none.
     pub attributes: String,
 }
 
@@ -90,30 +90,30 @@ impl From<PersistentVolumeClaim> for Claim {
     }
 }
 
-/// A volume.
+/// A PersistentVolume.
 #[derive(Clone, Debug, Default)]
 pub struct Volume {
-    /// Its name.
+    /// The PV's name.
     pub name: String,
-    /// Its labels.
+    /// The PV's labels.
     pub labels: Labels,
     /// Its class; empty for none.
     pub class: String,
-    /// Who has it: namespace, name and identity of a claim; the latter is empty until both know each other.
+    /// `claimRef`: namespace, name and UID of a PVC; the UID is empty for a pre-bound PV.
     pub claim: Option<(String, String, String)>,
-    /// Whether it can be had.
+    /// Whether its phase is `Available`.
     pub is_available: bool,
     /// Whether it is being deleted.
     pub is_leaving: bool,
     /// Its size in bytes.
     pub size: i64,
-    /// How it can be used.
+    /// `accessModes`.
     pub modes: BTreeSet<String>,
-    /// `Filesystem` or `Block`.
+    /// `volumeMode`: `Filesystem` or `Block`.
     pub form: String,
     /// The nodes it can be used on, if not all.
     pub nodes: Option<Terms>,
-    /// What it is like.
+    /// `volumeAttributesClassName`; empty for none.
     pub attributes: String,
 }
 
@@ -163,14 +163,14 @@ impl Volume {
     }
 }
 
-/// A class of volumes.
+/// A StorageClass.
 #[derive(Clone, Debug, Default)]
 pub struct Class {
-    /// Its name.
+    /// The StorageClass's name.
     pub name: String,
-    /// Who makes its volumes; empty if nobody does.
+    /// Its provisioner; empty if it has none.
     pub provisioner: String,
-    /// Whether claims wait for the pod that uses them.
+    /// Whether its binding mode is `WaitForFirstConsumer`.
     pub waits: bool,
     /// Where volumes can be made: one of these has to match, if there are any. Each is a list of labels and
     /// the values they may have.

@@ -49,10 +49,10 @@ fn each_fit_node_has_one() {
     let spec = spec(json!({"maxUnavailable": 1}));
     let (nodes, now) = (nodes(&["a", "b", "c", "x"]), Timestamp::UNIX_EPOCH);
     let pods = pods(&["a 1 True", "a 2 True", "b 1 Failed", "x 1 True"]);
-    let look = Look::new(&spec, &nodes, &pods, "1", now);
+    let state = DaemonSetState::new(&spec, &nodes, &pods, "1", now);
     let expected = ("c".to_owned(), "a-2-True b-1-Failed x-1-True".to_owned());
-    assert_eq!(shown(&look.missing_and_surplus()), expected);
-    let status = look.status(None, Some(1));
+    assert_eq!(shown(&state.missing_and_surplus()), expected);
+    let status = state.status(None, Some(1));
     let told = (
         status.desired_number_scheduled,
         status.current_number_scheduled,
@@ -114,10 +114,13 @@ fn old_ones_are_replaced_as_far_as_they_may() {
         ),
     ] {
         let (spec, pods) = (spec(rolling.clone()), pods(&there));
-        let look = Look::new(&spec, &nodes, &pods, "2", Timestamp::UNIX_EPOCH);
-        assert!(look.missing_and_surplus().is_empty(), "{rolling} {there:?}");
+        let state = DaemonSetState::new(&spec, &nodes, &pods, "2", Timestamp::UNIX_EPOCH);
+        assert!(
+            state.missing_and_surplus().is_empty(),
+            "{rolling} {there:?}"
+        );
         assert_eq!(
-            shown(&look.rolling()),
+            shown(&state.rolling()),
             (created.to_owned(), deleted.to_owned()),
             "{rolling} {there:?}"
         );

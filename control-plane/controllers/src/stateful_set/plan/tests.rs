@@ -42,7 +42,7 @@ fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
 
 fn steps(set: &StatefulSet, there: &[&str]) -> String {
     let (old, new, pods) = (revision("old"), revision("new"), pods(there));
-    let steps = Look::new(set, [&old, &new], &pods, Timestamp::UNIX_EPOCH).steps();
+    let steps = StatefulSetState::new(set, [&old, &new], &pods, Timestamp::UNIX_EPOCH).steps();
     let shown = steps.iter().filter_map(|step| match step {
         Step::Create(pod) => Some(format!("+{}:{}", pod.name_any(), pod::revision(pod))),
         Step::Delete(pod) => Some(format!("-{}", pod.name_any())),
@@ -119,14 +119,14 @@ fn updates_go_from_the_last_one_down_to_the_partition() {
 fn the_status_counts_revisions_until_all_have_the_new_one() {
     let (set, old, new) = (set(2, json!({})), revision("old"), revision("new"));
     let half = pods(&["0 old ready", "1 new ready"]);
-    let status = Look::new(&set, [&old, &new], &half, Timestamp::UNIX_EPOCH).status();
+    let status = StatefulSetState::new(&set, [&old, &new], &half, Timestamp::UNIX_EPOCH).status();
     assert_eq!(
         (status.current_replicas, status.updated_replicas),
         (Some(1), Some(1))
     );
     assert_eq!(status.current_revision.as_deref(), Some("old"));
     let all = pods(&["0 new ready", "1 new ready"]);
-    let status = Look::new(&set, [&old, &new], &all, Timestamp::UNIX_EPOCH).status();
+    let status = StatefulSetState::new(&set, [&old, &new], &all, Timestamp::UNIX_EPOCH).status();
     assert_eq!(
         (status.current_replicas, status.updated_replicas),
         (Some(2), Some(2))

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::plugin::{Check, Refusal};
-use crate::snapshot::{Column, Host, Snapshot};
+use crate::plugin::{Check, Unschedulable};
+use crate::snapshot::{Column, NodeInfo, Snapshot};
 use crate::view::Pod;
 use crate::view::affinity::{Family, Term};
 
 /// The InterPodAffinity filter for one pod, with matching pods counted by topology domain.
 #[derive(Clone)]
-pub(super) struct Together<'a> {
+pub(super) struct AffinityFilter<'a> {
     pod: &'a Pod,
     world: &'a Snapshot,
     /// For each affinity term, the pods that match all affinity terms.
@@ -53,7 +53,7 @@ impl Tally {
     }
 }
 
-impl<'a> Together<'a> {
+impl<'a> AffinityFilter<'a> {
     /// `None` if no term applies.
     pub(super) fn new(pod: &'a Pod, world: &'a Snapshot) -> Option<Self> {
         let terms = &pod.family.terms;
@@ -120,7 +120,7 @@ impl<'a> Together<'a> {
     }
 
     /// Whether the required affinity is met. The first pod of a group with affinity to itself has no match yet.
-    fn has_company(&self, host: &Host) -> bool {
+    fn has_company(&self, host: &NodeInfo) -> bool {
         let is_placed = |tally: &Tally| tally.column.value(host.slot).is_some();
         if !self.near.iter().all(is_placed) {
             return false;
@@ -135,25 +135,27 @@ impl<'a> Together<'a> {
     }
 }
 
-impl<'a> Check<'a> for Together<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+impl<'a> Check<'a> for AffinityFilter<'a> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if !self.has_company(host) {
-            return Err(Refusal::lasting("node(s) didn't match pod affinity rules"));
+            return Err(Unschedulable::lasting(
+                "node(s) didn't match pod affinity rules",
+            ));
         }
         if self.apart.iter().any(|tally| tally.has(host.slot)) {
-            return Err(Refusal::passing(
+            return Err(Unschedulable::passing(
                 "node(s) didn't match pod anti-affinity rules",
             ));
         }
         if self.against.iter().any(|(_, tally)| tally.has(host.slot)) {
-            return Err(Refusal::passing(
+            return Err(Unschedulable::passing(
                 "node(s) didn't satisfy existing pods anti-affinity rules",
             ));
         }
         Ok(())
     }
 
-    fn count(&mut self, other: &Pod, host: &Host, by: i64) {
+    fn count(&mut self, other: &Pod, host: &NodeInfo, by: i64) {
         let namespaces = &self.world.namespaces;
         let terms = &self.pod.family.terms;
         let selects = |term: &Term| term.selects(&other.family, namespaces);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::InterPodAffinity;
 use crate::plugin::BEST;
-use crate::snapshot::{Column, Host, Snapshot};
+use crate::snapshot::{Column, NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// The score of each topology domain, by topology key.
@@ -16,7 +16,7 @@ pub(super) fn score(
     of: &InterPodAffinity,
     pod: &Pod,
     world: &Snapshot,
-    hosts: &[&Host],
+    hosts: &[&NodeInfo],
 ) -> Option<Vec<i64>> {
     let own = &pod.family.terms.preferred;
     if of.ignores_others && own.is_empty() {
@@ -62,7 +62,7 @@ pub(super) fn score(
     if worth.is_empty() {
         return None;
     }
-    let sum = |host: &&Host| {
+    let sum = |host: &&NodeInfo| {
         let parts = worth
             .values()
             .filter_map(|(column, parts)| Some(parts[column.value(host.slot)?]));

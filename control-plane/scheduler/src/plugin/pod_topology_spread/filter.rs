@@ -1,13 +1,13 @@
 //! PodTopologySpread filter (`DoNotSchedule`): no topology domain may exceed the emptiest one by more than `maxSkew`.
 
 use super::{Rule, is_in_all};
-use crate::plugin::{Check, Refusal};
-use crate::snapshot::{Host, Snapshot};
+use crate::plugin::{Check, Unschedulable};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// The PodTopologySpread filter for one pod.
 #[derive(Clone)]
-pub(super) struct Evenly<'a> {
+pub(super) struct SpreadFilter<'a> {
     pod: &'a Pod,
     rules: Vec<(Rule<'a>, Parts)>,
 }
@@ -34,7 +34,7 @@ impl Parts {
     }
 }
 
-impl<'a> Evenly<'a> {
+impl<'a> SpreadFilter<'a> {
     pub(super) fn new(pod: &'a Pod, world: &Snapshot, rules: Vec<Rule<'a>>) -> Self {
         let parts = |rule: &Rule<'_>| {
             let mut counts = vec![None; rule.column.bound()];
@@ -71,24 +71,24 @@ impl<'a> Evenly<'a> {
     }
 }
 
-impl<'a> Check<'a> for Evenly<'a> {
-    fn fits(&self, host: &Host) -> Result<(), Refusal> {
+impl<'a> Check<'a> for SpreadFilter<'a> {
+    fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         for (rule, parts) in &self.rules {
             let Some(part) = rule.column.value(host.slot) else {
-                return Err(Refusal::lasting(
+                return Err(Unschedulable::lasting(
                     "node(s) didn't match pod topology spread constraints (missing required label)",
                 ));
             };
             let there = parts.counts[part].unwrap_or(0);
             if there + parts.own - parts.least > rule.constraint.max_skew {
                 let reason = "node(s) didn't match pod topology spread constraints";
-                return Err(Refusal::passing(reason));
+                return Err(Unschedulable::passing(reason));
             }
         }
         Ok(())
     }
 
-    fn count(&mut self, other: &Pod, host: &Host, by: i64) {
+    fn count(&mut self, other: &Pod, host: &NodeInfo, by: i64) {
         let is_counted = self
             .rules
             .iter()

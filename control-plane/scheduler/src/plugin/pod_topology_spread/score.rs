@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use super::{HOSTNAME, Rule, is_in_all};
 use crate::plugin::BEST;
-use crate::snapshot::{Host, Snapshot};
+use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// Scores nodes by rules of which there is at least one. With `needs_all`, nodes that lack a label are worst.
@@ -17,7 +17,7 @@ use crate::view::Pod;
 pub(super) fn score(
     pod: &Pod,
     world: &Snapshot,
-    hosts: &[&Host],
+    hosts: &[&NodeInfo],
     rules: &[Rule<'_>],
     needs_all: bool,
 ) -> Vec<i64> {

@@ -66,7 +66,7 @@ fn using(claims: &[&str]) -> Pod {
 }
 
 fn on(world: &Snapshot, pod: &Pod, node: &str) -> Result<(), String> {
-    let told = |refusal: Refusal| refusal.reasons.join(", ");
+    let told = |refusal: Unschedulable| refusal.reasons.join(", ");
     let scope = VolumeBinding.prepare(pod, world).map_err(told)?;
     scope
         .check

@@ -4,28 +4,28 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::plugin::Refusal;
+use crate::plugin::Unschedulable;
 
 /// A node that a filter plugin rejected.
 #[derive(Clone, Debug)]
-pub struct Refused {
+pub struct RejectedNode {
     /// The node's slot in the snapshot.
     pub slot: usize,
     /// The name of the rejecting plugin.
     pub plugin: &'static str,
     /// The plugin's reasons.
-    pub refusal: Refusal,
+    pub refusal: Unschedulable,
 }
 
 /// Why no node is feasible for a pod. It displays as the message of the `PodScheduled` condition.
 #[derive(Clone, Debug, Default)]
-pub struct Unfit {
+pub struct FitError {
     /// How many nodes there are.
     nodes: usize,
     /// The PreFilter message that applies to all nodes.
     everywhere: String,
     /// The nodes that were evaluated and rejected.
-    pub refused: Vec<Refused>,
+    pub refused: Vec<RejectedNode>,
     /// The reason for the nodes that were not evaluated.
     unasked: Cow<'static, str>,
     /// The rejecting plugins; their queueing hints decide when the pod is retried.
@@ -34,14 +34,18 @@ pub struct Unfit {
     pub afterwards: String,
 }
 
-impl Unfit {
+impl FitError {
     /// There are no nodes.
     pub(super) fn without_nodes() -> Self {
         Self::default()
     }
 
     /// A plugin's PreFilter rejected all nodes.
-    pub(super) fn everywhere(nodes: usize, plugin: &'static str, refusal: &Refusal) -> Box<Self> {
+    pub(super) fn everywhere(
+        nodes: usize,
+        plugin: &'static str,
+        refusal: &Unschedulable,
+    ) -> Box<Self> {
         Box::new(Self {
             nodes,
             everywhere: refusal.reasons.join(", "),
@@ -54,7 +58,7 @@ impl Unfit {
     /// beforehand.
     pub(super) fn after(
         nodes: usize,
-        refused: Vec<Refused>,
+        refused: Vec<RejectedNode>,
         unasked: Option<(String, &BTreeSet<&'static str>)>,
     ) -> Self {
         let mut plugins: BTreeSet<_> = refused.iter().map(|refused| refused.plugin).collect();
@@ -72,7 +76,7 @@ impl Unfit {
     }
 
     /// Preemption does not help on the nodes in `refused`, nor on any other.
-    pub(crate) fn even_so(nodes: usize, refused: Vec<Refused>) -> Self {
+    pub(crate) fn even_so(nodes: usize, refused: Vec<RejectedNode>) -> Self {
         Self {
             nodes,
             refused,
@@ -104,7 +108,7 @@ impl Unfit {
     }
 }
 
-impl fmt::Display for Unfit {
+impl fmt::Display for FitError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.nodes == 0 {
             return write!(out, "no nodes available to schedule pods");

@@ -7,7 +7,7 @@ use crate::view::{Node, Pod, Resources};
 
 /// A node with its pods and their summed requests. Preemption modifies clones to simulate changes.
 #[derive(Clone, Debug)]
-pub struct Host {
+pub struct NodeInfo {
     /// The node's slot in the snapshot.
     pub slot: usize,
     /// The Node object's view.
@@ -23,7 +23,7 @@ pub struct Host {
     pub ports: Vec<Port>,
 }
 
-impl Host {
+impl NodeInfo {
     /// A node without pods.
     #[must_use]
     pub fn new(slot: usize, node: Arc<Node>) -> Self {

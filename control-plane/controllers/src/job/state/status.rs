@@ -9,12 +9,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
 use super::verdict::Verdict;
-use super::{Look, find, number, waiting};
+use super::{JobState, find, number, waiting};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
 use crate::pods;
 
-impl Look<'_> {
+impl JobState<'_> {
     /// The status, and the pods that may go once it is written.
     #[must_use]
     pub fn status(&self) -> (JobStatus, Vec<Arc<Pod>>) {

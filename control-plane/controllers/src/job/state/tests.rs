@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use super::actions::pause;
+use super::actions::backoff;
 use super::*;
 use jiff::SignedDuration;
 use std::time::Duration;
@@ -57,7 +57,7 @@ fn as_many_pods_run_as_are_wanted() {
         (vec!["a Failed", "b Failed", "c Running"], 0, 1),
     ] {
         let (job, pods) = (job(json!({}), json!({})), pods(&there));
-        let actions = Look::new(&job, &pods, now()).actions();
+        let actions = JobState::new(&job, &pods, now()).actions();
         assert_eq!(
             (actions.create.len(), actions.delete.len()),
             (created, deleted),
@@ -69,7 +69,7 @@ fn as_many_pods_run_as_are_wanted() {
 #[test]
 fn each_pod_is_counted_once() {
     let mut job = job(json!({"completions": 1}), json!({}));
-    let (status, released) = Look::new(&job, &pods(&["a Succeeded"]), now()).status();
+    let (status, released) = JobState::new(&job, &pods(&["a Succeeded"]), now()).status();
     assert_eq!(released.len(), 1);
     assert_eq!(status.succeeded, None);
     let waiting = status.uncounted_terminated_pods.clone().unwrap();
@@ -78,10 +78,12 @@ fn each_pod_is_counted_once() {
     job.status = Some(status.clone());
     // The finalizer has not gone yet: nothing changes.
     assert_eq!(
-        Look::new(&job, &pods(&["a Succeeded"]), now()).status().0,
+        JobState::new(&job, &pods(&["a Succeeded"]), now())
+            .status()
+            .0,
         status
     );
-    let (status, released) = Look::new(&job, &pods(&["a Succeeded-"]), now()).status();
+    let (status, released) = JobState::new(&job, &pods(&["a Succeeded-"]), now()).status();
     assert!(released.is_empty());
     assert_eq!(status.succeeded, Some(1));
     assert!(find(&status, "Complete").is_some() && status.completion_time.is_some());
@@ -91,15 +93,15 @@ fn each_pod_is_counted_once() {
 fn a_job_fails_when_too_many_pods_have() {
     let mut job = job(json!({}), json!({"failed": 1}));
     let there = pods(&["a Failed", "b Running"]);
-    let verdict = Look::new(&job, &there, now()).verdict().unwrap();
+    let verdict = JobState::new(&job, &there, now()).verdict().unwrap();
     assert_eq!(
         (verdict.is_success, &*verdict.reason),
         (false, "BackoffLimitExceeded")
     );
-    let (status, released) = Look::new(&job, &there, now()).status();
+    let (status, released) = JobState::new(&job, &there, now()).status();
     assert_eq!(released.len(), 2);
     job.status = Some(status);
-    let (status, _) = Look::new(&job, &pods(&["a Failed-"]), now()).status();
+    let (status, _) = JobState::new(&job, &pods(&["a Failed-"]), now()).status();
     assert_eq!(status.failed, Some(3));
     assert!(find(&status, "Failed").is_some());
 }
@@ -111,10 +113,10 @@ fn indexes_are_worked_on_one_by_one() {
         json!({"completedIndexes": "0"}),
     );
     let pods = pods(&["a Running 1", "b Running 1"]);
-    let look = Look::new(&job, &pods, now());
-    assert_eq!(look.actions().delete.len(), 1);
-    let look = Look::new(&job, &pods[..1], now());
-    let created = look.actions().create;
+    let state = JobState::new(&job, &pods, now());
+    assert_eq!(state.actions().delete.len(), 1);
+    let state = JobState::new(&job, &pods[..1], now());
+    let created = state.actions().create;
     assert_eq!(created.len(), 1);
     assert_eq!(pod::index(&created[0]), Some(2));
     assert_eq!(created[0].metadata.generate_name.as_deref(), Some("j-2-"));
@@ -131,16 +133,16 @@ fn an_index_fails_for_itself() {
                       "parallelism": 3, "completions": 2});
     let job = job(spec, json!({}));
     let once = pods(&["a Failed 0", "b Succeeded 1"]);
-    let actions = Look::new(&job, &once, now()).actions();
+    let actions = JobState::new(&job, &once, now()).actions();
     assert_eq!(pod::failures(&actions.create[0]), (1, 0));
     // The failed one stays until the next tells how often it was.
-    let (_, released) = Look::new(&job, &once, now()).status();
+    let (_, released) = JobState::new(&job, &once, now()).status();
     assert_eq!(released.len(), 1);
     let mut twice = actions.create[0].clone();
     twice.metadata.uid = Some("c".to_owned());
     twice.status = once[0].status.clone();
     let twice = [Arc::new(twice), once[1].clone()];
-    let verdict = Look::new(&job, &twice, now()).verdict().unwrap();
+    let verdict = JobState::new(&job, &twice, now()).verdict().unwrap();
     assert_eq!(verdict.reason, "FailedIndexes");
 }
 
@@ -156,7 +158,7 @@ fn pauses_grow_with_failures() {
     ] {
         let expected = expected.map(Duration::from_secs);
         assert_eq!(
-            pause(failures, now(), at(passed)),
+            backoff(failures, now(), at(passed)),
             expected,
             "{failures} {passed}"
         );
@@ -167,10 +169,10 @@ fn pauses_grow_with_failures() {
 fn a_suspended_job_has_no_pods_and_counts_none() {
     let job = job(json!({"suspend": true}), json!({}));
     let pods = pods(&["a Running"]);
-    let look = Look::new(&job, &pods, now());
-    let actions = look.actions();
+    let state = JobState::new(&job, &pods, now());
+    let actions = state.actions();
     assert!(actions.is_uncounted && actions.delete.len() == 1);
-    let (status, _) = look.status();
+    let (status, _) = state.status();
     assert_eq!(
         find(&status, "Suspended").unwrap().reason.as_deref(),
         Some("JobSuspended")

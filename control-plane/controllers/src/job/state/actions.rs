@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 
-use super::{Look, number};
+use super::{JobState, number};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
 use crate::pods;
@@ -31,7 +31,7 @@ pub struct Actions {
     pub next: Option<Duration>,
 }
 
-impl Look<'_> {
+impl JobState<'_> {
     /// What is to be done with the pods now.
     #[must_use]
     pub fn actions(&self) -> Actions {
@@ -106,8 +106,8 @@ impl Look<'_> {
 
     fn create(&self, missing: usize, actions: &mut Actions) {
         let by_index = self.spec.backoff_limit_per_index.is_some();
-        if !by_index && let Some(pause) = self.pause() {
-            actions.next = actions.next.into_iter().chain([pause]).min();
+        if !by_index && let Some(backoff) = self.backoff() {
+            actions.next = actions.next.into_iter().chain([backoff]).min();
             return;
         }
         if !self.is_indexed() {
@@ -133,10 +133,10 @@ impl Look<'_> {
                     _ => (counted + 1, ignored),
                 }
             });
-            let pause =
-                last.and_then(|last| pause(before.0 + before.1, pod::ended(last)?, self.now));
-            match pause {
-                Some(pause) => actions.next = actions.next.into_iter().chain([pause]).min(),
+            let backoff =
+                last.and_then(|last| backoff(before.0 + before.1, pod::ended(last)?, self.now));
+            match backoff {
+                Some(backoff) => actions.next = actions.next.into_iter().chain([backoff]).min(),
                 None => {
                     let before = by_index.then_some(before);
                     actions.create.push(pod::new(self.job, Some(index), before));
@@ -146,7 +146,7 @@ impl Look<'_> {
     }
 
     /// The remaining backoff for new pods, from the failures since the last success.
-    fn pause(&self) -> Option<Duration> {
+    fn backoff(&self) -> Option<Duration> {
         let ends = |phase: &str| {
             let ended = self.pods.iter().filter(move |it| pods::phase(it) == phase);
             ended.filter_map(|it| pod::ended(it)).collect::<Vec<_>>()
@@ -154,7 +154,7 @@ impl Look<'_> {
         let last_success = ends("Succeeded").into_iter().max();
         let mut failures = ends("Failed");
         failures.retain(|end| last_success.is_none_or(|success| *end > success));
-        pause(
+        backoff(
             number(failures.len()),
             failures.into_iter().max()?,
             self.now,
@@ -163,12 +163,12 @@ impl Look<'_> {
 }
 
 /// The remaining backoff after this many failures; `None` if it has passed.
-pub(super) fn pause(failures: i32, last: Timestamp, now: Timestamp) -> Option<Duration> {
+pub(super) fn backoff(failures: i32, last: Timestamp, now: Timestamp) -> Option<Duration> {
     let times = u32::try_from(failures - 1).ok()?;
-    let pause = BACKOFF
+    let backoff = BACKOFF
         .0
         .saturating_mul(1u32.checked_shl(times).unwrap_or(u32::MAX));
     let passed = Duration::try_from(last.duration_until(now)).unwrap_or_default();
-    let left = pause.min(BACKOFF.1).checked_sub(passed)?;
+    let left = backoff.min(BACKOFF.1).checked_sub(passed)?;
     (!left.is_zero()).then_some(left)
 }

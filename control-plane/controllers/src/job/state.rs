@@ -28,7 +28,7 @@ pub use verdict::Verdict;
 
 /// A Job and its pods, as one reconcile sees them.
 #[derive(Debug)]
-pub struct Look<'a> {
+pub struct JobState<'a> {
     job: &'a Job,
     spec: JobSpec,
     /// The status, with the numbers of those whose finalizers have gone since.
@@ -43,7 +43,7 @@ pub struct Look<'a> {
     now: Timestamp,
 }
 
-impl<'a> Look<'a> {
+impl<'a> JobState<'a> {
     /// `pods` are all that the job controls.
     #[must_use]
     pub fn new(job: &'a Job, pods: &'a [Arc<Pod>], now: Timestamp) -> Self {
@@ -59,7 +59,7 @@ impl<'a> Look<'a> {
         let parse = |text: &Option<String>| {
             Indexes::parse(text.as_deref().unwrap_or_default(), completions)
         };
-        let mut look = Self {
+        let mut state = Self {
             active: pods
                 .iter()
                 .filter(|pod| pods::is_active(pod))
@@ -75,10 +75,10 @@ impl<'a> Look<'a> {
             uncounted,
             now,
         };
-        if look.is_indexed() {
-            look.see_indexes();
+        if state.is_indexed() {
+            state.see_indexes();
         }
-        look
+        state
     }
 
     fn is_indexed(&self) -> bool {

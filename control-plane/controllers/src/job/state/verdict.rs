@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 
-use super::{Look, find};
+use super::{JobState, find};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
 use crate::pods;
@@ -30,7 +30,7 @@ impl Verdict {
     }
 }
 
-impl Look<'_> {
+impl JobState<'_> {
     /// Whether the job is at its end, and which.
     #[must_use]
     pub fn verdict(&self) -> Option<Verdict> {

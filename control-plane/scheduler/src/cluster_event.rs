@@ -5,7 +5,7 @@ use crate::view::{Node, Pod};
 
 /// A change in the cluster, passed to the plugins' queueing hints.
 #[derive(Clone, Copy, Debug)]
-pub enum News<'a> {
+pub enum ClusterEvent<'a> {
     /// A node was added.
     NodeAdded(&'a Node),
     /// A node was updated: old, new.
