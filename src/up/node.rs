@@ -15,7 +15,7 @@ use anyhow::anyhow;
 use apiserver::server::Server;
 use dns::Dns;
 use kube::Client;
-use kubelet::thresholds::{Least, Thresholds};
+use kubelet::thresholds::{ThresholdValue, Thresholds};
 use proxy::Proxy;
 use proxy::firewall::Firewall;
 use proxy::routes::PodRoutes;
@@ -37,10 +37,10 @@ const CNI_BRIDGE: &str = "cni0";
 
 /// Hard eviction thresholds. The Kubernetes default of 10% free disk is more than many healthy laptops have.
 const DEFAULT_EVICTION_HARD: Thresholds = Thresholds {
-    memory: Least::Amount(100 << 20),
-    disk: Least::Amount(1 << 30),
-    files: Least::Percent(1),
-    processes: Least::Percent(5),
+    memory: ThresholdValue::Amount(100 << 20),
+    disk: ThresholdValue::Amount(1 << 30),
+    files: ThresholdValue::Percent(1),
+    processes: ThresholdValue::Percent(5),
 };
 
 impl NodeConfig {
