@@ -2,6 +2,7 @@
 //! and the `_etcd-server…` equivalents for peers.
 
 use hickory_resolver::TokioResolver;
+use hickory_resolver::proto::rr::RData;
 
 /// A server that DNS names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,7 +61,7 @@ pub async fn of(scheme: &'static str, service: &str, domain: &str) -> Result<Vec
     let name = format!("_{service}._tcp.{}", domain.trim_end_matches('.'));
     let failed = |why: &dyn std::fmt::Display| format!("lookup {name}: {why}");
     let resolver = TokioResolver::builder_tokio().map_err(|why| failed(&why))?;
-    let resolver = resolver.build();
+    let resolver = resolver.build().map_err(|why| failed(&why))?;
     // With the dot no domain of the machine is tried behind it.
     let found = resolver.srv_lookup(format!("{name}.")).await;
     let found = found.map_err(|why| match why.is_no_records_found() {
@@ -68,13 +69,18 @@ pub async fn of(scheme: &'static str, service: &str, domain: &str) -> Result<Vec
         false => failed(&why),
     })?;
     let mut servers: Vec<Server> = found
+        .answers()
         .iter()
+        .filter_map(|record| match &record.data {
+            RData::SRV(srv) => Some(srv),
+            _ => None,
+        })
         .map(|record| Server {
             scheme,
-            host: record.target().to_utf8().trim_end_matches('.').to_owned(),
-            port: record.port(),
-            priority: record.priority(),
-            weight: record.weight(),
+            host: record.target.to_utf8().trim_end_matches('.').to_owned(),
+            port: record.port,
+            priority: record.priority,
+            weight: record.weight,
         })
         .collect();
     servers.sort_by_key(|server| server.priority);
