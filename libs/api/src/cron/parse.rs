@@ -73,7 +73,7 @@ fn times(text: &str) -> Result<Times, String> {
             all.join(" ")
         ));
     };
-    let has_wildcard = |field: &str| field.split(',').any(|part| part.starts_with(['*', '?']));
+    let has_wildcard = |field: &str| field.split(',').any(is_wildcard);
     Ok(Times::At(Fields {
         minutes: field(minutes, 0, 59, &[])?,
         hours: field(hours, 0, 23, &[])?,
@@ -82,6 +82,12 @@ fn times(text: &str) -> Result<Times, String> {
         weekdays: field(weekdays, 0, 6, &WEEKDAYS)?,
         needs_both: has_wildcard(days) || has_wildcard(weekdays),
     }))
+}
+
+/// Whether an item of a field is `*` or `?`. With a step above 1, as in `*/2`, it counts as a restriction.
+fn is_wildcard(part: &str) -> bool {
+    let (span, step) = part.split_once('/').unwrap_or((part, "1"));
+    span.starts_with(['*', '?']) && number(step) == Ok(1)
 }
 
 /// Parses a field such as `1,5-7,*/10` into a bit set.

@@ -34,6 +34,13 @@ fn the_next_time_is_found() {
             "2026-01-13T00:00:00Z",
             "2026-01-16T00:00:00Z",
         ),
+        // A stepped wildcard is a restriction, too: an odd day, or a Friday.
+        (
+            "0 0 */2 * fri",
+            "UTC",
+            "2026-01-13T00:00:00Z",
+            "2026-01-15T00:00:00Z",
+        ),
         (
             "0 0 * * fri",
             "UTC",
