@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::pair::Servers;
 
 /// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Requests, each with its method, path, and body; headers stand before the body, one in brackets each.
 const REQUESTS: &str = r#"
@@ -238,7 +238,7 @@ pub(crate) fn send(endpoint: &str, line: &str) -> BufReader<TcpStream> {
         "{method} {path} HTTP/1.0\r\nHost: localhost\r\n{head}Content-Length: {length}\r\n\r\n{body}"
     );
     let mut stream = TcpStream::connect(endpoint).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     BufReader::new(stream)
 }

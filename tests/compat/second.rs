@@ -22,7 +22,7 @@ const REQUESTS: usize = 600;
 const SEEDS: u64 = 3;
 /// How far apart in seconds two servers may be in what a key has left; a busy machine may pause between them.
 const TTL_SLACK: u64 = 2;
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// Requests, each with its method, path and form or object; headers stand before it in brackets.
 const KEYS: &str = r#"
@@ -261,7 +261,7 @@ impl Both {
                 let (_, versions) = harness::get(&server.endpoint(), "/version").unwrap();
                 !versions.contains("not_decided")
             };
-            assert!(eventually(PATIENCE, is_settled));
+            assert!(eventually(TIMEOUT, is_settled));
             server
         };
         let both = Self {
@@ -560,7 +560,7 @@ fn watches_of_api_2_tell_what_etcd_s_tell() {
     }
     // What ran out is gone on both.
     let is_gone = |server: &Server| ask(server, "GET /v2/keys/ttl").0 == 404;
-    assert!(eventually(PATIENCE, || servers
+    assert!(eventually(TIMEOUT, || servers
         .iter()
         .all(|server| is_gone(server))));
     assert_eq!(both.differ("GET /v2/keys/ttl"), None);

@@ -45,7 +45,7 @@ pub(crate) fn restore(
     told(&etcdutl, &[what, &place].concat())
 }
 
-/// See the module. It ends with this.
+/// A member process with explicit flags. It ends with this.
 pub(crate) struct Member {
     pub(crate) child: Child,
     log: PathBuf,

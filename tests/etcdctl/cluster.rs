@@ -11,7 +11,7 @@ use crate::mask::Mask;
 use crate::script::{Case, FORMATS, read};
 use crate::side::{Client, Outcome, run, settle};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Trio {
     servers: Vec<Server>,
@@ -144,7 +144,7 @@ fn a_cluster_of_three_is_looked_after_as_etcdctl_does() {
             trio.leader_and_other()
                 .is_some_and(|(leader, _)| leader == *to)
         };
-        assert!(eventually(PATIENCE, leads));
+        assert!(eventually(TIMEOUT, leads));
     }
     for line in ["move-leader 77", &format!("move-leader {leader}")] {
         compare(&all, line);

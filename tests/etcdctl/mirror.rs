@@ -7,7 +7,7 @@ use harness::eventually;
 use crate::script::{Case, read};
 use crate::side::Side;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn case(line: &str) -> Case {
     read(line).remove(0)
@@ -33,7 +33,7 @@ fn mirrored(mut source: Side, mut destination: Side, flags: &str) -> String {
     let mirror = source.spawn(&case(&format!("make-mirror {endpoint} {flags}")));
     let has = |destination: &mut Side, value: &str| keys(destination).contains(value);
     // With --rev the keys of before come as changes.
-    assert!(eventually(PATIENCE, || has(&mut destination, "YWdhaW4=")));
+    assert!(eventually(TIMEOUT, || has(&mut destination, "YWdhaW4=")));
     for line in [
         "txn < \"\\n\\nput a/3 three\\nput b four\\ndel a/2\\n\\n\\n\"",
         "del a/1",
@@ -41,7 +41,7 @@ fn mirrored(mut source: Side, mut destination: Side, flags: &str) -> String {
     ] {
         change(&mut source, line);
     }
-    assert!(eventually(PATIENCE, || has(&mut destination, "RU5E")));
+    assert!(eventually(TIMEOUT, || has(&mut destination, "RU5E")));
     drop(mirror);
     keys(&mut destination)
 }

@@ -13,7 +13,7 @@ use crate::script::{Case, read_with};
 use crate::side::{Client, Live, Outcome, Side};
 
 const FORMATS: [&str; 3] = ["simple", "extended", "json"];
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The server that both clients talk to.
 pub(crate) fn server() -> PathBuf {
@@ -241,7 +241,7 @@ fn watches_of_the_second_api_print_later_changes_as_etcdctl_does() {
     for side in [&mut ours, &mut real] {
         // A watch on now sees what comes once the server has it.
         let metric = format!("etcd_debugging_store_watchers {}", lives.len());
-        let counted = eventually(PATIENCE, || {
+        let counted = eventually(TIMEOUT, || {
             let page = harness::get(&side.server.endpoint(), "/metrics");
             page.is_ok_and(|(_, body)| body.contains(&metric))
         });
@@ -261,7 +261,7 @@ fn watches_of_the_second_api_print_later_changes_as_etcdctl_does() {
         // Each watch is asked anew after each change, and does not miss one in between.
     }
     for (shown, left, right) in &lives {
-        let both = eventually(PATIENCE, || {
+        let both = eventually(TIMEOUT, || {
             let ended = printed(left, "END") && printed(right, "END");
             ended && left.seen.bytes() == right.seen.bytes()
         });
@@ -299,7 +299,7 @@ fn programs_are_run_for_changes_as_etcdctl_does() {
             if !line.is_empty() {
                 set(side, line);
             }
-            assert!(eventually(PATIENCE, || printed(live, text)), "{line}");
+            assert!(eventually(TIMEOUT, || printed(live, text)), "{line}");
         }
     }
     let (left, right) = (left.seen.bytes(), right.seen.bytes());

@@ -9,7 +9,7 @@ use harness::{Options, Server, eventually, free_port};
 use crate::second::{case, real_client, server};
 use crate::side::{Client, run_unmasked};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Pair {
     client: Client,
@@ -52,7 +52,7 @@ impl Pair {
         };
         // Both have told their addresses.
         let mut list = String::new();
-        assert!(eventually(PATIENCE, || {
+        assert!(eventually(TIMEOUT, || {
             list = pair.output("member list").1;
             list.matches("name=m").count() == 2
         }));
@@ -107,7 +107,7 @@ fn a_member_goes_away_as_with_etcdctl() {
             let page = harness::get(&pair.servers[0].endpoint(), "/health");
             page.is_ok_and(|(code, _)| code == 503)
         };
-        assert!(eventually(PATIENCE, is_alone));
+        assert!(eventually(TIMEOUT, is_alone));
     }
     let (code, health, _) = compare(&pairs, "cluster-health");
     assert_eq!(code, 5, "{health}");
@@ -124,7 +124,7 @@ fn a_member_goes_away_as_with_etcdctl() {
             removed = pair.output("member remove <member 1>");
             removed.0 == 0
         };
-        assert!(eventually(PATIENCE, is_done), "{removed:?}");
+        assert!(eventually(TIMEOUT, is_done), "{removed:?}");
         assert_eq!(removed.1, "Removed member <member 1> from cluster");
     }
     compare(&pairs, "member remove <member 1>");

@@ -7,7 +7,7 @@ use harness::eventually;
 use crate::script::{Case, FORMATS, read};
 use crate::side::Side;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn case(line: &str) -> Case {
     read(line).remove(0)
@@ -33,7 +33,7 @@ fn watches_print_later_events_as_etcdctl_does() {
         // Watches on "now" only see events made after the server has them: wait until it counts all
         // of them.
         let metric = format!("etcd_debugging_mvcc_watcher_total {}", lives.len());
-        let counted = eventually(PATIENCE, || {
+        let counted = eventually(TIMEOUT, || {
             let page = harness::get(&side.server.endpoint(), "/metrics");
             page.is_ok_and(|(_, body)| body.contains(&metric))
         });
@@ -55,7 +55,7 @@ fn watches_print_later_events_as_etcdctl_does() {
                 .iter()
                 .any(|last| bytes.windows(last.len()).any(|w| w == *last))
         };
-        let both = eventually(PATIENCE, || {
+        let both = eventually(TIMEOUT, || {
             let (left, right) = (ours.seen.bytes(), real.seen.bytes());
             ended(&left) && ended(&right) && left.len() == right.len()
         });
@@ -80,7 +80,7 @@ fn a_watch_goes_on_after_the_server_was_gone() {
     for revision in 2..5 {
         assert_eq!(ours.run(&case("put foo bar")).code, 0);
         let last = format!("\"mod_revision\":{revision},");
-        assert!(eventually(PATIENCE, || printed(&last) == 1), "{last}");
+        assert!(eventually(TIMEOUT, || printed(&last) == 1), "{last}");
         ours.server.kill();
         ours.server.restart().unwrap();
     }
@@ -99,17 +99,17 @@ fn interactive_watches_run_side_by_side() {
         String::from_utf8_lossy(&seen).matches(text).count()
     };
     let two = "etcd_debugging_mvcc_watcher_total 2";
-    let started = eventually(PATIENCE, || {
+    let started = eventually(TIMEOUT, || {
         let page = harness::get(&ours.server.endpoint(), "/metrics");
         page.is_ok_and(|(_, body)| body.contains(two))
     });
     assert!(started);
     // One answer for each watch, though it may have been asked before the watch was there.
-    assert!(eventually(PATIENCE, || printed("progress notify: 1\n") == 2));
+    assert!(eventually(TIMEOUT, || printed("progress notify: 1\n") == 2));
     for line in ["put a 1", "put b 2", "put c 3"] {
         assert_eq!(ours.run(&case(line)).code, 0, "{line}");
     }
-    assert!(eventually(PATIENCE, || printed("PUT\na\n1\n") == 1));
-    assert!(eventually(PATIENCE, || printed("PUT\nb\n2\nran\n") == 1));
+    assert!(eventually(TIMEOUT, || printed("PUT\na\n1\n") == 1));
+    assert!(eventually(TIMEOUT, || printed("PUT\nb\n2\nran\n") == 1));
     assert_eq!(printed("PUT\n"), 2);
 }

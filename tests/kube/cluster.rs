@@ -15,7 +15,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 /// What an API server says once it listens.
 const SERVING: &str = "Serving securely on ";
 
-/// See the module.
+/// A running store and API server.
 pub(crate) struct Cluster {
     /// The API server.
     pub(crate) api: Api,

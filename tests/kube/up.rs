@@ -11,7 +11,7 @@ use crate::wire::{Client, Identity};
 /// How often a start is tried when another process took one of the ports meanwhile.
 const TRIES: usize = 5;
 
-/// See the module.
+/// A running `pintle up --no-node`.
 pub(crate) struct Up {
     child: Option<Child>,
     folder: tempfile::TempDir,

@@ -12,7 +12,7 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(90);
 /// The image that pods are made of.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
 
-/// See the module.
+/// A running `pintle up`.
 pub(crate) struct Up {
     child: Child,
     flags: Vec<String>,

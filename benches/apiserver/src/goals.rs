@@ -33,7 +33,7 @@ const fn goal(row: &'static str, metric: Metric, bar: Option<f64>, goal: f64) ->
     }
 }
 
-/// See the module.
+/// The target of each row.
 pub const GOALS: &[Goal] = &[
     goal(CREATE, Metric::CpuUsPerOp, Some(0.5), 0.25),
     goal(CREATE, Metric::RssMib, Some(0.4), 0.25),

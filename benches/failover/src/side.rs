@@ -41,7 +41,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// See the module.
+/// A three-member cluster of one server.
 #[derive(Debug)]
 pub(crate) struct Side {
     name: &'static str,

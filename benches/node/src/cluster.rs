@@ -11,7 +11,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use load::server::usage::Usage;
 
-/// See the module. What is not taken down with [`Cluster::down`] is when it is dropped.
+/// A running `pintle up`. What is not taken down with [`Cluster::down`] is when it is dropped.
 pub(crate) struct Cluster {
     program: PathBuf,
     folder: tempfile::TempDir,

@@ -22,7 +22,7 @@ use crate::metrics::Metrics;
 use crate::mvcc::{Options, Store};
 
 /// How long a test waits for what has to come.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Fixture {
     state: Shared,
@@ -125,7 +125,7 @@ impl Fixture {
 
     /// Waits until another thread has written so much.
     fn await_revision(&self, revision: i64) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while self.state.read().store.revision() < revision {
             assert!(Instant::now() < deadline, "revision {revision} never came");
             std::thread::yield_now();
@@ -459,7 +459,7 @@ fn watch_all(fixture: &Fixture, seed: u64, last: i64) {
                 let behind = next + random.random_range(0..1_500);
                 fixture.await_revision(behind.min(last));
             }
-            let update = tokio::time::timeout(PATIENCE, stream.next()).await;
+            let update = tokio::time::timeout(TIMEOUT, stream.next()).await;
             let update = update.unwrap_or_else(|_| panic!("seed {seed}: nothing after {next}"));
             let Update::Events { events, .. } = update.unwrap() else {
                 panic!("seed {seed}: nothing was compacted");

@@ -15,7 +15,7 @@ const FREE: usize = 60;
 
 const KEYS: [&str; 6] = ["a", "b", "ba", "c", "d", "e"];
 
-/// See the module.
+/// A seeded generator of auth requests.
 pub(crate) struct Generator {
     rng: StdRng,
     made: usize,

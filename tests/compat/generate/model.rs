@@ -19,7 +19,7 @@ pub(super) struct Holder {
     pub(super) key: Bytes,
 }
 
-/// See the module.
+/// The generator's model of the servers' state.
 #[derive(Debug, Default)]
 pub(super) struct Model {
     pub(super) revision: i64,

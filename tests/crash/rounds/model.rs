@@ -26,7 +26,7 @@ pub(crate) struct Pair {
     pub(crate) version: i64,
 }
 
-/// See the module.
+/// The expected contents of the store, with their history.
 #[derive(Debug, Default)]
 pub(crate) struct Model {
     /// The newest revision that was checked.

@@ -74,7 +74,7 @@ impl fmt::Display for Step {
     }
 }
 
-/// See the module.
+/// One cluster and its normalized transcript.
 pub(crate) struct Side {
     cluster: Cluster,
     etcdctl: PathBuf,

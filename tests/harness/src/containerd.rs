@@ -16,7 +16,7 @@ const NETWORK: &str = include_str!("../../../docs/containerd/pods.conflist");
 /// What containerd starts for each pod.
 const PAUSE: &str = "localhost/pause:1";
 
-/// See the module. It ends when it is dropped; containers go on, up to the end of [`netns::alone`].
+/// A running containerd. It ends when it is dropped; containers go on, up to the end of [`netns::alone`].
 #[derive(Debug)]
 pub struct Containerd {
     folder: PathBuf,

@@ -11,7 +11,7 @@ use crate::{Error, binary, eventually};
 /// How long it may take on a busy machine.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// See the module. It ends when it is dropped, and leaves nothing. It takes the usual ports, so that there is one
+/// A running control plane. It ends when it is dropped, and leaves nothing. It takes the usual ports, so that there is one
 /// for each network: see [`crate::netns`].
 pub struct Kubernetes {
     child: Child,

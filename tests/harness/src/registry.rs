@@ -34,7 +34,7 @@ printf '{"schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1
 cp $busybox/manifests/1 "$busybox/manifests/sha256:$(sha256sum $busybox/manifests/1 | cut -d' ' -f1)"
 "#;
 
-/// See the module. It ends when it is dropped.
+/// A running registry. It ends when it is dropped.
 #[derive(Debug)]
 pub struct Registry {
     server: Child,

@@ -19,7 +19,7 @@ pub(crate) const VERSION: &str = "things.example/v1";
 
 type Stream = StreamOwned<ServerConnection, TcpStream>;
 
-/// See the module. It is gone when this is dropped.
+/// A mock extension API server. It is gone when this is dropped.
 pub(crate) struct Extension {
     /// Where it listens, on the loopback.
     pub(crate) port: u16,

@@ -14,7 +14,7 @@ const LONGEST: Duration = Duration::from_secs(20);
 /// What everybody may see.
 const OPEN: [&str; 2] = ["/version", "/healthz"];
 
-/// See the module.
+/// Whether a response is acceptable.
 pub(super) enum Verdict {
     Right,
     /// With the reason.

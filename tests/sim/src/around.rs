@@ -60,7 +60,7 @@ pub struct Watcher {
     pub is_due: bool,
 }
 
-/// See the module.
+/// The simulated environment of a member.
 pub struct Around {
     /// The seed of the run.
     pub seed: u64,

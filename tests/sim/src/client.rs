@@ -17,7 +17,7 @@ use crate::random::Random;
 /// Leases that a client holds at most.
 const LEASES_MAX: usize = 3;
 
-/// See the module.
+/// A simulated client with one request in flight.
 #[derive(Debug)]
 pub struct Client {
     number: usize,

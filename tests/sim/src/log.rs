@@ -35,7 +35,7 @@ pub struct Entry {
     pub at: Time,
 }
 
-/// See the module.
+/// The applied log that all members must agree on.
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     entries: BTreeMap<u64, Entry>,

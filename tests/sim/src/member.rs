@@ -92,7 +92,7 @@ pub enum Stage {
     Look(usize),
 }
 
-/// See the module.
+/// A simulated member.
 pub struct Member {
     /// Its id.
     pub id: u64,

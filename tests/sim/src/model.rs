@@ -15,7 +15,7 @@ use store::command::Command;
 
 use crate::history::Refusal;
 
-/// See the module.
+/// The reference model of the store.
 #[derive(Clone, Debug)]
 pub struct Model {
     /// The newest revision.

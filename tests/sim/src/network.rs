@@ -37,7 +37,7 @@ const DELAY_SLOW: Time = 30 * MS;
 /// The mean delay of a late message.
 const DELAY_LATE: Time = 600 * MS;
 
-/// See the module.
+/// The simulated network between members.
 #[derive(Debug)]
 pub struct Network {
     /// Of all links that are not cut.

@@ -9,7 +9,7 @@ pub const TICK: Time = 100 * MS;
 /// Ticks of an election time-out.
 pub const ELECTION_TICKS: usize = 10;
 
-/// See the module.
+/// The parameters of a run, derived from its seed.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// Members in the beginning.

@@ -21,7 +21,7 @@ pub(super) struct Line {
     pub(super) points: Vec<(f64, f64)>,
 }
 
-/// See the module.
+/// A chart of one sweep.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Picture {
     pub(super) title: String,

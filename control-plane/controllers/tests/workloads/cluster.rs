@@ -84,7 +84,7 @@ impl Processes {
     }
 }
 
-/// See the module.
+/// A control plane without nodes.
 pub(crate) struct Cluster {
     pub(crate) processes: Processes,
     machines: AbortHandle,

@@ -23,7 +23,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// waits for three election time-outs before it ends a watch that is open.
 const GRACE: Duration = Duration::from_secs(3);
 
-/// See the module. A leader is taken for lost until a member says otherwise.
+/// Tracks whether the cluster has a leader. A leader counts as lost until a member reports one.
 pub(super) struct Leader {
     has_one: watch::Receiver<bool>,
 }

@@ -11,7 +11,7 @@ use tonic::Status;
 /// A range's end that means all keys from its begin on.
 const ALL: &[u8] = b"\0";
 
-/// See the module; empty where there is none.
+/// The key prefix; empty where there is none.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Namespace(Bytes);
 

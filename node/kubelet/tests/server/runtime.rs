@@ -31,7 +31,7 @@ const SANDBOX: &str = "5a4db0";
 
 /// What a streaming URL stands for.
 #[derive(Clone)]
-enum Asked {
+enum RecordedCall {
     Exec(ExecRequest),
     Attach(AttachRequest),
     Forward,
@@ -42,7 +42,7 @@ struct Fake {
     log: PathBuf,
     uid: String,
     address: String,
-    asked: Arc<Mutex<HashMap<String, Asked>>>,
+    asked: Arc<Mutex<HashMap<String, RecordedCall>>>,
 }
 
 /// Starts one; `uid` is that of its pod.
@@ -77,7 +77,7 @@ pub(crate) async fn start(log: PathBuf, uid: String) -> Channel {
 
 impl Fake {
     /// Keeps what is asked for, and gives the URL for it.
-    fn url(&self, asked: Asked) -> String {
+    fn url(&self, asked: RecordedCall) -> String {
         let mut all = self.asked.lock();
         let path = format!("/{}", all.len());
         all.insert(path.clone(), asked);
@@ -88,7 +88,7 @@ impl Fake {
         let (mut parts, _) = request.into_parts();
         let asked = self.asked.lock().get(parts.uri.path()).cloned();
         let (command, wanted) = match asked.unwrap() {
-            Asked::Exec(it) => (
+            RecordedCall::Exec(it) => (
                 it.cmd,
                 Wanted {
                     stdin: it.stdin,
@@ -97,7 +97,7 @@ impl Fake {
                     tty: it.tty,
                 },
             ),
-            Asked::Attach(it) => (
+            RecordedCall::Attach(it) => (
                 ["sh", "-c", "echo attached; cat"].map(str::to_owned).into(),
                 Wanted {
                     stdin: it.stdin,
@@ -106,7 +106,7 @@ impl Fake {
                     tty: it.tty,
                 },
             ),
-            Asked::Forward => match server::forward(&mut parts, &[]) {
+            RecordedCall::Forward => match server::forward(&mut parts, &[]) {
                 Ok((response, forwards)) => {
                     tokio::spawn(async move { forward(forwards.await.unwrap()).await });
                     return response;
@@ -188,12 +188,12 @@ macro_rules! service {
 service! {
     RuntimeService {
         async fn exec(&self, request: Request<ExecRequest>) -> Result<Response<ExecResponse>, Status> {
-            let url = self.url(Asked::Exec(request.into_inner()));
+            let url = self.url(RecordedCall::Exec(request.into_inner()));
             Ok(Response::new(ExecResponse { url }))
         }
 
         async fn attach(&self, request: Request<AttachRequest>) -> Result<Response<AttachResponse>, Status> {
-            let url = self.url(Asked::Attach(request.into_inner()));
+            let url = self.url(RecordedCall::Attach(request.into_inner()));
             Ok(Response::new(AttachResponse { url }))
         }
 
@@ -202,7 +202,7 @@ service! {
             request: Request<PortForwardRequest>,
         ) -> Result<Response<PortForwardResponse>, Status> {
             assert_eq!(request.into_inner().pod_sandbox_id, SANDBOX);
-            let url = self.url(Asked::Forward);
+            let url = self.url(RecordedCall::Forward);
             Ok(Response::new(PortForwardResponse { url }))
         }
 

@@ -222,10 +222,10 @@ fn writers_get_in_between_the_steps() {
 
 /// A log whose values are told by their places. It says that it has let go of the first ones that are asked for.
 #[derive(Clone, Default)]
-struct Log(Arc<Asked>);
+struct Log(Arc<RangeCase>);
 
 #[derive(Default)]
-struct Asked {
+struct RangeCase {
     refusals: AtomicU64,
     /// Reads while nobody held the state, and while somebody did.
     reads: [AtomicU64; 2],
@@ -234,7 +234,7 @@ struct Asked {
 
 impl ValueCursor for Log {
     fn read(&mut self, place: LogRef) -> std::io::Result<Bytes> {
-        let Asked {
+        let RangeCase {
             refusals,
             reads,
             state,

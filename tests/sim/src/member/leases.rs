@@ -18,7 +18,7 @@ const INTERVAL: Time = 500 * MS;
 /// Leases that end in one look at most.
 const DUE_MAX: usize = 500;
 /// How long an end may stay without an answer.
-const PATIENCE: Time = 7 * SECOND;
+const TIMEOUT: Time = 7 * SECOND;
 
 /// Ends that have been proposed: since when, and the answer to come.
 pub(super) type Ends = BTreeMap<Which, (Time, oneshot::Receiver<Result<Outcome, ProposeError>>)>;
@@ -99,7 +99,7 @@ impl Member {
             .ends
             .retain(|id, (since, answer)| match answer.try_recv() {
                 Ok(Ok(Ok(_) | Err(store::apply::Error::Lease(_)))) => false,
-                Err(oneshot::error::TryRecvError::Empty) if now < *since + PATIENCE => true,
+                Err(oneshot::error::TryRecvError::Empty) if now < *since + TIMEOUT => true,
                 _ => {
                     failed.push(*id);
                     false

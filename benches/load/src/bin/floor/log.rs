@@ -16,7 +16,7 @@ struct Sector([u8; 512]);
 
 static SECTOR: Sector = Sector([1; 512]);
 
-/// See the module. Nobody reads it.
+/// The write-only WAL.
 pub(crate) struct Log {
     file: File,
     written: AtomicU64,

@@ -7,7 +7,10 @@ pub(super) fn general(value: f64) -> String {
 
 /// The same for a number of 32 bits.
 pub(super) fn general_32(value: f64) -> String {
-    #[allow(clippy::cast_possible_truncation, reason = "it is asked for")]
+    #[allow(
+        clippy::cast_possible_truncation,
+        reason = "the conversion is intended"
+    )]
     let value = value as f32;
     layout(&format!("{value:e}"))
 }

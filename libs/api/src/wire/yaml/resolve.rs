@@ -50,7 +50,7 @@ pub(super) fn tagged<'t>(
             return Ok(Scalar::Text(text.into()));
         }
         ("float", Scalar::Int(value)) => {
-            #[allow(clippy::cast_precision_loss, reason = "it is asked for")]
+            #[allow(clippy::cast_precision_loss, reason = "the conversion is intended")]
             return Ok(Scalar::Float(*value as f64));
         }
         ("null", found) => *found == Scalar::Null,
