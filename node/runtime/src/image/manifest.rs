@@ -46,6 +46,10 @@ impl TryFrom<&oci::Descriptor> for Descriptor {
 
 /// An image index or an image manifest.
 #[derive(Debug)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "one short-lived value per document"
+)]
 pub(crate) enum Described {
     Index(Vec<Descriptor>),
     Manifest(Manifest),
