@@ -1,8 +1,8 @@
 //! `cargo xtask ci`: the gate. It builds everything, then runs the tests and the linters side by side.
 //!
 //! ```text
-//! format ─▶ Rust programs and tests ─▶ generated files ─┬▶ test binaries, two at a time
-//!           etcd and kubectl (Go) ──────────────────────┴▶ linters, at the lowest priority
+//! format ─▶ Rust programs and tests ─┬▶ test binaries, two at a time
+//!           etcd and kubectl (Go) ───┴▶ linters, at the lowest priority ─▶ generated files
 //! ```
 //!
 //! Many tests wait for timeouts, and the linters use the CPU time that this leaves.
@@ -26,9 +26,12 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
         join(peers).and(binaries)
     })?;
     reached("built")?;
-    codegen::run(workspace, true)?;
     thread::scope(|scope| {
-        let lints = scope.spawn(|| lint::run(workspace).and_then(|()| reached("linted")));
+        let lints = scope.spawn(|| {
+            lint::run(workspace)?;
+            codegen::run(workspace, true)?;
+            reached("linted")
+        });
         let tests = test_binaries::run(workspace, binaries).and_then(|()| reached("tested"));
         match (join(lints), tests) {
             (Err(lints), Err(tests)) => Err(anyhow::anyhow!("{lints:#}\n{tests:#}")),
