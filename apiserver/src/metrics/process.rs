@@ -29,7 +29,10 @@ impl Process {
             ))?,
             resident_bytes: gauge("process_resident_memory_bytes", "Resident memory in bytes.")?,
             virtual_bytes: gauge("process_virtual_memory_bytes", "Virtual memory in bytes.")?,
-            open_files: gauge("process_open_fds", "Number of open file descriptors.")?,
+            open_files: gauge(
+                "process_open_fds",
+                "File descriptors that this process has open.",
+            )?,
             files_max: gauge("process_max_fds", "Limit on open file descriptors.")?,
         })
     }

@@ -23,23 +23,23 @@ impl Proxy {
         Ok(Self {
             cache_keys: r.gauge(
                 "etcd_grpc_proxy_cache_keys_total",
-                "Total number of keys/ranges cached",
+                "Range responses in the cache.",
             )?,
             cache_hits: r.gauge(
                 "etcd_grpc_proxy_cache_hits_total",
-                "Total number of cache hits",
+                "Range requests served from the cache.",
             )?,
             cache_misses: r.gauge(
                 "etcd_grpc_proxy_cache_misses_total",
-                "Total number of cache misses",
+                "Range requests that the cache could not serve.",
             )?,
             events_coalescing: r.counter(
                 "etcd_grpc_proxy_events_coalescing_total",
-                "Total number of events coalescing",
+                "Events delivered to coalesced watchers.",
             )?,
             watchers_coalescing: r.gauge(
                 "etcd_grpc_proxy_watchers_coalescing_total",
-                "Total number of current watchers coalescing",
+                "Watchers that share another watcher's upstream watch.",
             )?,
         })
     }

@@ -19,49 +19,49 @@ const CONTAINERS: [Metric; 8] = [
     (
         "container_cpu_usage_seconds_total",
         Kind::Counter,
-        "Cumulative cpu time consumed in seconds.",
+        "CPU time used so far, in seconds.",
         |it| Some(seconds(number(&it.cpu.as_ref()?.usage_core_nano_seconds)?)),
     ),
     (
         "container_fs_usage_bytes",
         Kind::Gauge,
-        "Number of bytes that are consumed by the container on this filesystem.",
+        "Size of the container's writable layer, in bytes.",
         |it| Some(number(&it.files.as_ref()?.used_bytes)? as f64),
     ),
     (
         "container_memory_rss",
         Kind::Gauge,
-        "Size of RSS in bytes.",
+        "Anonymous resident memory, in bytes.",
         |it| Some(number(&it.memory.as_ref()?.rss_bytes)? as f64),
     ),
     (
         "container_memory_swap",
         Kind::Gauge,
-        "Container swap usage in bytes.",
+        "Swap in use, in bytes.",
         |it| Some(number(&it.swap.as_ref()?.swap_usage_bytes)? as f64),
     ),
     (
         "container_memory_usage_bytes",
         Kind::Gauge,
-        "Current memory usage in bytes, including all memory regardless of when it was accessed",
+        "All memory charged to the cgroup, including inactive page cache, in bytes.",
         |it| Some(number(&it.memory.as_ref()?.usage_bytes)? as f64),
     ),
     (
         "container_memory_working_set_bytes",
         Kind::Gauge,
-        "Current working set in bytes.",
+        "Memory in use without inactive page cache, in bytes.",
         |it| Some(number(&it.memory.as_ref()?.working_set_bytes)? as f64),
     ),
     (
         "container_start_time_seconds",
         Kind::Gauge,
-        "Start time of the container since unix epoch in seconds.",
+        "When the container started, as Unix time.",
         |it| Some(it.started?.as_second() as f64),
     ),
     (
         "container_last_seen",
         Kind::Gauge,
-        "Last time a container was seen by the exporter",
+        "When the container was last sampled, as Unix time.",
         |it| Some((it.cpu.as_ref()?.timestamp / 1_000_000_000) as f64),
     ),
 ];
@@ -76,22 +76,22 @@ type Traffic = (
 const NETWORKS: [Traffic; 4] = [
     (
         "container_network_receive_bytes_total",
-        "Cumulative count of bytes received",
+        "Bytes received so far.",
         |it| number(&it.rx_bytes),
     ),
     (
         "container_network_receive_errors_total",
-        "Cumulative count of errors encountered while receiving",
+        "Receive errors so far.",
         |it| number(&it.rx_errors),
     ),
     (
         "container_network_transmit_bytes_total",
-        "Cumulative count of bytes transmitted",
+        "Bytes sent so far.",
         |it| number(&it.tx_bytes),
     ),
     (
         "container_network_transmit_errors_total",
-        "Cumulative count of errors encountered while transmitting",
+        "Transmit errors so far.",
         |it| number(&it.tx_errors),
     ),
 ];
@@ -144,10 +144,10 @@ pub(super) fn write(node: &Node, pods: &[Pod]) -> String {
     let mut cores = text.family(
         "machine_cpu_cores",
         Kind::Gauge,
-        "Number of logical CPU cores.",
+        "Logical CPUs of the machine.",
     );
     cores.put(&[], node.cores, None);
-    let help = "Amount of memory installed on the machine.";
+    let help = "RAM of the machine, in bytes.";
     let mut memory = text.family("machine_memory_bytes", Kind::Gauge, help);
     memory.put(&[], node.memory.total, None);
     text.finish()

@@ -13,7 +13,7 @@ use super::text::{Kind, Text, seconds};
 /// Renders the metrics in the Prometheus text format.
 pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String {
     let mut text = Text::default();
-    let help = "[ALPHA] The node's name. The count is always 1.";
+    let help = "[ALPHA] Always 1; the label holds the node's name.";
     let mut name = text.family("kubelet_node_name", Kind::Gauge, help);
     name.put(&[("node", node)], 1, None);
     let mut states = BTreeMap::from([
@@ -36,20 +36,20 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String
         }
         running += u64::from(states["running"] > before);
     }
-    let help = "[ALPHA] Number of containers currently running";
+    let help = "[ALPHA] Containers on this node, by state.";
     let mut containers = text.family("kubelet_running_containers", Kind::Gauge, help);
     for (state, count) in states {
         containers.put(&[("container_state", state)], count, None);
     }
-    let help = "[ALPHA] Number of pods that have a running pod sandbox";
+    let help = "[ALPHA] Pods whose sandbox is ready.";
     text.family("kubelet_running_pods", Kind::Gauge, help)
         .put(&[], running, None);
     let stat = Stat::read().unwrap_or_default();
     let cpu_nanos = u64::try_from(stat.cpu.as_nanos()).unwrap_or(u64::MAX);
-    let help = "Total user and system CPU time spent in seconds.";
+    let help = "CPU time of this process, user plus system, in seconds.";
     let mut cpu = text.family("process_cpu_seconds_total", Kind::Counter, help);
     cpu.put(&[], seconds(cpu_nanos), None);
-    let help = "Resident memory size in bytes.";
+    let help = "RSS of this process, in bytes.";
     let mut memory = text.family("process_resident_memory_bytes", Kind::Gauge, help);
     memory.put(&[], stat.resident_bytes, None);
     text.finish() + &self::started(started)
@@ -58,7 +58,7 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String
 /// Since when it runs.
 pub(super) fn started(started: Timestamp) -> String {
     let mut text = Text::default();
-    let help = "[ALPHA] Start time of the process since unix epoch in seconds.";
+    let help = "[ALPHA] When this process started, as Unix time.";
     let mut family = text.family("process_start_time_seconds", Kind::Gauge, help);
     family.put(&[], started.as_millisecond() as f64 / 1e3, None);
     text.finish()

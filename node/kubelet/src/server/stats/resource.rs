@@ -34,7 +34,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
         pods.iter()
             .flat_map(|pod| pod.containers.iter().map(move |it| (pod, it)))
     };
-    let help = "[STABLE] Cumulative cpu time consumed by the container in core-seconds";
+    let help = "[STABLE] CPU time that the container has used, in seconds.";
     let mut cpu = text.family("container_cpu_usage_seconds_total", Kind::Counter, help);
     for (pod, it) in each() {
         let labels = [
@@ -48,7 +48,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
             cpu.put(&labels, seconds(value), milliseconds(usage.timestamp));
         }
     }
-    let help = "[STABLE] Current working set of the container in bytes";
+    let help = "[STABLE] Memory that the container uses without inactive page cache, in bytes.";
     let mut memory = text.family("container_memory_working_set_bytes", Kind::Gauge, help);
     for (pod, it) in each() {
         let labels = [
@@ -62,7 +62,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
             memory.put(&labels, value, milliseconds(usage.timestamp));
         }
     }
-    let help = "[STABLE] Start time of the container since unix epoch in seconds";
+    let help = "[STABLE] When the container started, as Unix time.";
     let mut started = text.family("container_start_time_seconds", Kind::Gauge, help);
     for (pod, it) in each() {
         let labels = [
@@ -81,12 +81,12 @@ fn containers(pods: &[Pod], text: &mut Text) {
     for (name, help, has_limit) in [
         (
             "container_swap_limit_bytes",
-            "[ALPHA] Current amount of the container swap limit in bytes. Reported only on non-windows systems",
+            "[ALPHA] Swap that the container may use, in bytes.",
             true,
         ),
         (
             "container_swap_usage_bytes",
-            "[ALPHA] Current amount of the container swap usage in bytes. Reported only on non-windows systems",
+            "[ALPHA] Swap that the container uses, in bytes.",
             false,
         ),
     ] {
@@ -112,20 +112,19 @@ fn containers(pods: &[Pod], text: &mut Text) {
 
 fn own(node: &Node, text: &mut Text) {
     let at = Some(node.time.as_millisecond());
-    let help = "[STABLE] Cumulative cpu time consumed by the node in core-seconds";
+    let help = "[STABLE] CPU time that the node has used, in seconds.";
     let mut cpu = text.family("node_cpu_usage_seconds_total", Kind::Counter, help);
     cpu.put(&[], seconds(node.cpu), at);
-    let help = "[STABLE] Current working set of the node in bytes";
+    let help = "[STABLE] Memory that the node uses without inactive page cache, in bytes.";
     let mut memory = text.family("node_memory_working_set_bytes", Kind::Gauge, help);
     memory.put(&[], node.memory.working_set, at);
-    let help =
-        "[ALPHA] Current swap usage of the node in bytes. Reported only on non-windows systems";
+    let help = "[ALPHA] Swap that the node uses, in bytes.";
     let mut swap = text.family("node_swap_usage_bytes", Kind::Gauge, help);
     swap.put(&[], node.memory.swap_used, at);
 }
 
 fn sums(pods: &[Pod], text: &mut Text) {
-    let help = "[STABLE] Cumulative cpu time consumed by the pod in core-seconds";
+    let help = "[STABLE] CPU time that the pod has used, in seconds.";
     let mut cpu = text.family("pod_cpu_usage_seconds_total", Kind::Counter, help);
     for pod in pods {
         let labels = [("namespace", &*pod.namespace), ("pod", &pod.name)];
@@ -135,7 +134,7 @@ fn sums(pods: &[Pod], text: &mut Text) {
             cpu.put(&labels, seconds(value), milliseconds(usage.timestamp));
         }
     }
-    let help = "[STABLE] Current working set of the pod in bytes";
+    let help = "[STABLE] Memory that the pod uses without inactive page cache, in bytes.";
     let mut memory = text.family("pod_memory_working_set_bytes", Kind::Gauge, help);
     for pod in pods {
         let labels = [("namespace", &*pod.namespace), ("pod", &pod.name)];
