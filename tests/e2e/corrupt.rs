@@ -55,8 +55,17 @@ fn a_compaction_shows_who_differs() {
         "--feature-gates=CompactHashCheck=true",
         "--compact-hash-check-time=1s",
     ]);
-    cluster.launch(&[0, 1, 2]).unwrap();
+    // Both sound members compact first. If the leader saw only the stranger's hash and its own, there would be no
+    // majority, and the alarm would name the whole cluster.
+    cluster.launch(&[0, 1]).unwrap();
     done(&cluster, &["compact", "4"]);
+    let has_compacted = |member| {
+        cluster
+            .log(member)
+            .contains("finished scheduled compaction")
+    };
+    assert!(eventually(LIMIT, || has_compacted(0) && has_compacted(1)));
+    cluster.launch(&[STRANGER]).unwrap();
     await_alarm(&cluster);
     refuses_writes(&cluster);
 }

@@ -34,6 +34,8 @@ pub(super) enum Call {
 /// The calls in a trace, in the order in which they returned.
 pub(super) fn calls(trace: &Path) -> Vec<Call> {
     let text = std::fs::read_to_string(trace).unwrap();
+    // If another thread has an event during a call, strace continues that call on the next line.
+    let text = text.replace(" <unfinished ...>\n", "");
     let lines = text.lines().filter(|line| !line.contains("(deleted)"));
     lines.filter_map(call).collect()
 }

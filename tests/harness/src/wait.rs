@@ -4,12 +4,14 @@ use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Pause between two looks at a condition: short against what tests wait for (milliseconds to
-/// seconds), long against the cost of a look.
+/// The shortest interval between two checks of a condition.
 pub(crate) const POLL: Duration = Duration::from_millis(10);
 
-/// Looks at `condition` until it holds, and at least once. False when it never held within
-/// `limit`.
+/// The longest one. A check that takes long, such as a run of kubectl, is followed by an equally long sleep, so that
+/// polling leaves CPU time to the server that it waits for.
+const POLL_MAX: Duration = Duration::from_millis(200);
+
+/// Checks `condition` until it holds, and at least once. Returns false if it did not hold within `limit`.
 ///
 /// ```
 /// use std::time::Duration;
@@ -23,13 +25,14 @@ pub(crate) const POLL: Duration = Duration::from_millis(10);
 pub fn eventually(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
     let start = Instant::now();
     loop {
+        let check = Instant::now();
         if condition() {
             return true;
         }
         if start.elapsed() >= limit {
             return false;
         }
-        thread::sleep(POLL);
+        thread::sleep(check.elapsed().clamp(POLL, POLL_MAX));
     }
 }
 
