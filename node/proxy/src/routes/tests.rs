@@ -93,7 +93,7 @@ fn the_kernel_has_our_routes_and_keeps_others() {
     ]);
     assert!(
         done.unwrap_err()
-            .starts_with("no route to 10.244.0.0/24 through 203.0.113.1: ")
+            .starts_with("failed to add route to 10.244.0.0/24 via 203.0.113.1: ")
     );
     assert_eq!(there, ["10.244.1.0/24 via 192.0.2.3 dev eth0"]);
     assert_eq!(set(&[]), (Ok(()), vec![]));

@@ -6,7 +6,7 @@ fn a_line_is_one_datagram_whatever_it_holds() {
     let path = directory.path().join("socket");
     let receiver = UnixDatagram::bind(&path).unwrap();
     let journal = Journal::open(&path).unwrap();
-    journal.write(LogLevel::Warn, "serve.rs:7", b"a\nb\n");
+    journal.write(LogLevel::Warn, "serve/lanes.rs:7", b"a\nb\n");
     let mut message = [0; 256];
     let len = receiver.recv(&mut message).unwrap();
     let begin = format!(
