@@ -1,0 +1,1 @@
+//! The differential test of the API server.
