@@ -1,0 +1,10 @@
+//! Tests of a running API server, one module per topic.
+//!
+//! The server runs in this process, on etcd. With `PINTLE_KUBE_APISERVER` set, that program runs instead, which shows
+//! that the tests assert what Kubernetes does.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+
+mod support;
+
+mod health;

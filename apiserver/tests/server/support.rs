@@ -1,0 +1,21 @@
+//! What the tests share: the API server under test, a client for it, and HTTPS mocks for it to call.
+
+#![allow(
+    dead_code,
+    unused_imports,
+    reason = "a toolbox, of which each test uses a part"
+)]
+
+mod client;
+mod mock;
+mod server;
+
+pub(crate) use client::{Client, Response};
+pub(crate) use mock::Mock;
+pub(crate) use server::{ApiServer, Environment, is_real};
+
+/// Polls a condition, and panics if it does not hold within a minute.
+pub(crate) async fn until(what: &str, condition: impl AsyncFnMut() -> bool) {
+    let held = harness::eventually_async(std::time::Duration::from_secs(60), condition).await;
+    assert!(held, "timed out waiting until {what}");
+}
