@@ -20,6 +20,7 @@ mod probe;
 mod registration;
 mod remote;
 mod resolver;
+pub(crate) mod swagger;
 mod trust;
 
 #[cfg(test)]

@@ -3,9 +3,11 @@
 
 pub mod body;
 pub mod budget;
+pub(crate) mod delivery;
 pub mod info;
 pub mod limit;
 pub mod media;
+pub(crate) mod peek;
 pub mod query;
 
 use api::status::{Details, Reason};

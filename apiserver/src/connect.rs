@@ -12,6 +12,7 @@ mod container;
 pub(crate) mod dial;
 pub(crate) mod forward;
 pub(crate) mod headers;
+mod links;
 mod location;
 pub(crate) mod pass;
 mod query;

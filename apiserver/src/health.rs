@@ -87,6 +87,17 @@ pub fn named(path: &str) -> Option<(&'static str, &str)> {
     })
 }
 
+/// The paths of the health endpoints and of their checks.
+pub(crate) fn paths() -> impl Iterator<Item = String> {
+    ["healthz", "livez", "readyz"].into_iter().flat_map(|name| {
+        let checks = CHECKS
+            .iter()
+            .filter(move |(_, _, is_readiness)| name == "readyz" || !is_readiness);
+        let checks = checks.map(move |(check, ..)| format!("/{name}/{check}"));
+        checks.chain([format!("/{name}")])
+    })
+}
+
 /// Handles a health endpoint, or one of its checks.
 ///
 /// # Errors

@@ -11,6 +11,7 @@ pub mod authz;
 pub mod cache;
 pub mod chain;
 pub mod compaction;
+pub mod components;
 pub mod connect;
 pub mod custom;
 mod deprecated;

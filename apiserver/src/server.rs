@@ -1,7 +1,9 @@
 //! The main request handler: applies timeouts, authentication, authorization and limits, then dispatches to a verb.
 
+mod index;
 mod own;
 mod request;
+mod swagger;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,6 +26,7 @@ use crate::authz::{Attributes, Decision, FieldRequirement};
 use crate::cache::Cache;
 use crate::chain::body;
 use crate::chain::budget::Budget;
+use crate::chain::delivery::Delivery;
 use crate::chain::info::Info;
 use crate::chain::limit;
 use crate::chain::media::{self, Accepted, Form};
@@ -39,7 +42,8 @@ use crate::verb::frames::Frames;
 use crate::verb::list::Selector;
 use crate::verb::options::ListOptions;
 use crate::verb::{
-    bind, create, delete, get, list, patch, review, scale, update, watch as watching, write_options,
+    bind, component_status, create, delete, get, list, patch, review, scale, update,
+    watch as watching, write_options,
 };
 use crate::{aggregate, chain, connect, documents, health, metrics};
 pub use own::Gvr;
@@ -121,6 +125,7 @@ impl Server {
         let requests = &self.shared.metrics.requests;
         let running = requests.begun(&parts.method);
         let longest = self.longest(&info, &query);
+        let delivery = Delivery::of(&parts, &info, matches!(longest, Ok(None)));
         let filtered = self.filtered(parts, query, info, &mut body, &mut warnings);
         let outcome = match longest {
             Err(status) => {
@@ -144,7 +149,8 @@ impl Server {
         requests.answered(&asked, code, since);
         // Whoever still sends would otherwise be hung up on before the answer is read.
         body::drain(&mut body).await;
-        let mut response = outcome.unwrap_or_else(|status| response::refusal(&status, encoding));
+        let response = outcome.unwrap_or_else(|status| response::refusal(&status, encoding));
+        let mut response = delivery.apply(response).await;
         let headers = response.headers_mut();
         for warning in warnings {
             if let Ok(value) = HeaderValue::from_str(&chain::warning(&warning)) {
@@ -240,6 +246,15 @@ impl Server {
                 && let Some(found) = published.answer(&parts)
             {
                 return Ok(found);
+            }
+            if index::is_index(&info.path) {
+                return Ok(index::respond(
+                    &served,
+                    self.shared.gate.published.is_some(),
+                ));
+            }
+            if swagger::is_aggregated(&served, &info.path) {
+                return swagger::respond(&self.cache, &served, &parts.headers).await;
             }
             return documents::answer(&served, &parts, &info);
         }
@@ -394,6 +409,11 @@ impl Server {
             _ => return Err(Status::no_such_resource()),
         }
         match ctx.info.verb {
+            "get" | "list"
+                if ctx.info.group.is_empty() && ctx.info.resource == "componentstatuses" =>
+            {
+                component_status::read(cache, ctx).await
+            }
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
             "list" if has(Verb::List) => {
                 let options = ListOptions::read(&ctx.query, false)?;

@@ -10,6 +10,7 @@ use crate::auth_chain::AuthChain;
 use crate::authn::User;
 use crate::chain::budget::Budget;
 use crate::chain::limit::Limits;
+use crate::components::Components;
 use crate::connect::Kubelets;
 use crate::health::Made;
 use crate::kind::service::Ranges;
@@ -34,6 +35,8 @@ pub struct Shared {
     pub metrics: Metrics,
     /// Which bootstrap objects have been created.
     pub made: Made,
+    /// The control plane components that run in this process.
+    pub components: Components,
     /// The memory budget of list responses.
     pub(crate) lists: Budget,
     served: watch::Sender<Arc<Served>>,
@@ -66,6 +69,7 @@ impl Shared {
             limits,
             metrics,
             made: Made::default(),
+            components: Components::default(),
             lists: Budget::default(),
             served: watch::Sender::new(Arc::new(Served::builtin())),
         }

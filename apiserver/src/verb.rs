@@ -4,6 +4,7 @@ pub mod admit;
 pub mod apply;
 mod baseline;
 pub mod bind;
+pub(crate) mod component_status;
 pub mod create;
 pub mod decode;
 pub mod delete;

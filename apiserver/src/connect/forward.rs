@@ -16,7 +16,7 @@ use hyper_util::rt::TokioIo;
 use super::dial::Kubelets;
 use super::location::Location;
 use super::pass::{self, Way};
-use super::{broken, headers, redirect, stream};
+use super::{broken, headers, links, redirect, stream};
 use crate::authn::strip_identity;
 use crate::chain::body;
 use crate::chain::info::Info;
@@ -101,9 +101,11 @@ where
         target: place.target(),
     };
     strip_identity(&mut parts.headers);
-    onward(way, (prepend, rest), parts, body)
-        .await
-        .map_err(failed)
+    let own = host(&parts);
+    let response = onward(way, (prepend, rest), parts, body).await;
+    let source = place.authority();
+    let rewrite = |url: &str| redirect::rewrite(url, prepend, &source, &own);
+    Ok(links::rewrite_response(response.map_err(failed)?, rewrite).await)
 }
 
 /// Proxies a request to a backend that is exposed under this server's path `prepend`; `rest` is the path below it.

@@ -1,34 +1,25 @@
-//! Rewrites the `Location` header of a proxied redirect so that it stays under the proxy path.
+//! Rewrites a URL in a proxied response, such as a redirect's `Location`, so that it stays under the proxy path.
 
-use http::Uri;
-
-/// Rewrites a response's `Location`. `prepend` is this server's path for the backend's root, `source` the backend's
-/// authority, and `own` the authority that the client requested.
+/// Rewrites a URL that points to the backend. `prepend` is this server's path for the backend's root, `source` the
+/// backend's authority, and `own` the authority that the client requested.
 pub(super) fn rewrite(location: &str, prepend: &str, source: &str, own: &str) -> String {
-    let Ok(uri) = location.parse::<Uri>() else {
-        return location.to_owned();
+    let is_scheme = |text: &str| {
+        text.bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte))
     };
-    let host = uri.authority().map_or("", |authority| authority.as_str());
-    let is_other = !host.is_empty() && host != source && host != own;
-    let path = uri.path();
-    if is_other || !is_rooted(location) {
-        return location.to_owned();
-    }
-    let path = match path.starts_with(prepend) {
-        true => path.to_owned(),
-        false => format!(
-            "{}/{}",
-            prepend.trim_end_matches('/'),
-            path.trim_start_matches('/')
-        ),
+    let after_scheme = match location.split_once(':') {
+        Some((scheme, rest)) if is_scheme(scheme) => rest,
+        _ => location,
     };
-    match uri.query() {
-        Some(query) => format!("{path}?{query}"),
-        None => path,
+    let (host, path) = match after_scheme.strip_prefix("//") {
+        Some(rest) => rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len())),
+        None => ("", location),
+    };
+    if !["", source, own].contains(&host) || !path.starts_with('/') {
+        location.to_owned()
+    } else if path.starts_with(prepend) {
+        path.to_owned()
+    } else {
+        format!("{}{path}", prepend.trim_end_matches('/'))
     }
-}
-
-/// Whether the path of a location begins at the root.
-fn is_rooted(location: &str) -> bool {
-    location.starts_with('/') || location.contains("://")
 }

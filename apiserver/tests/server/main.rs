@@ -7,4 +7,6 @@
 
 mod support;
 
+mod documents;
 mod health;
+mod websocket;

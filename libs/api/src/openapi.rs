@@ -17,6 +17,7 @@ use std::fmt::Write as _;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha512};
 
+pub use custom::published_schema;
 pub use protobuf::encode as v2_protobuf;
 pub use v2::document as v2;
 

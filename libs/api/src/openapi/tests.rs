@@ -218,8 +218,7 @@ fn words_go_where_they_belong() {
     let definition = &v2(source)["definitions"]["io.k8s.api.core.v1.Pod"];
     assert_eq!(
         definition["properties"]["spec"],
-        json!({"$ref": "#/definitions/io.k8s.api.core.v1.PodSpec", "default": {},
-               "description": "What it should be."})
+        json!({"$ref": "#/definitions/io.k8s.api.core.v1.PodSpec", "description": "What it should be."})
     );
 }
 
@@ -234,7 +233,7 @@ fn custom_resources_are_there_too() {
             json!([{"group": "stable.example.com", "version": "v1", "kind": "CronTab"}])
         );
         assert_eq!(
-            tab["properties"]["metadata"]["$ref"],
+            tab["properties"]["metadata"]["allOf"][0]["$ref"],
             "#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
         );
         let spec = &tab["properties"]["spec"]["properties"];

@@ -162,6 +162,7 @@ fn schema(of: Value, depth: usize) -> Value {
         }
         return of.into();
     }
+    of.remove("default");
     // A reference with words beside it.
     if let Some(Value::Array(mut all)) = of.remove("allOf")
         && all.len() == 1
@@ -194,10 +195,17 @@ fn schema(of: Value, depth: usize) -> Value {
         }
     }
     if of.get("x-kubernetes-preserve-unknown-fields") == Some(&Value::Bool(true)) {
+        if let Some(kinds) = of.remove("x-kubernetes-group-version-kind") {
+            return json!({"type": "object", "x-kubernetes-group-version-kind": kinds});
+        }
+        if of.contains_key("x-kubernetes-embedded-resource") {
+            of.remove("required");
+        }
         of.remove("items");
         of.remove("properties");
         of.remove("type");
     }
+    drop_nullable_from_required(&mut of);
     for (key, value) in &mut of {
         match (key.as_str(), value) {
             ("properties", Value::Object(fields)) => {
@@ -212,4 +220,21 @@ fn schema(of: Value, depth: usize) -> Value {
         }
     }
     of.into()
+}
+
+/// A client takes a field that is null for a missing one.
+fn drop_nullable_from_required(schema: &mut Map<String, Value>) {
+    let Some(Value::Array(mut required)) = schema.remove("required") else {
+        return;
+    };
+    required.retain(|name| {
+        let property = name
+            .as_str()
+            .and_then(|name| schema.get("properties")?.get(name));
+        let field = property.or_else(|| schema.get("additionalProperties"));
+        field.is_none_or(|field| field["nullable"] != true)
+    });
+    if !required.is_empty() {
+        schema.insert("required".into(), required.into());
+    }
 }

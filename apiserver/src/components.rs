@@ -1,0 +1,98 @@
+//! Health of the control plane's components, for the deprecated `componentstatuses` resource.
+//!
+//! The scheduler and the controller manager are probed at their default ports on loopback, as in Kubernetes, unless
+//! they run in this process.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Request;
+use http_body_util::{BodyExt as _, Empty, Limited};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use crate::cache::Cache;
+use crate::connect::dial;
+use crate::connect::pass::{self, Way};
+
+/// The names of the components, in the order in which they are listed.
+pub(crate) const NAMES: [&str; 3] = ["controller-manager", "scheduler", "etcd-0"];
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most that is read of a health response.
+const RESPONSE_MAX: usize = 10 * 1024;
+
+type Check = Box<dyn Fn() -> bool + Send + Sync>;
+
+/// The components that run in this process.
+#[derive(Default)]
+pub struct Components {
+    in_process: Mutex<Vec<(&'static str, Check)>>,
+}
+
+impl Components {
+    /// Declares that `scheduler` or `controller-manager` runs in this process, and how to see that it still does.
+    pub fn register(
+        &self,
+        name: &'static str,
+        is_running: impl Fn() -> bool + Send + Sync + 'static,
+    ) {
+        self.in_process.lock().push((name, Box::new(is_running)));
+    }
+
+    /// Probes one of [`NAMES`], and returns its ComponentStatus.
+    pub(crate) async fn status(&self, cache: &Cache, name: &str) -> Value {
+        let probed = tokio::time::timeout(PROBE_TIMEOUT, self.probe(cache, name)).await;
+        let condition = match probed.unwrap_or_else(|_| Err("context deadline exceeded".into())) {
+            Ok(()) => json!({"type": "Healthy", "status": "True", "message": "ok"}),
+            Err(error) => json!({"type": "Healthy", "status": "False", "message": error}),
+        };
+        json!({"metadata": {"name": name}, "conditions": [condition]})
+    }
+
+    async fn probe(&self, cache: &Cache, name: &str) -> Result<(), String> {
+        let is_running = {
+            let in_process = self.in_process.lock();
+            let found = in_process.iter().find(|(known, _)| *known == name);
+            found.map(|(_, is_running)| is_running())
+        };
+        match (is_running, name) {
+            (Some(true), _) => Ok(()),
+            (Some(false), _) => Err(format!("{name} has stopped")),
+            (None, "controller-manager") => probe_port(10257).await,
+            (None, "scheduler") => probe_port(10259).await,
+            (None, _) => {
+                let key = format!("{}health", cache.prefix());
+                let read = cache.store().get(key.as_bytes()).await;
+                read.map(drop).map_err(|error| error.to_string())
+            }
+        }
+    }
+}
+
+/// Requests `/healthz` on loopback. The components' certificates are self-signed by default, and are not verified.
+async fn probe_port(port: u16) -> Result<(), String> {
+    const HOST: &str = "127.0.0.1";
+    let failed = |error: String| format!("Get \"https://{HOST}:{port}/healthz\": {error}");
+    let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody);
+    let client = client.map_err(|error| error.to_string())?;
+    let socket = dial::socket(HOST, port).await.map_err(failed)?;
+    let way = Way {
+        io: dial::secured(&client, HOST, socket).await.map_err(failed)?,
+        authority: dial::authority(HOST, port),
+        target: "/healthz".to_owned(),
+    };
+    let (parts, ()) = Request::new(()).into_parts();
+    let response = pass::send(way, parts, Empty::<Bytes>::new()).await;
+    let response = response.map_err(failed)?;
+    let code = response.status().as_u16();
+    // Read to the end, so that the component does not log a reset connection.
+    drop(
+        Limited::new(response.into_body(), RESPONSE_MAX)
+            .collect()
+            .await,
+    );
+    match code {
+        200..400 => Ok(()),
+        _ => Err(format!("HTTP probe failed with statuscode: {code}")),
+    }
+}
