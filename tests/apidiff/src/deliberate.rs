@@ -1,0 +1,70 @@
+//! The deliberate differences from Kubernetes, which are removed from both responses. docs/differences.md explains each.
+
+use serde_json::Value;
+
+use crate::target::{items, text};
+
+/// Removes from a response what Pintle does not copy.
+pub(crate) fn remove(response: &mut Value) {
+    unenforced_warnings(&mut response["headers"]);
+    match &mut response["body"] {
+        Value::Array(events) => {
+            for object in events
+                .iter_mut()
+                .filter_map(|event| event.get_mut("object"))
+            {
+                column_descriptions(object);
+            }
+        }
+        body => {
+            column_descriptions(body);
+            build_information(body);
+        }
+    }
+}
+
+/// Pintle warns of fields that it stores but does not act on.
+fn unenforced_warnings(headers: &mut Value) {
+    if let Some(Value::Array(warnings)) = headers.get_mut("warning") {
+        warnings.retain(|warning| !text(warning).contains(" is not enforced by Pintle: "));
+    }
+    if let Some(headers) = headers.as_object_mut() {
+        headers.retain(|_, values| !items(values).is_empty());
+    }
+}
+
+/// The descriptions of table columns are in our own words.
+fn column_descriptions(table: &mut Value) {
+    let columns = table
+        .get_mut("columnDefinitions")
+        .and_then(Value::as_array_mut);
+    for column in columns
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_object_mut)
+    {
+        column.remove("description");
+    }
+}
+
+/// `/version` describes Pintle's build.
+fn build_information(version: &mut Value) {
+    if let Some(fields) = version
+        .as_object_mut()
+        .filter(|fields| fields.contains_key("gitVersion"))
+    {
+        for field in [
+            "buildDate",
+            "compiler",
+            "gitCommit",
+            "gitTreeState",
+            "gitVersion",
+            "goVersion",
+            "platform",
+        ] {
+            fields
+                .entry(field)
+                .and_modify(|value| *value = "<build>".into());
+        }
+    }
+}
