@@ -9,6 +9,7 @@ pub mod limit;
 pub mod media;
 pub(crate) mod peek;
 pub mod query;
+pub(crate) mod reply;
 
 use api::status::{Details, Reason};
 use http::{HeaderMap, HeaderName};

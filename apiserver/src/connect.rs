@@ -33,8 +33,6 @@ use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
-use crate::verb::list::freshen;
-use crate::verb::options::Version;
 
 /// A request for a connect subresource.
 pub struct Request<'a> {
@@ -85,11 +83,11 @@ where
     if !may {
         return Err(Status::method_not_allowed());
     }
-    freshen(cache, Version::Latest).await?;
+    cache.catch_up().await?;
     let place = Location::of(cache, kubelets, info, query)?;
     match (&*info.subresource, place) {
         // A pod without a node has said nothing yet.
-        ("log", None) => Ok(crate::response::bytes(200, "text/plain", Bytes::new())),
+        ("log", None) => Ok(crate::chain::reply::bytes(200, "text/plain", Bytes::new())),
         (_, None) => Err(Status::bad_request(format!(
             "pod {} does not have a host assigned",
             info.name

@@ -244,6 +244,17 @@ pub(crate) mod in_metrics {
     /// Renamed to `RequestLabels`.
     #[deprecated(note = "renamed to `RequestLabels`")]
     pub type Asked = crate::metrics::RequestLabels;
+
+    impl crate::metrics::Metrics {
+        /// Replaced by `gather`.
+        ///
+        /// # Errors
+        /// Those of `gather`.
+        #[deprecated(note = "replaced by `gather`")]
+        pub fn render(&self, server: &crate::server::Server) -> prometheus::Result<String> {
+            self.gather(&server.served(), &server.cache)
+        }
+    }
 }
 
 pub(crate) mod in_registry {
@@ -399,4 +410,72 @@ pub(crate) mod in_verb_update {
     ) -> Result<Change> {
         crate::verb::update::update_with_managed_fields(cache, call, found, new)
     }
+}
+
+pub(crate) mod in_kind_service {
+    use serde_json::Value;
+
+    use crate::cache::Cache;
+    use crate::fault::Result;
+    use crate::request_context::RequestContext;
+    use crate::verb::allocation;
+
+    #[deprecated(note = "moved to `controllers::kubernetes_service`")]
+    pub use crate::controllers::kubernetes_service::{run, run_with};
+    #[deprecated(note = "moved to `flags`")]
+    pub use crate::flags::Reconciler;
+
+    /// The allocations made for a write, and those to release after it.
+    #[deprecated(note = "the verbs run the allocator of the kind's strategy")]
+    #[derive(Debug, Default)]
+    pub struct Claims {
+        reserved: Value,
+        old: Value,
+        new: Value,
+    }
+
+    impl Claims {
+        /// Releases what the Service no longer uses, after the write has succeeded.
+        pub async fn settle(self, cache: &Cache, ctx: &RequestContext) {
+            allocation::release(cache, ctx, &self.old, &self.new).await;
+        }
+
+        /// Releases the new allocations after the write has failed.
+        pub async fn undo(self, cache: &Cache, ctx: &RequestContext) {
+            allocation::release(cache, ctx, &self.reserved, &Value::Null).await;
+        }
+    }
+
+    /// Allocates the ClusterIPs and node ports that a Service lacks. Does nothing for other kinds.
+    ///
+    /// # Errors
+    /// A requested value is unavailable, or the store cannot be written.
+    #[deprecated(note = "the verbs run the allocator of the kind's strategy")]
+    pub async fn claim(
+        cache: &Cache,
+        ctx: &RequestContext,
+        old: Option<&Value>,
+        new: &mut Value,
+    ) -> Result<Claims> {
+        let old = old.unwrap_or(&Value::Null);
+        Ok(match allocation::reserve(cache, ctx, new, old).await? {
+            Value::Null => Claims::default(),
+            reserved => Claims {
+                reserved,
+                old: old.clone(),
+                new: new.clone(),
+            },
+        })
+    }
+
+    /// Releases the ClusterIPs and node ports of a deleted Service.
+    #[deprecated(note = "the verbs run the allocator of the kind's strategy")]
+    pub async fn release(cache: &Cache, ctx: &RequestContext, service: &Value) {
+        allocation::release(cache, ctx, service, &Value::Null).await;
+    }
+}
+
+pub(crate) mod in_health {
+    #[deprecated(note = "moved to `server::health`")]
+    pub use crate::server::health::answer;
 }

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use crate::chain::info::Info;
 use crate::chain::joined;
 use crate::chain::media::Encoding;
+use crate::chain::reply;
 use crate::fault::{Result, Status};
 use crate::registry::Served;
-use crate::response;
 use crate::serve::Body;
 
 /// The Kubernetes version that the server implements.
@@ -59,19 +59,19 @@ pub fn answer(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Bo
                 .documents
                 .v2_protobuf(served)
                 .ok_or_else(Status::no_such_resource)?;
-            return Ok(response::bytes(200, PROTOBUF, document));
+            return Ok(reply::bytes(200, PROTOBUF, document));
         }
         ["openapi", "v2"] => return open_api(parts, served.documents.v2(served)),
         _ => None,
     };
     let found = found.ok_or_else(Status::no_such_resource)?;
-    Ok(response::encoded(200, Encoding::Json, &found))
+    Ok(reply::encoded(200, Encoding::Json, &found))
 }
 
 /// An OpenAPI document; one that is asked for by its hash stays the same for ever.
 fn open_api(parts: &Parts, document: Option<Bytes>) -> Result<Response<Body>> {
     let document = document.ok_or_else(Status::no_such_resource)?;
-    let mut response = response::bytes(200, "application/json", document);
+    let mut response = reply::bytes(200, "application/json", document);
     if parts
         .uri
         .query()
@@ -131,9 +131,9 @@ fn document_of(
         .get(IF_NONE_MATCH)
         .is_some_and(|known| known.as_bytes() == etag);
     let mut response = if is_known {
-        response::bytes(304, media, "")
+        reply::bytes(304, media, "")
     } else {
-        response::bytes(200, media, text)
+        reply::bytes(200, media, text)
     };
     if let Ok(etag) = HeaderValue::from_bytes(&etag) {
         response.headers_mut().insert(ETAG, etag);

@@ -1,6 +1,7 @@
 //! Command-line flags of `kube-apiserver`: the subset of Kubernetes' flags that this server accepts.
 
 pub(crate) mod ignored;
+mod reconciler;
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,7 +9,7 @@ use std::path::PathBuf;
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgAction, Parser};
 
-use crate::kind::service::Reconciler;
+pub use self::reconciler::Reconciler;
 
 /// The Kubernetes API server validates and stores the objects of a cluster, and serves watches of their changes.
 #[derive(Clone, Debug, Parser)]

@@ -1,24 +1,9 @@
-//! Health endpoints: `/healthz`, `/livez`, `/readyz` and their individual checks, with kube-apiserver's output.
-//!
-//! Source: Kubernetes' `apiserver/pkg/server/healthz`; the checks are named after their counterparts there.
+//! The paths of the health endpoints, and the bootstrap state that they report. The checks are in `server::health`.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::sync::atomic::AtomicBool;
 
-use api::status::text::quote;
-use http::header::X_CONTENT_TYPE_OPTIONS;
-use http::{HeaderValue, Response};
-
-use crate::chain::query::Query;
-use crate::fault::{Result, Status};
-use crate::response;
-use crate::serve::Body;
-use crate::server::Server;
-
-/// The timeout of the etcd health check.
-const STORE_TIMEOUT: Duration = Duration::from_secs(2);
-
-const TEXT: &str = "text/plain; charset=utf-8";
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_health::*;
 
 /// Which of the bootstrap objects have been created.
 #[derive(Debug, Default)]
@@ -28,52 +13,6 @@ pub struct Made {
     /// The roles, where there are such.
     pub roles: AtomicBool,
 }
-
-/// The condition that a health check tests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Check {
-    /// Passes whenever the process responds.
-    Alive,
-    /// So does the store.
-    Store,
-    /// The objects of the store have been read.
-    Filled,
-    /// Custom resources are served.
-    Whole,
-    /// The namespaces are there.
-    Namespaces,
-    /// The roles are there.
-    Roles,
-    /// It is not about to end.
-    Stays,
-}
-
-/// A check's name, what it checks, and whether it is one of readiness alone.
-const CHECKS: [(&str, Check, bool); 11] = [
-    ("ping", Check::Alive, false),
-    ("log", Check::Alive, false),
-    ("etcd", Check::Store, false),
-    ("etcd-readiness", Check::Store, true),
-    ("informer-sync", Check::Filled, true),
-    (
-        "poststarthook/generic-apiserver-start-informers",
-        Check::Filled,
-        false,
-    ),
-    (
-        "poststarthook/start-apiextensions-controllers",
-        Check::Whole,
-        false,
-    ),
-    ("poststarthook/crd-informer-synced", Check::Whole, false),
-    (
-        "poststarthook/start-system-namespaces-controller",
-        Check::Namespaces,
-        false,
-    ),
-    ("poststarthook/rbac/bootstrap-roles", Check::Roles, false),
-    ("shutdown", Check::Stays, true),
-];
 
 /// Whether a path is one of health, and which.
 #[must_use]
@@ -85,105 +24,4 @@ pub fn named(path: &str) -> Option<(&'static str, &str)> {
             None => rest.is_empty().then_some((name, "")),
         }
     })
-}
-
-/// The paths of the health endpoints and of their checks.
-pub(crate) fn paths() -> impl Iterator<Item = String> {
-    ["healthz", "livez", "readyz"].into_iter().flat_map(|name| {
-        let checks = CHECKS
-            .iter()
-            .filter(move |(_, _, is_readiness)| name == "readyz" || !is_readiness);
-        let checks = checks.map(move |(check, ..)| format!("/{name}/{check}"));
-        checks.chain([format!("/{name}")])
-    })
-}
-
-/// Handles a health endpoint, or one of its checks.
-///
-/// # Errors
-/// There is no such check.
-pub async fn answer(
-    server: &Server,
-    name: &str,
-    check: &str,
-    query: &Query,
-) -> Result<Response<Body>> {
-    let own = CHECKS
-        .iter()
-        .filter(|(_, _, is_readiness)| name == "readyz" || !is_readiness);
-    if !check.is_empty() {
-        let mut own = own.filter(|(known, _, _)| *known == check);
-        let (_, check, _) = own.next().ok_or_else(Status::no_such_resource)?;
-        return Ok(match holds(server, *check).await {
-            Ok(()) => text(200, "ok".to_owned()),
-            Err(why) => text(500, format!("internal server error: {why}\n")),
-        });
-    }
-    let mut excluded: Vec<&str> = query.all("exclude").collect();
-    excluded.sort_unstable();
-    excluded.dedup();
-    let mut lines = String::new();
-    let mut is_failed = false;
-    for (known, check, _) in own {
-        let before = excluded.len();
-        excluded.retain(|it| it != known);
-        if excluded.len() < before {
-            lines.push_str(&format!("[+]{known} excluded: ok\n"));
-            continue;
-        }
-        match holds(server, *check).await {
-            Ok(()) => lines.push_str(&format!("[+]{known} ok\n")),
-            Err(why) => {
-                // Anybody may ask, so that why is for the log alone.
-                tracing::info!(check = known, why, "{name} check failed");
-                is_failed = true;
-                lines.push_str(&format!("[-]{known} failed: reason withheld\n"));
-            }
-        }
-    }
-    if !excluded.is_empty() {
-        let names: Vec<String> = excluded.into_iter().map(quote).collect();
-        let names = names.join(", ");
-        let warning = "warn: some health checks cannot be excluded: no matches for";
-        lines.push_str(&format!("{warning} {names}\n"));
-    }
-    Ok(match (is_failed, query.get("verbose")) {
-        (true, _) => text(500, format!("{lines}{name} check failed\n")),
-        (false, Some(_)) => text(200, format!("{lines}{name} check passed\n")),
-        (false, None) => text(200, "ok".to_owned()),
-    })
-}
-
-async fn holds(server: &Server, check: Check) -> std::result::Result<(), String> {
-    let made = &server.shared().made;
-    let is = |it: bool, why: &str| if it { Ok(()) } else { Err(why.to_owned()) };
-    match check {
-        Check::Alive => Ok(()),
-        Check::Store => {
-            let key = format!("{}health", server.cache.prefix());
-            let asked = server.cache.store().get(key.as_bytes());
-            match tokio::time::timeout(STORE_TIMEOUT, asked).await {
-                Ok(Ok(_)) => Ok(()),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(_) => Err("context deadline exceeded".to_owned()),
-            }
-        }
-        Check::Filled => is(server.cache.is_filled(), "not finished"),
-        Check::Whole => is(server.served().is_whole, "not finished"),
-        Check::Namespaces => is(made.namespaces.load(Ordering::Relaxed), "not finished"),
-        Check::Roles => {
-            let is_made = made.roles.load(Ordering::Relaxed);
-            is(is_made || !server.shared().gate.has_rbac(), "not finished")
-        }
-        Check::Stays => is(!server.is_stopping(), "process is shutting down"),
-    }
-}
-
-fn text(code: u16, text: String) -> Response<Body> {
-    let mut response = response::bytes(code, TEXT, text);
-    let nosniff = HeaderValue::from_static("nosniff");
-    response
-        .headers_mut()
-        .insert(X_CONTENT_TYPE_OPTIONS, nosniff);
-    response
 }

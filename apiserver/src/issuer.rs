@@ -6,8 +6,8 @@ use http::header::{CACHE_CONTROL, HOST};
 use http::request::Parts;
 use http::{HeaderValue, Response};
 
+use crate::chain::reply;
 use crate::flags::Flags;
-use crate::response;
 use crate::serve::Body;
 use crate::tokens::{PublicKey, discovery};
 
@@ -55,7 +55,7 @@ impl Published {
             discovery::KEYS => ("application/jwk-set+json", discovery::keys(&self.keys)),
             _ => return None,
         };
-        let mut response = response::bytes(200, media, Bytes::from(told.to_string()));
+        let mut response = reply::bytes(200, media, Bytes::from(told.to_string()));
         let age = format!("public, max-age={}", discovery::MAX_AGE);
         if let Ok(age) = HeaderValue::from_str(&age) {
             response.headers_mut().insert(CACHE_CONTROL, age);

@@ -11,11 +11,7 @@ use http::{Method, Request, Response};
 
 use crate::authn::User;
 use crate::serve::Body;
-use crate::server::Server;
-
-/// The request extension that carries an in-process client's user. A network request cannot have it.
-#[derive(Clone, Debug)]
-pub(crate) struct Own(pub(crate) User);
+use crate::server::{Own, Server};
 
 /// An in-process client that makes requests as a fixed user.
 #[derive(Clone)]

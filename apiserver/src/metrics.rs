@@ -5,18 +5,18 @@
 
 mod process;
 mod request;
-mod store;
 
 use std::sync::Arc;
 
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts, Registry, TextEncoder};
 
+pub use crate::storage::timings::{Operation, Timings};
 pub use request::{RequestLabels, Requests, Running};
-pub use store::{Operation, Timings};
 
+use crate::cache::Cache;
 use crate::documents::VERSION;
-use crate::server::Server;
+use crate::registry::Served;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_metrics::*;
@@ -70,7 +70,7 @@ impl Metrics {
         let register = Register(Registry::new());
         let made = Self {
             requests: Requests::new(&register)?,
-            store: Arc::new(Timings::new(&register)?),
+            store: Arc::new(Timings::new(&register.0, &SECONDS)?),
             objects: register.gauges(
                 "apiserver_storage_objects",
                 "Number of stored objects, by resource.",
@@ -92,12 +92,12 @@ impl Metrics {
     ///
     /// # Errors
     /// The encoder refuses one.
-    pub fn render(&self, server: &Server) -> prometheus::Result<String> {
+    pub fn gather(&self, served: &Served, cache: &Cache) -> prometheus::Result<String> {
         self.process.refresh();
         self.objects.reset();
         self.resources.reset();
-        for (folder, endpoint) in server.served().resource_prefixes() {
-            let count = i64::try_from(server.cache.bucket(folder).len()).unwrap_or(i64::MAX);
+        for (folder, endpoint) in served.resource_prefixes() {
+            let count = i64::try_from(cache.bucket(folder).len()).unwrap_or(i64::MAX);
             let (group, plural) = (&*endpoint.group, &*endpoint.plural);
             let whole = match group {
                 "" => plural.to_owned(),

@@ -69,3 +69,33 @@ pub fn set_finalizers(object: &mut Value, finalizers: Vec<String>) {
     let list = (!finalizers.is_empty()).then(|| finalizers.into());
     set(object, "finalizers", list);
 }
+
+/// Formats a time as objects hold it: RFC 3339, to the second.
+#[must_use]
+pub fn time(at: jiff::Timestamp) -> String {
+    at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
+/// Sets `apiVersion` and `kind`.
+pub fn set_kind(object: &mut Value, kind: &api::schema::Gvk) {
+    if let Some(object) = object.as_object_mut() {
+        object.insert("apiVersion".to_owned(), kind.api_version().into());
+        object.insert("kind".to_owned(), (*kind.kind).into());
+    }
+}
+
+/// Generates a name from a prefix and five random characters. The result fits a DNS label.
+#[must_use]
+pub fn generate_name(prefix: &str) -> String {
+    /// No vowels, so that no word is spelled.
+    const ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
+    const SUFFIX: usize = 5;
+    let fits = |(at, c): &(usize, char)| at + c.len_utf8() + SUFFIX <= 63;
+    let mut name: String = prefix
+        .char_indices()
+        .take_while(fits)
+        .map(|(_, c)| c)
+        .collect();
+    name.extend((0..SUFFIX).map(|_| char::from(ALPHABET[rand::random_range(..ALPHABET.len())])));
+    name
+}

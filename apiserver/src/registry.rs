@@ -17,9 +17,9 @@ use serde_json::Value;
 use crate::aggregate::Route;
 use crate::cache::ObjectShape;
 use crate::custom::Custom;
+use crate::object::set_kind;
 use crate::openapi::Documents;
 use crate::storage::keys;
-use crate::verb::decode;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_registry::*;
@@ -98,11 +98,11 @@ impl ServedResource {
             custom.convert(object);
         }
         if let Some(kept) = self.kept_as {
-            decode::name(object, &Gvk::parse(kept, &self.kind));
+            set_kind(object, &Gvk::parse(kept, &self.kind));
             // What is kept is canonical, so that nothing in it could be wrong.
             let _ = versions::convert(object, &self.api_version());
         }
-        decode::name(object, &self.gvk());
+        set_kind(object, &self.gvk());
     }
 
     /// Converts an object of this version to what a read returns after it is stored. The round trip may add fields that
@@ -112,7 +112,7 @@ impl ServedResource {
     /// A value is not of its field's type.
     pub fn fill(&self, object: &mut Value) -> Result<(), DecodeError> {
         if let Some(kept) = self.kept_as {
-            decode::name(object, &self.gvk());
+            set_kind(object, &self.gvk());
             versions::convert(object, kept)?;
             versions::convert(object, &self.api_version())?;
         }

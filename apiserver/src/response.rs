@@ -4,44 +4,32 @@ mod items;
 mod layout;
 mod list;
 
+use std::sync::Arc;
+
 use api::columns::{self, Include};
-use api::wire::yaml;
-use bytes::Bytes;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
-use http::{HeaderValue, Response, StatusCode};
+use http::Response;
 use serde_json::Value;
 
 use crate::cache::Entry;
-use crate::chain::body;
 use crate::chain::media::{Accepted, Encoding, Form};
+use crate::chain::reply::with;
+pub use crate::chain::reply::{MEDIA, bytes, encoded, partial, refusal};
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::serve::Body;
-use crate::storage::encoding::seal;
-use crate::verb::list::Listed;
 
-/// The media types that objects can be returned in.
-pub const MEDIA: [&str; 3] = [
-    "application/json",
-    "application/yaml",
-    "application/vnd.kubernetes.protobuf",
-];
-
-/// Builds a response with these bytes as its body.
-#[must_use]
-pub fn bytes(code: u16, media: &'static str, bytes: impl Into<Bytes>) -> Response<Body> {
-    with(code, media, body::full(bytes))
-}
-
-fn with(code: u16, media: &'static str, body: Body) -> Response<Body> {
-    let mut response = Response::new(body);
-    *response.status_mut() =
-        StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(media));
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));
-    response
+/// The objects of a collection at one revision.
+#[derive(Debug)]
+pub struct Listed {
+    /// The objects, by ascending key.
+    pub items: Vec<Arc<Entry>>,
+    /// The revision that they are of.
+    pub revision: i64,
+    /// The continue token; empty if the list is complete.
+    pub next: String,
+    /// How many are missing, where that is known.
+    pub remaining: Option<usize>,
 }
 
 /// Builds a streaming response, for a watch.
@@ -53,41 +41,6 @@ pub fn stream(encoding: Encoding, body: Body) -> Response<Body> {
         Encoding::Protobuf => "application/vnd.kubernetes.protobuf;stream=watch",
     };
     with(200, media, body)
-}
-
-/// Builds the error response for a `Status`.
-#[must_use]
-pub fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
-    let value = status.to_value();
-    let code = if status.code == 0 { 500 } else { status.code };
-    let mut response = encoded(code, encoding, &value);
-    let retry = status
-        .details
-        .as_ref()
-        .map_or(0, |details| details.retry_after_seconds);
-    if retry > 0 {
-        response.headers_mut().insert(RETRY_AFTER, retry.into());
-    }
-    response
-}
-
-/// Builds a response from an unstructured object, falling back to JSON if it has no such encoding.
-#[must_use]
-pub fn encoded(code: u16, encoding: Encoding, value: &Value) -> Response<Body> {
-    match encoding {
-        Encoding::Json => json_of(code, value),
-        Encoding::Yaml => bytes(code, "application/yaml", yaml::write(value)),
-        Encoding::Protobuf => match seal(value) {
-            Ok(sealed) => bytes(code, "application/vnd.kubernetes.protobuf", sealed),
-            Err(_) => json_of(code, value),
-        },
-    }
-}
-
-fn json_of(code: u16, value: &Value) -> Response<Body> {
-    let mut text = value.to_string();
-    text.push('\n');
-    bytes(code, "application/json", text)
 }
 
 /// Builds the response for one object, in the form and encoding that the request accepts.
@@ -158,12 +111,6 @@ pub(crate) fn check(ctx: &RequestContext, entry: &Entry) -> Result<()> {
 /// An object cannot be decoded, or has no such form.
 pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
     list::respond(ctx, listed)
-}
-
-/// Converts an object to `PartialObjectMetadata`.
-#[must_use]
-pub fn partial(object: &Value, version: &str) -> Value {
-    columns::partial(object, version == "v1beta1")
 }
 
 /// Converts objects to a `Table`.

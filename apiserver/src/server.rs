@@ -1,5 +1,6 @@
 //! The main request handler: applies timeouts, authentication, authorization and limits, then dispatches to a verb.
 
+pub mod health;
 mod index;
 mod own;
 mod request;
@@ -32,7 +33,6 @@ use crate::chain::limit;
 use crate::chain::media::{self, Accepted, Form};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
-use crate::local::Own;
 use crate::registry::{Served, ServedResource};
 use crate::request_context::RequestContext;
 use crate::response;
@@ -45,12 +45,16 @@ use crate::verb::{
     bind, component_status, create, delete, get, list, patch, review, scale, update,
     watch as watching, write_options,
 };
-use crate::{aggregate, chain, connect, documents, health, metrics};
+use crate::{aggregate, chain, connect, documents, metrics};
 pub use own::Gvr;
 use request::{error_encoding, info, is_apply, is_in_place, is_long};
 
 /// The default request timeout (`--request-timeout`).
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The request extension that carries an in-process client's user. A network request cannot have it.
+#[derive(Clone, Debug)]
+pub(crate) struct Own(pub(crate) User);
 
 /// The API server's request handler.
 pub struct Server {
@@ -231,11 +235,11 @@ impl Server {
             return aggregate::answer(&self.cache, route, asked, parts, body).await;
         }
         if !info.is_resource {
-            if let Some((name, check)) = health::named(&info.path) {
+            if let Some((name, check)) = crate::health::named(&info.path) {
                 return health::answer(self, name, check, &query).await;
             }
             if info.path == "/metrics" {
-                let text = self.shared.metrics.render(self);
+                let text = self.shared.metrics.gather(&served, &self.cache);
                 return Ok(response::bytes(
                     200,
                     metrics::MEDIA,

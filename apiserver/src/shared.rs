@@ -13,9 +13,9 @@ use crate::chain::limit::Limits;
 use crate::components::Components;
 use crate::connect::Kubelets;
 use crate::health::Made;
-use crate::kind::service::Ranges;
 use crate::metrics::Metrics;
 use crate::registry::Served;
+use crate::service_range::Ranges;
 
 /// The state and settings that all requests share.
 pub struct Shared {

@@ -6,12 +6,14 @@
 //! etcd ─ watch ─▶ cache/reflector ─▶ decode ─▶ cache (JSON bytes) ─▶ verb
 //! ```
 
+pub(crate) mod claim_templates;
 pub mod encoding;
 pub mod keys;
 mod leases;
 pub mod route;
 mod store;
 mod streams;
+pub(crate) mod timings;
 
 pub use leases::Leases;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};

@@ -1,6 +1,7 @@
 //! Handlers of the API verbs, one module per verb, and the logic they share.
 
 pub mod admit;
+pub(crate) mod allocation;
 pub mod apply;
 mod baseline;
 pub mod bind;

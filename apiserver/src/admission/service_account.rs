@@ -10,7 +10,7 @@ use super::request::{Operation, Request};
 use super::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
-use crate::verb::create::generate;
+use crate::object::generate_name;
 
 pub mod references;
 
@@ -37,7 +37,9 @@ pub struct ServiceAccount {
 
 impl Default for ServiceAccount {
     fn default() -> Self {
-        Self { name: generate }
+        Self {
+            name: generate_name,
+        }
     }
 }
 

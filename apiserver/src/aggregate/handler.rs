@@ -50,7 +50,7 @@ where
 /// Builds a plain-text error response, like Go's `http.Error`.
 fn plain(code: u16, text: &str) -> Response<Body> {
     let mut response =
-        crate::response::bytes(code, "text/plain; charset=utf-8", format!("{text}\n"));
+        crate::chain::reply::bytes(code, "text/plain; charset=utf-8", format!("{text}\n"));
     let value = HeaderValue::from_static("nosniff");
     response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, value);
     response

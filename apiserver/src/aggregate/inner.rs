@@ -16,8 +16,8 @@ use crate::chain::info::Info;
 use crate::chain::joined;
 use crate::chain::media::{self, Form};
 use crate::chain::query::Query;
+use crate::chain::reply::{self, MEDIA};
 use crate::fault::{Result, Status};
-use crate::response::{self, MEDIA};
 use crate::serve::Body;
 
 /// A get or list request for an in-process API.
@@ -80,7 +80,7 @@ impl Inner {
                 "groupVersion": format!("{group}/{version}"),
                 "resources": resources,
             });
-            return Ok(response::encoded(200, accepted.encoding, &list));
+            return Ok(reply::encoded(200, accepted.encoding, &list));
         }
         let resource = resources.iter().find(|it| it["name"] == *info.resource);
         let resource = resource.ok_or_else(Status::no_such_resource)?;
@@ -116,20 +116,20 @@ impl Inner {
             Form::Metadata(version) => partial(&found, version),
             Form::Table(version) => table(&Printer::builtin(group, kind), &found, version, query)?,
         };
-        Ok(response::encoded(200, accepted.encoding, &shown))
+        Ok(reply::encoded(200, accepted.encoding, &shown))
     }
 }
 
 /// The metadata of an object, or of those of a list.
 fn partial(found: &Value, version: &str) -> Value {
     let Some(items) = found["items"].as_array() else {
-        return response::partial(found, version);
+        return reply::partial(found, version);
     };
     json!({
         "kind": "PartialObjectMetadataList",
         "apiVersion": format!("meta.k8s.io/{version}"),
         "metadata": found["metadata"],
-        "items": items.iter().map(|item| response::partial(item, version)).collect::<Vec<Value>>(),
+        "items": items.iter().map(|item| reply::partial(item, version)).collect::<Vec<Value>>(),
     })
 }
 

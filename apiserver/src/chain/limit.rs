@@ -6,8 +6,8 @@ use http::{HeaderValue, Method, Response};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::authn::User;
+use crate::chain::reply;
 use crate::flags::Flags;
-use crate::response;
 use crate::serve::Body;
 
 /// The group that is exempt from the limits, so that an overloaded server can still be administered.
@@ -64,7 +64,7 @@ impl Limits {
 #[must_use]
 pub fn full() -> Response<Body> {
     let text = "Too many requests, please try again later.\n";
-    let mut response = response::bytes(429, "text/plain; charset=utf-8", text);
+    let mut response = reply::bytes(429, "text/plain; charset=utf-8", text);
     let headers = response.headers_mut();
     headers.insert(RETRY_AFTER, HeaderValue::from_static("1"));
     response

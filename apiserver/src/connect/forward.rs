@@ -62,7 +62,7 @@ pub(super) async fn log(
             code => Status::generic(code, "", "", "pods/log", &info.name, &said, 0),
         });
     }
-    let mut shown = crate::response::bytes(200, "text/plain", Bytes::new());
+    let mut shown = crate::chain::reply::bytes(200, "text/plain", Bytes::new());
     *shown.body_mut() = shown_body(answer.into_body());
     Ok(shown)
 }

@@ -1,4 +1,4 @@
-//! The CertificateSigningRequest (CSR) strategy, as in Kubernetes.
+//! Strategies of CertificateSigningRequest (CSR) and the other kinds of `certificates.k8s.io`.
 //!
 //! Approvers and signers rely on the requester's identity, so only the server sets it. The spec is immutable, and
 //! permission to sign does not include permission to approve.
@@ -6,9 +6,47 @@
 #[cfg(test)]
 mod tests;
 
-use serde_json::{Value, json};
+use api::validate::tree::items;
+use serde_json::Value;
 
+use super::strategy::{Ownership, Strategy, Subresource, items_mut, restore};
 use crate::authn::User;
+use crate::object;
+use crate::request_context::RequestContext;
+
+pub(super) const CSR: Strategy = Strategy {
+    ownership: Some(Ownership::Except(&["spec", "status"])),
+    prepare_create: |ctx, new| identify(new, &ctx.user),
+    prepare_update: |_, new, old| keep(new, old, ""),
+    subresources: &[
+        Subresource {
+            ownership: Ownership::Except(&["spec", "status.conditions"]),
+            prepare: |ctx, new, old| {
+                keep(new, old, "status");
+                stamp_conditions(ctx, new, old);
+            },
+            ..Subresource::STATUS
+        },
+        Subresource {
+            name: "approval",
+            preserved: &["/spec", "/status/certificate"],
+            ownership: Ownership::Except(&["spec", "status.certificate"]),
+            prepare: stamp_conditions,
+        },
+    ],
+    ..Strategy::DEFAULT
+};
+
+pub(super) const CLUSTER_TRUST_BUNDLE: Strategy = Strategy {
+    unconditional_update: false,
+    ..Strategy::DEFAULT
+};
+
+pub(super) const POD_CERTIFICATE_REQUEST: Strategy = Strategy {
+    unconditional_update: false,
+    subresources: &[Subresource::STATUS_ONLY],
+    ..Strategy::DEFAULT
+};
 
 /// The conditions that only approvers may set.
 const APPROVALS: [&str; 2] = ["Approved", "Denied"];
@@ -30,30 +68,42 @@ pub fn identify(object: &mut Value, user: &User) {
 /// Restores the fields of a CSR that an update, or a status update, may not change.
 pub fn keep(new: &mut Value, old: &Value, subresource: &str) {
     match subresource {
-        "" => {
-            if let Some(spec) = old.get("spec") {
-                new["spec"] = spec.clone();
-            }
-        }
+        "" => restore(new, old, "/spec"),
         "status" => keep_approvals(new, old),
         _ => {}
     }
 }
 
+/// Undoes edits of the approval conditions. Adding or removing one is left for validation to reject.
 fn keep_approvals(new: &mut Value, old: &Value) {
-    let is_approval = |one: &Value| APPROVALS.iter().any(|kind| one["type"] == *kind);
-    let conditions = |object: &Value| {
-        let all = object["status"]["conditions"].as_array().cloned();
-        all.unwrap_or_default()
-    };
-    let (before, mut after) = (conditions(old), conditions(new));
-    after.retain(|one| !is_approval(one));
-    let kept = before.into_iter().filter(is_approval);
-    let kept: Vec<Value> = kept.chain(after).collect();
-    match new.get_mut("status").and_then(Value::as_object_mut) {
-        Some(status) if kept.is_empty() => drop(status.remove("conditions")),
-        Some(status) => drop(status.insert("conditions".to_owned(), kept.into())),
-        None if kept.is_empty() => {}
-        None => new["status"] = json!({"conditions": kept}),
+    for kind in APPROVALS {
+        let stored = items(&old["status"]["conditions"]).iter();
+        let stored: Vec<&Value> = stored.filter(|it| it["type"] == kind).collect();
+        let sent = items_mut(new, "/status/conditions");
+        let sent: Vec<&mut Value> = sent.filter(|it| it["type"] == kind).collect();
+        if sent.len() == stored.len() {
+            for (sent, stored) in sent.into_iter().zip(stored) {
+                sent.clone_from(stored);
+            }
+        }
+    }
+}
+
+/// Fills in the times that the conditions lack.
+fn stamp_conditions(ctx: &RequestContext, new: &mut Value, old: &Value) {
+    const TRANSITION: &str = "lastTransitionTime";
+    let now = Value::from(object::time(ctx.now));
+    let stored = items(&old["status"]["conditions"]);
+    for condition in items_mut(new, "/status/conditions") {
+        if condition["lastUpdateTime"].is_null() {
+            condition["lastUpdateTime"] = now.clone();
+        }
+        if condition[TRANSITION].is_null() {
+            let same = stored.iter().find(|it| {
+                (&it["type"], &it["status"]) == (&condition["type"], &condition["status"])
+                    && !it[TRANSITION].is_null()
+            });
+            condition[TRANSITION] = same.map_or(&now, |it| &it[TRANSITION]).clone();
+        }
     }
 }

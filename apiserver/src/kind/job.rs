@@ -1,9 +1,33 @@
-//! The Job strategy: generates a Job's selector and pod template labels, as Kubernetes does.
+//! Strategies of Job and CronJob. A new Job gets a selector and pod labels that no other Job has.
 
 #[cfg(test)]
 mod tests;
 
 use serde_json::{Value, json};
+
+use super::deletion::{Deletion, Propagation};
+use super::strategy::Strategy;
+
+pub(super) const JOB: Strategy = Strategy {
+    pod_template: Some("/spec/template"),
+    disabled: &[&["/spec/scheduling"]],
+    prepare_create: |_, new| select(new),
+    deletion: Deletion {
+        default_propagation: Some(Propagation::Orphan),
+        default_propagation_warning: Some(
+            "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove \
+             them or set propagationPolicy=Orphan to suppress this warning",
+        ),
+        ..Deletion::DEFAULT
+    },
+    ..Strategy::SPEC_AND_STATUS
+};
+
+pub(super) const CRON_JOB: Strategy = Strategy {
+    pod_template: Some("/spec/jobTemplate/spec/template"),
+    disabled: &[&["/spec/jobTemplate/spec/scheduling"]],
+    ..Strategy::SPEC_AND_STATUS
+};
 
 /// Labels of a job's pods that name the job; the first is the older form.
 const NAMES: [&str; 2] = ["job-name", "batch.kubernetes.io/job-name"];

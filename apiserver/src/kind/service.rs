@@ -1,33 +1,49 @@
 //! The Service strategy: allocation of ClusterIPs and node ports.
 //!
 //! ```text
-//! strategy ─▶ prepare   keeps allocated values that an update omits; drops fields that the new type cannot have
-//! store ────▶ claim     allocates IP families, ClusterIPs (IPAddress objects), node ports (a bitmap in the store)
-//!               │
-//!               ├── the write succeeded ─▶ settle: releases what the Service no longer uses
-//!               └── the write failed    ─▶ undo: releases what was just allocated
-//! repair ───▶ fixes what a crash between the two left behind
+//! prepare    keeps the allocated values that an update omits
+//! families   completes ipFamilyPolicy and ipFamilies
+//! allocator  reserves ClusterIPs (IPAddress objects) and node ports (a bitmap in the store)
+//! prepare    drops the fields that a new type cannot have
+//! validation, admission, the write
+//!   ├── succeeded ─▶ releases what the Service no longer uses
+//!   └── failed    ─▶ releases what was just reserved
 //! ```
 //!
-//! Source: Kubernetes' `pkg/registry/core/service` (`storage/alloc.go`, `ipallocator`, `portallocator`).
+//! `controllers::service_repair` releases what a crash in between left behind.
 
-mod addresses;
-mod claim;
-mod ports;
+pub(crate) mod addresses;
+mod allocator;
+mod families;
+mod node_ports;
+pub(crate) mod ports;
 mod prepare;
-mod publish;
-mod range;
-mod repair;
 
-pub use claim::{Claims, claim, release};
+pub use crate::service_range::{Cidr, Ranges};
 pub use prepare::{prepare_create, prepare_update};
-pub use publish::{Reconciler, run, run_with};
-pub use range::{Cidr, Ranges};
 
 use api::validate::tree::{items, text};
 use serde_json::Value;
 
+use super::deletion::Deletion;
+use super::strategy::{Allocator, Strategy, Subresource};
 use crate::registry::ServedResource;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_kind_service::*;
+
+pub(super) const SERVICE: Strategy = Strategy {
+    create_on_update: true,
+    allocator: Some(Allocator {
+        reserve: |io, new, old| Box::pin(allocator::reserve(io, new, old)),
+        release: |io, service, except| Box::pin(allocator::release(io, service, except)),
+    }),
+    prepare_create: |_, new| prepare_create(new),
+    prepare_update: |_, new, old| prepare_update(new, old),
+    subresources: &[Subresource::STATUS],
+    deletion: Deletion::RETURNS_OBJECT,
+    ..Strategy::DEFAULT
+};
 
 /// Whether an endpoint is that of services.
 #[must_use]
@@ -40,12 +56,14 @@ fn is_headless(spec: &Value) -> bool {
 }
 
 fn needs_address(spec: &Value) -> bool {
-    matches!(
-        text(&spec["type"]),
-        "ClusterIP" | "NodePort" | "LoadBalancer"
-    )
+    spec["type"] != "ExternalName"
 }
 
+fn can_have_node_ports(spec: &Value) -> bool {
+    matches!(text(&spec["type"]), "NodePort" | "LoadBalancer")
+}
+
+/// Whether the ports that name no node port get one.
 fn needs_ports(spec: &Value) -> bool {
     match text(&spec["type"]) {
         "NodePort" => true,
@@ -59,7 +77,7 @@ fn needs_health_check(spec: &Value) -> bool {
 }
 
 /// Returns a Service's allocated ClusterIPs.
-fn held(spec: &Value) -> impl Iterator<Item = &str> {
+pub(crate) fn held(spec: &Value) -> impl Iterator<Item = &str> {
     items(&spec["clusterIPs"])
         .iter()
         .map(text)

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use api::columns::Options;
 use serde_json::{Map, Value, json};
 
+use super::Listed;
 use super::{partial, table_options, tree};
 use crate::cache::Entry;
 use crate::chain::media::Form;
 use crate::fault::Result;
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
-use crate::verb::list::Listed;
 
 /// Makes the items of one list, one at a time.
 pub(super) struct Items {

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::{Map, Value};
 
+use super::Listed;
 use super::items::Items;
 use super::layout::{self, Around};
 use super::{bytes, check, with};
@@ -24,7 +25,6 @@ use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::storage::encoding::protobuf_type;
-use crate::verb::list::Listed;
 
 /// Bytes of a list that are sent at once.
 const PIECE: usize = 256 * 1024;

@@ -7,8 +7,8 @@ use serde_json::json;
 
 use crate::chain::media::Encoding;
 use crate::registry::Served;
+use crate::response;
 use crate::serve::Body;
-use crate::{health, response};
 
 const FIXED: [&str; 9] = [
     "/api",
@@ -32,7 +32,7 @@ pub(super) fn respond(served: &Served, has_oidc_discovery: bool) -> Response<Bod
     if has_oidc_discovery {
         paths.extend(OIDC_DISCOVERY.map(str::to_owned));
     }
-    paths.extend(health::paths());
+    paths.extend(super::health::paths());
     let local = served
         .registry
         .resources()

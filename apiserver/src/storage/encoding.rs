@@ -147,7 +147,7 @@ fn decode_with(bytes: &[u8], is_builtin: impl FnOnce(&Gvk) -> bool) -> Result<Va
 
 fn with_claim_kinds(mut object: Value) -> Value {
     if object["kind"] == "StatefulSet" {
-        crate::kind::stateful_set::set_claim_kinds(&mut object);
+        super::claim_templates::set_claim_kinds(&mut object);
     }
     object
 }

@@ -19,7 +19,7 @@ use proto::etcdserverpb::{
 use tonic::Code;
 use tower::util::BoxCloneSyncService;
 
-use crate::metrics::{Operation, Timings};
+use super::timings::{Operation, Timings};
 
 /// A gRPC transport: a network connection, or the in-process store.
 pub type Route =

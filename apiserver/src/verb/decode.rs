@@ -1,6 +1,6 @@
 //! Decodes the object in a request body, and applies `fieldValidation` to unknown and duplicate fields.
 
-use api::schema::{Gvk, Schema, TypeId};
+use api::schema::{Gvk, Schema, TypeId, builtin};
 use api::wire::{self, DecodeError, Read, envelope};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
-use crate::kind::stateful_set;
+pub use crate::object::set_kind as name;
 use crate::request_context::{FieldValidation, RequestContext};
 use crate::response::MEDIA;
 
@@ -22,6 +22,28 @@ pub struct Expected<'a> {
     pub kind: Gvk,
     /// Its schema, and the type in it.
     pub schema: (&'a Schema, TypeId),
+}
+
+impl<'a> Expected<'a> {
+    /// The kind of the addressed resource, or `Scale` for its `scale` subresource.
+    pub(super) fn of(ctx: &'a RequestContext) -> Result<Self> {
+        if ctx.info.subresource == "scale" {
+            return Self::builtin(Gvk::new("autoscaling", "v1", "Scale"));
+        }
+        Ok(Self {
+            kind: ctx.endpoint.gvk(),
+            schema: ctx.schema()?,
+        })
+    }
+
+    /// A built-in kind.
+    pub(super) fn builtin(kind: Gvk) -> Result<Self> {
+        let id = builtin().kind(&kind).ok_or_else(Status::no_such_resource)?;
+        Ok(Self {
+            kind,
+            schema: (builtin(), id),
+        })
+    }
 }
 
 /// The encoding that a body is in.
@@ -123,10 +145,10 @@ pub fn default(ctx: &RequestContext, expected: &Expected<'_>, value: &mut Value)
         return Ok(());
     }
     api::defaults::apply(id, value);
-    if &*expected.kind.kind == "StatefulSet" {
-        stateful_set::set_claim_kinds(value);
-    }
     let is_whole = ctx.endpoint.resource.type_id == Some(id);
+    if is_whole {
+        (crate::kind::of(&ctx.endpoint).decoded)(value);
+    }
     wire::normalize(schema, id, value)
         .and_then(|()| match is_whole {
             true => ctx.endpoint.fill(value),
@@ -140,14 +162,6 @@ fn group_name(kind: &Gvk) -> &str {
         return "core";
     }
     kind.group.split('.').next().unwrap_or_default()
-}
-
-/// Sets `apiVersion` and `kind`.
-pub fn name(object: &mut Value, kind: &Gvk) {
-    if let Some(object) = object.as_object_mut() {
-        object.insert("apiVersion".to_owned(), kind.api_version().into());
-        object.insert("kind".to_owned(), (*kind.kind).into());
-    }
 }
 
 /// Rejects, warns of or ignores unknown and duplicate fields, as `fieldValidation` selects.

@@ -1,46 +1,17 @@
 //! Graceful deletion and finalizers: decides from the object and DeleteOptions alone whether it is removed now, marked
 //! with a `deletionTimestamp`, or already terminating (Kubernetes' registry store and `rest.BeforeDelete`).
 
+use std::collections::HashSet;
+
 use jiff::{Span, Timestamp};
 use serde_json::Value;
 
+pub use crate::kind::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
 use crate::object;
+pub use crate::object::time;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_verb_deletion::*;
-
-/// The finalizer of orphaning deletion: dependents are kept and lose their owner reference.
-pub const ORPHAN: &str = "orphan";
-/// The finalizer of foreground deletion: dependents are deleted first.
-pub const FOREGROUND: &str = "foregroundDeletion";
-
-/// The propagation policy, which decides what happens to dependents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Propagation {
-    /// Dependents are kept.
-    Orphan,
-    /// Dependents are deleted afterwards by the garbage collector.
-    Background,
-    /// Dependents are deleted before the owner.
-    Foreground,
-}
-
-/// Validated `DeleteOptions`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Options {
-    /// The grace period, in seconds.
-    pub grace: Option<i64>,
-    /// The propagation policy, which decides what happens to dependents.
-    pub propagation: Option<Propagation>,
-    /// `orphanDependents`, the deprecated form of `propagation`.
-    pub orphans: Option<bool>,
-    /// The object has to have this UID.
-    pub uid: Option<String>,
-    /// The object has to have this resource version.
-    pub revision: Option<String>,
-    /// Whether this is a dry run.
-    pub is_dry: bool,
-}
 
 /// How objects of a kind are deleted: with a grace period, and with garbage collection of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,12 +175,6 @@ fn set_marks(object: &mut Value, end: Timestamp, period: i64) {
     object::set(object, "deletionGracePeriodSeconds", Some(period.into()));
 }
 
-/// A moment as objects hold it: RFC 3339, to the second.
-#[must_use]
-pub fn time(at: Timestamp) -> String {
-    at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
-}
-
 /// Increments the generation, if the object has one, so that its controller notices the deletion.
 fn bump(object: &mut Value) {
     let generation = object["metadata"]["generation"].as_i64().unwrap_or(0);
@@ -230,8 +195,9 @@ fn mark(object: &mut Value, now: Timestamp) {
 
 /// The finalizers that the object has from now on.
 fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrategy) -> Vec<String> {
-    let has = |name: &str| object::finalizers(current).any(|found| found == name);
-    let others = object::finalizers(current).filter(|name| *name != ORPHAN && *name != FOREGROUND);
+    let is_policy = |name: &&str| [ORPHAN, FOREGROUND].contains(name);
+    let earlier = object::finalizers(current).find(is_policy);
+    let others = object::finalizers(current).filter(|name| !is_policy(name));
     let mut all: Vec<String> = others.map(str::to_owned).collect();
     if !delete_strategy.is_collected {
         return all;
@@ -241,8 +207,8 @@ fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrateg
         (Some(false), _) => Propagation::Background,
         (None, Some(asked)) => asked,
         // What was asked for earlier.
-        (None, None) if has(ORPHAN) => Propagation::Orphan,
-        (None, None) if has(FOREGROUND) => Propagation::Foreground,
+        (None, None) if earlier == Some(ORPHAN) => Propagation::Orphan,
+        (None, None) if earlier == Some(FOREGROUND) => Propagation::Foreground,
         (None, None) => Propagation::Background,
     };
     match propagation {
@@ -250,7 +216,10 @@ fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrateg
         Propagation::Foreground => all.push(FOREGROUND.to_owned()),
         Propagation::Background => {}
     }
-    all
+    // An unchanged set keeps its order.
+    let stored: Vec<String> = object::finalizers(current).map(str::to_owned).collect();
+    let is_unchanged = stored.iter().collect::<HashSet<_>>() == all.iter().collect();
+    if is_unchanged { stored } else { all }
 }
 
 #[cfg(test)]

@@ -2,8 +2,6 @@
 
 mod past;
 
-use std::sync::Arc;
-
 use api::selector::{FieldSelector, LabelSelector};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -14,19 +12,7 @@ use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Entry, Snapshot};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-
-/// The objects of a collection at one revision.
-#[derive(Debug)]
-pub struct Listed {
-    /// The objects, by ascending key.
-    pub items: Vec<Arc<Entry>>,
-    /// The revision that they are of.
-    pub revision: i64,
-    /// The continue token; empty if the list is complete.
-    pub next: String,
-    /// How many are missing, where that is known.
-    pub remaining: Option<usize>,
-}
+pub use crate::response::Listed;
 
 /// The namespace, label selector and field selector of a list or watch.
 #[derive(Debug)]

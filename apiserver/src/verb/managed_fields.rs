@@ -2,18 +2,20 @@
 
 use std::borrow::Cow;
 
-use api::apply::{self, ApplyError, FieldSet, Request, SameSchema, Versions};
+use api::apply::{self, ApplyError, FieldSet, PathElement, Request, SameSchema, Versions};
 use api::schema::{Gvk, TypeId};
-use api::status::Cause;
+use api::status::{Cause, Reason};
+use api::validate::tree::{items, map};
 use api::versions;
 use api::wire::MOST_NESTING;
 use api::wire::nesting::is_too_deep;
 use serde_json::Value;
 
-use super::deletion::time;
-use super::{decode, strategy};
+use super::decode;
 use crate::fault::{Result, Status};
+use crate::kind::strategy::Ownership;
 use crate::request_context::RequestContext;
+use crate::{kind, object};
 
 /// Converts between the two differently shaped versions of a kind.
 struct VersionConverter<'a> {
@@ -43,21 +45,41 @@ impl Versions for VersionConverter<'_> {
     }
 }
 
+/// Returns the fields of these objects that the request cannot own, because the strategy resets them.
+fn reset_fields(ctx: &RequestContext, objects: [Option<&Value>; 2]) -> FieldSet {
+    match kind::of(&ctx.endpoint).ownership(&ctx.info.subresource) {
+        _ if ctx.info.subresource == "scale" => FieldSet::new(),
+        Ownership::Except(paths) => FieldSet::of(paths),
+        Ownership::Only(paths) => {
+            let mut others = FieldSet::new();
+            for object in objects.into_iter().flatten() {
+                add_others(&mut others, &[], object, paths);
+            }
+            others
+        }
+    }
+}
+
 /// Calls `then` with the field management settings of a request.
-fn with<T>(ctx: &RequestContext, then: impl FnOnce(&Request<'_>) -> T) -> Result<T> {
-    let (schema, id) = ctx.schema()?;
-    let reset = match (strategy::splits_status(ctx), ctx.info.subresource.as_str()) {
-        (true, "") => FieldSet::of(&["status"]),
-        (_, "status") => FieldSet::of(&["spec"]),
-        _ => FieldSet::of(&[]),
+fn with<T>(
+    ctx: &RequestContext,
+    reset: &FieldSet,
+    then: impl FnOnce(&Request<'_>) -> T,
+) -> Result<T> {
+    let expected = decode::Expected {
+        kind: ctx.endpoint.gvk(),
+        schema: ctx.schema()?,
     };
     let agent = ctx.headers.get(http::header::USER_AGENT);
-    let agent = agent
-        .and_then(|agent| agent.to_str().ok())
-        .unwrap_or_default();
-    let manager = apply::manager_of_agent(ctx.query.text("fieldManager"), agent);
-    let Gvk { kind, .. } = ctx.endpoint.gvk();
-    let api_version = ctx.endpoint.api_version();
+    let agent = agent.and_then(|agent| agent.to_str().ok());
+    let manager = match ctx.info.verb {
+        // The server's own writes have no verb.
+        "" => "kube-apiserver".into(),
+        _ => apply::manager_of_agent(ctx.query.text("fieldManager"), agent.unwrap_or_default()),
+    };
+    let (schema, id) = expected.schema;
+    let api_version = expected.kind.api_version();
+    let Gvk { kind, .. } = expected.kind;
     let same = SameSchema { id, served: &[] };
     let twins = VersionConverter {
         own: &api_version,
@@ -71,11 +93,33 @@ fn with<T>(ctx: &RequestContext, then: impl FnOnce(&Request<'_>) -> T) -> Result
         kind: &kind,
         subresource: &ctx.info.subresource,
         manager: &manager,
-        now: &time(ctx.now),
-        reset: &reset,
+        now: &object::time(ctx.now),
+        reset,
         versions: if has_twin { &twins } else { &same },
-        custom: ctx.endpoint.custom.is_some(),
+        custom: ctx.endpoint.custom.is_some() && ctx.info.subresource != "scale",
     }))
+}
+
+/// Adds the fields of a value that lie neither on nor below any of the paths.
+fn add_others(others: &mut FieldSet, at: &[PathElement], value: &Value, paths: &[&str]) {
+    let fields = map(value).map(|(name, value)| (name.as_str(), PathElement::field(name), value));
+    let key = |item: &Value| PathElement::Key(vec![("name".into(), item["name"].clone())]);
+    let items = items(value).iter().map(|item| ("*", key(item), item));
+    for (step, element, value) in fields.chain(items) {
+        if paths.contains(&step) {
+            continue;
+        }
+        let below = paths
+            .iter()
+            .filter_map(|it| it.strip_prefix(step)?.strip_prefix('.'));
+        let below: Vec<&str> = below.collect();
+        let at = [at, &[element]].concat();
+        if below.is_empty() {
+            others.insert(at);
+        } else {
+            add_others(others, &at, value, &below);
+        }
+    }
 }
 
 /// Returns an object with its `managedFields` updated for a write other than apply. `live` is `None` on create.
@@ -89,7 +133,8 @@ pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result
             "the object is nested deeper than {MOST_NESTING} levels"
         )));
     }
-    with(ctx, |request| match live {
+    let reset = reset_fields(ctx, [live, Some(&new)]);
+    with(ctx, &reset, |request| match live {
         Some(live) => apply::update(request, live, new),
         None => apply::update(request, &apply::empty(request), new),
     })
@@ -105,7 +150,11 @@ pub fn applied(
     applied: &Value,
     force: bool,
 ) -> Result<Value> {
-    with(ctx, |request| apply::apply(request, live, applied, force))?.map_err(refuse)
+    let reset = reset_fields(ctx, [live, Some(applied)]);
+    with(ctx, &reset, |request| {
+        apply::apply(request, live, applied, force)
+    })?
+    .map_err(refuse)
 }
 
 fn refuse(error: ApplyError) -> Status {
@@ -119,9 +168,6 @@ fn refuse(error: ApplyError) -> Status {
             Status::apply_conflict(causes.collect(), conflicts.to_string())
         }
         ApplyError::Malformed(why) => Status::bad_request(why),
-        ApplyError::Failed(why) => Status {
-            message: why.clone(),
-            ..Status::internal(why)
-        },
+        ApplyError::Failed(why) => Status::failure(Reason::Unknown, why),
     }
 }

@@ -19,17 +19,14 @@ fn who_asks_is_said_by_the_server() {
 }
 
 #[test]
-fn what_was_asked_for_stays_and_signers_do_not_approve() {
-    let approved = json!({"type": "Approved"});
+fn the_spec_is_immutable_and_signers_cannot_edit_an_approval() {
+    let approved = json!({"type": "Approved", "reason": "a"});
     let old = json!({"spec": {"request": "x"}, "status": {"conditions": [approved]}});
     let mut new = json!({"spec": {"request": "y"}});
     keep(&mut new, &old, "");
     assert_eq!(new["spec"], old["spec"]);
     let failed = json!({"type": "Failed"});
-    let mut new = json!({"status": {"conditions": [{"type": "Denied"}, failed]}});
+    let mut new = json!({"status": {"conditions": [failed, {"type": "Approved", "reason": "b"}]}});
     keep(&mut new, &old, "status");
-    assert_eq!(new["status"]["conditions"], json!([approved, failed]));
-    let mut new = json!({"status": {"conditions": [approved], "certificate": "c"}});
-    keep(&mut new, &json!({"status": {}}), "status");
-    assert_eq!(new["status"], json!({"certificate": "c"}));
+    assert_eq!(new["status"]["conditions"], json!([failed, approved]));
 }

@@ -6,16 +6,15 @@ use api::status::Reason;
 use rand::Rng as _;
 use serde_json::{Value, json};
 
-use super::range::Cidr;
-use crate::cache::Cache;
+use super::Cidr;
 use crate::fault::{Result, Status};
+use crate::kind::strategy::Loopback;
 use crate::request_context::RequestContext;
-use crate::verb::{create, delete, deletion};
 
 /// How often another address is tried before the range is looked through.
 const TRIES: usize = 32;
 
-/// The call that the server itself makes for an address.
+/// The context of the server's own write of an IPAddress.
 fn own(ctx: &RequestContext, name: &str) -> Result<RequestContext> {
     let served = ctx.shared.served();
     let endpoint = served.find("networking.k8s.io", "v1", "ipaddresses");
@@ -26,7 +25,7 @@ fn own(ctx: &RequestContext, name: &str) -> Result<RequestContext> {
     ))
 }
 
-pub(super) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
+pub(crate) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
     let family = if ip.is_ipv4() { "IPv4" } else { "IPv6" };
     json!({
         "apiVersion": "networking.k8s.io/v1",
@@ -46,19 +45,8 @@ pub(super) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
 ///
 /// # Errors
 /// The store cannot be written.
-pub(super) async fn take(
-    cache: &Cache,
-    ctx: &RequestContext,
-    ip: IpAddr,
-    of: (&str, &str),
-) -> Result<bool> {
-    // The write of an address is a write within the write of a service.
-    let made = Box::pin(create::insert(
-        cache,
-        &own(ctx, "")?,
-        object(ip, of.0, of.1),
-    ))
-    .await;
+pub(crate) async fn take(io: Loopback<'_>, ip: IpAddr, of: (&str, &str)) -> Result<bool> {
+    let made = (io.create)(io.cache, &own(io.ctx, "")?, object(ip, of.0, of.1)).await;
     match made {
         Ok(_) => Ok(true),
         Err(status) if status.reason == Reason::AlreadyExists => Ok(false),
@@ -70,24 +58,23 @@ pub(super) async fn take(
 ///
 /// # Errors
 /// The store cannot be written.
-pub(super) async fn take_any(
-    cache: &Cache,
-    ctx: &RequestContext,
+pub(crate) async fn take_any(
+    io: Loopback<'_>,
     cidr: Cidr,
     of: (&str, &str),
 ) -> Result<Option<IpAddr>> {
-    let taken = cache.bucket("ipaddresses");
+    let taken = io.cache.bucket("ipaddresses");
     let (size, band) = (cidr.size(), cidr.band());
     for _ in 0..TRIES {
         let ip = cidr.at(rand::rng().random_range(band..size));
-        if taken.get(&ip.to_string()).is_none() && take(cache, ctx, ip, of).await? {
+        if taken.get(&ip.to_string()).is_none() && take(io, ip, of).await? {
             return Ok(Some(ip));
         }
     }
     // Nearly all are taken. A range as large as that cannot be.
     for place in (band..size).chain(0..band) {
         let ip = cidr.at(place);
-        if taken.get(&ip.to_string()).is_none() && take(cache, ctx, ip, of).await? {
+        if taken.get(&ip.to_string()).is_none() && take(io, ip, of).await? {
             return Ok(Some(ip));
         }
     }
@@ -95,13 +82,9 @@ pub(super) async fn take_any(
 }
 
 /// Releases an IP.
-pub(super) async fn give_back(cache: &Cache, ctx: &RequestContext, ip: &str) {
-    let gone = match own(ctx, ip) {
-        Ok(own) => {
-            let options = deletion::Options::default();
-            let removed = Box::pin(delete::remove(cache, &own, ip, ip, &options));
-            removed.await.map(|_| ())
-        }
+pub(crate) async fn give_back(io: Loopback<'_>, ip: &str) {
+    let gone = match own(io.ctx, ip) {
+        Ok(own) => (io.delete)(io.cache, &own).await,
         Err(status) => Err(status),
     };
     match gone {

@@ -24,10 +24,10 @@ const TRIES: usize = 64;
 
 /// Which ports of a range are taken. As Go's `big.Int` writes itself: the last byte holds the first eight.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Bitmap(Vec<u8>);
+pub(crate) struct Bitmap(Vec<u8>);
 
 impl Bitmap {
-    pub(super) fn has(&self, at: usize) -> bool {
+    pub(crate) fn has(&self, at: usize) -> bool {
         let byte = self
             .0
             .len()
@@ -36,7 +36,7 @@ impl Bitmap {
         byte.is_some_and(|byte| byte & (1 << (at % 8)) != 0)
     }
 
-    pub(super) fn set(&mut self, at: usize, taken: bool) {
+    pub(crate) fn set(&mut self, at: usize, taken: bool) {
         while self.0.len() < 1 + at / 8 {
             self.0.insert(0, 0);
         }
@@ -51,7 +51,7 @@ impl Bitmap {
 
 /// A request for a node port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PortRequest {
+pub(crate) enum PortRequest {
     /// This specific port.
     This(u16),
     /// Any free port.
@@ -60,7 +60,7 @@ pub(super) enum PortRequest {
 
 /// Why a node port cannot be allocated. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Taken {
+pub(crate) enum Taken {
     #[error("provided port is already allocated")]
     Already,
     #[error("provided port is not in the valid range. The range of valid ports is {0}-{1}")]
@@ -73,7 +73,7 @@ pub(super) enum Taken {
 ///
 /// # Errors
 /// The inner error is the port that is unavailable, with its index. The outer one is a failed write to the store.
-pub(super) async fn take(
+pub(crate) async fn take(
     cache: &Cache,
     ctx: &RequestContext,
     wishes: &[PortRequest],
@@ -136,7 +136,7 @@ fn one(
 }
 
 /// Releases node ports.
-pub(super) async fn give_back(cache: &Cache, ctx: &RequestContext, ports: &[u16]) {
+pub(crate) async fn give_back(cache: &Cache, ctx: &RequestContext, ports: &[u16]) {
     let (store, range) = (ctx.store(cache), &ctx.shared.ranges.ports);
     let done = change(cache, &store, range, |bitmap| {
         for port in ports.iter().filter(|port| range.contains(port)) {
@@ -151,7 +151,7 @@ pub(super) async fn give_back(cache: &Cache, ctx: &RequestContext, ports: &[u16]
 }
 
 /// Updates the bitmap by compare-and-swap, retrying on conflict. `change` returns whether to write.
-pub(super) async fn change(
+pub(crate) async fn change(
     cache: &Cache,
     store: &Store,
     range: &RangeInclusive<u16>,
@@ -180,7 +180,7 @@ pub(super) async fn change(
 }
 
 /// What the services that are there have.
-pub(super) fn of_services(cache: &Cache, range: &RangeInclusive<u16>) -> Bitmap {
+pub(crate) fn of_services(cache: &Cache, range: &RangeInclusive<u16>) -> Bitmap {
     let mut bitmap = Bitmap::default();
     let snapshot = cache.snapshot("services/specs");
     for service in snapshot.from("", "").filter_map(|entry| entry.tree().ok()) {

@@ -3,146 +3,97 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::{items, text};
-use serde_json::{Map, Value};
+use api::validate::tree::{int, items, text};
+use serde_json::{Value, json};
 
-use super::{is_headless, needs_address, needs_health_check, needs_ports};
-
-/// Prepares a Service update: allocated values that it omits are kept, and fields that its new type cannot have are
-/// dropped unless explicitly set.
-pub fn prepare_update(new: &mut Value, old: &Value) {
-    let before = old["spec"].clone();
-    let Some(now) = new.get_mut("spec").filter(|spec| spec.is_object()) else {
-        return;
-    };
-    drop_dependents(now, &before);
-    keep(now, &before);
-    let (first, all) = (
-        text(&now["clusterIP"]).to_owned(),
-        items(&now["clusterIPs"]),
-    );
-    let is_other =
-        now["clusterIP"] != before["clusterIP"] && now["clusterIPs"] == before["clusterIPs"];
-    if !first.is_empty() && (all.is_empty() || is_other) {
-        // Clients that know of one address change that.
-        now["clusterIPs"] = serde_json::json!([first]);
-    }
-}
+use super::{can_have_node_ports, needs_address, needs_health_check, needs_ports};
+use crate::kind::strategy::{items_mut, restore, restore_if_unset};
 
 /// Prepares a new Service: `clusterIP` becomes a one-element `clusterIPs`.
 pub fn prepare_create(service: &mut Value) {
     let spec = &mut service["spec"];
-    let first = text(&spec["clusterIP"]).to_owned();
-    if !first.is_empty() && items(&spec["clusterIPs"]).is_empty() {
-        spec["clusterIPs"] = serde_json::json!([first]);
+    if !text(&spec["clusterIP"]).is_empty() && items(&spec["clusterIPs"]).is_empty() {
+        spec["clusterIPs"] = json!([spec["clusterIP"]]);
     }
 }
 
-fn fields(spec: &mut Value) -> Option<&mut Map<String, Value>> {
-    spec.as_object_mut()
+/// Prepares a Service update: allocated values that it omits are kept, and fields that its new type cannot have are
+/// dropped unless it changes them.
+pub fn prepare_update(new: &mut Value, old: &Value) {
+    keep_allocated(new, old);
+    drop_type_dependents(new, old);
 }
 
-fn remove(spec: &mut Value, names: &[&str]) {
-    if let Some(fields) = fields(spec) {
-        for name in names {
-            fields.remove(*name);
-        }
+/// Fills in the allocated values that an update omits, so that a manifest can be applied twice.
+pub(super) fn keep_allocated(new: &mut Value, old: &Value) {
+    let (spec, before) = (&mut new["spec"], &old["spec"]);
+    if needs_address(spec) && needs_address(before) {
+        restore_if_unset(spec, before, "/clusterIP");
+        restore_if_unset(spec, before, "/clusterIPs");
     }
-}
-
-fn ports_of(spec: &Value) -> Vec<i64> {
-    let ports = items(&spec["ports"]).iter();
-    ports
-        .map(|port| port["nodePort"].as_i64().unwrap_or(0))
-        .collect()
-}
-
-/// Takes away what belongs to the type before, if the client only forgot it.
-fn drop_dependents(now: &mut Value, before: &Value) {
-    let is_same = |now: &Value, field: &str| now[field] == before[field];
-    if needs_address(before)
-        && !needs_address(now)
-        && is_same(now, "clusterIP")
-        && is_same(now, "clusterIPs")
-    {
-        remove(
-            now,
-            &["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"],
-        );
+    // Clients that predate dual-stack know only `clusterIP`.
+    if spec["clusterIP"] == before["clusterIP"] {
+        restore_if_unset(spec, before, "/clusterIPs");
     }
-    if needs_ports(before) && !needs_ports(now) && ports_of(now) == ports_of(before) {
-        for port in now["ports"].as_array_mut().into_iter().flatten() {
-            if let Some(port) = port.as_object_mut() {
-                port.remove("nodePort");
-            }
-        }
-    }
-    if needs_health_check(before) && !needs_health_check(now) && is_same(now, "healthCheckNodePort")
-    {
-        remove(now, &["healthCheckNodePort"]);
-    }
-    let balances = |spec: &Value| text(&spec["type"]) == "LoadBalancer";
-    if balances(before) && !balances(now) {
-        for field in ["allocateLoadBalancerNodePorts", "loadBalancerClass"] {
-            if is_same(now, field) {
-                remove(now, &[field]);
-            }
-        }
-    }
-    let is_external = |spec: &Value| {
-        matches!(text(&spec["type"]), "NodePort" | "LoadBalancer")
-            || !items(&spec["externalIPs"]).is_empty()
-    };
-    if is_external(before) && !is_external(now) && is_same(now, "externalTrafficPolicy") {
-        remove(now, &["externalTrafficPolicy"]);
-    }
-    if needs_address(before) && !needs_address(now) && is_same(now, "internalTrafficPolicy") {
-        remove(now, &["internalTrafficPolicy"]);
-    }
-}
-
-/// Keeps what was given.
-fn keep(now: &mut Value, before: &Value) {
-    if needs_address(now) && needs_address(before) {
-        if text(&now["clusterIP"]).is_empty() && items(&now["clusterIPs"]).is_empty() {
-            for field in ["clusterIP", "clusterIPs"] {
-                copy(now, before, field);
-            }
-        } else if items(&now["clusterIPs"]).is_empty() && now["clusterIP"] == before["clusterIP"] {
-            copy(now, before, "clusterIPs");
-        }
-        for field in ["ipFamilyPolicy", "ipFamilies"] {
-            if now[field].is_null() {
-                copy(now, before, field);
-            }
-        }
-    }
-    if needs_ports(now) && needs_ports(before) && !is_headless(now) {
-        let given: Vec<Value> = items(&before["ports"]).to_vec();
-        for port in now["ports"].as_array_mut().into_iter().flatten() {
-            let is_same = |other: &&Value| {
-                other["port"] == port["port"] && other["protocol"] == port["protocol"]
-            };
-            let number = given
-                .iter()
-                .find(is_same)
-                .map(|other| other["nodePort"].clone());
-            if port["nodePort"].as_i64().unwrap_or(0) == 0
-                && let (Some(number), Some(port)) =
-                    (number.filter(Value::is_number), port.as_object_mut())
+    if needs_ports(spec) && needs_ports(before) {
+        let in_use: Vec<i64> = node_ports(spec).collect();
+        for port in items_mut(spec, "/ports") {
+            let mut stored = items(&before["ports"]).iter();
+            if let Some(stored) = stored.rfind(|it| it["name"] == port["name"])
+                && !in_use.contains(&int(&stored["nodePort"]))
             {
-                port.insert("nodePort".to_owned(), number);
+                restore_if_unset(port, stored, "/nodePort");
             }
         }
     }
-    if needs_health_check(now) && needs_health_check(before) && now["healthCheckNodePort"].is_null()
-    {
-        copy(now, before, "healthCheckNodePort");
+    if needs_health_check(spec) && needs_health_check(before) {
+        restore_if_unset(spec, before, "/healthCheckNodePort");
+    }
+    if spec["clusterIP"] != before["clusterIP"] && spec["clusterIPs"] == before["clusterIPs"] {
+        remove(spec, "clusterIPs");
+        prepare_create(new);
     }
 }
 
-fn copy(now: &mut Value, before: &Value, field: &str) {
-    if let (Some(value), Some(fields)) = (before.get(field), fields(now)) {
-        fields.insert(field.to_owned(), value.clone());
+/// Drops the fields that only the former type of a Service could have, unless the update changes them.
+pub(super) fn drop_type_dependents(new: &mut Value, old: &Value) {
+    let (spec, before) = (&mut new["spec"], &old["spec"]);
+    let is_balanced = |spec: &Value| spec["type"] == "LoadBalancer";
+    let is_external = |spec: &Value| {
+        can_have_node_ports(spec)
+            || (spec["type"] == "ClusterIP" && !items(&spec["externalIPs"]).is_empty())
+    };
+    type Applies = fn(&Value) -> bool;
+    let dependents: [(Applies, &[&str]); 7] = [
+        (needs_address, &["clusterIP", "clusterIPs"]),
+        (needs_address, &["ipFamilies"]),
+        (needs_address, &["ipFamilyPolicy"]),
+        (needs_health_check, &["healthCheckNodePort"]),
+        (is_balanced, &["allocateLoadBalancerNodePorts"]),
+        (is_balanced, &["loadBalancerClass"]),
+        (is_external, &["externalTrafficPolicy"]),
+    ];
+    for (applies, fields) in dependents {
+        if applies(before) && !applies(spec) && fields.iter().all(|it| spec[it] == before[it]) {
+            fields.iter().for_each(|field| remove(spec, field));
+        }
+    }
+    let adds_node_port = node_ports(spec).any(|port| node_ports(before).all(|it| it != port));
+    if can_have_node_ports(before) && !can_have_node_ports(spec) && !adds_node_port {
+        items_mut(spec, "/ports").for_each(|port| remove(port, "nodePort"));
+    }
+    if !is_balanced(spec) {
+        restore(new, &Value::Null, "/status/loadBalancer/ingress");
+    }
+}
+
+fn node_ports(spec: &Value) -> impl Iterator<Item = i64> {
+    let ports = items(&spec["ports"]).iter();
+    ports.filter_map(|port| port["nodePort"].as_i64())
+}
+
+pub(super) fn remove(object: &mut Value, field: &str) {
+    if let Some(fields) = object.as_object_mut() {
+        fields.remove(field);
     }
 }

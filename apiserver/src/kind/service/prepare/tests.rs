@@ -5,15 +5,15 @@ use super::*;
 fn spec(kind: &str) -> Value {
     json!({
         "type": kind, "clusterIP": "10.0.0.9", "clusterIPs": ["10.0.0.9"], "ipFamilies": ["IPv4"],
-        "ipFamilyPolicy": "SingleStack", "internalTrafficPolicy": "Cluster",
+        "ipFamilyPolicy": "SingleStack",
         "ports": [{"port": 80, "protocol": "TCP", "nodePort": 30080}],
     })
 }
 
 #[test]
-fn what_is_not_said_stays() {
+fn omitted_allocations_are_kept() {
     let old = json!({"spec": spec("NodePort")});
-    let mut new = json!({"spec": {"type": "NodePort", "ports": [{"port": 80, "protocol": "TCP"}, {"port": 81, "protocol": "TCP"}]}});
+    let mut new = json!({"spec": {"type": "NodePort", "ports": [{"port": 80, "protocol": "TCP"}, {"name": "b", "port": 81, "protocol": "TCP"}]}});
     prepare_update(&mut new, &old);
     assert_eq!(new["spec"]["clusterIPs"], json!(["10.0.0.9"]));
     assert_eq!(new["spec"]["ports"][0]["nodePort"], 30080);
@@ -21,7 +21,7 @@ fn what_is_not_said_stays() {
 }
 
 #[test]
-fn what_another_type_cannot_have_goes() {
+fn fields_of_the_former_type_are_dropped() {
     let old = json!({"spec": spec("NodePort")});
     let mut new = json!({"spec": spec("ClusterIP")});
     prepare_update(&mut new, &old);

@@ -2,10 +2,9 @@
 
 use std::time::Instant;
 
-use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts};
+use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 
-use super::{Register, SECONDS};
-use crate::storage::keys;
+use super::keys;
 
 /// What is asked of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,26 +41,25 @@ pub struct Timings {
 }
 
 impl Timings {
-    pub(super) fn new(register: &Register) -> prometheus::Result<Self> {
+    pub(crate) fn new(registry: &Registry, buckets: &[f64]) -> prometheus::Result<Self> {
         let labels = ["group", "operation", "resource"];
         let seconds = HistogramOpts::new(
             "etcd_request_duration_seconds",
             "Latency of etcd requests in seconds.",
         );
-        let counters = |name: &str, help: &str| {
-            register.add(IntCounterVec::new(Opts::new(name, help), &labels))
-        };
-        Ok(Self {
-            seconds: register.add(HistogramVec::new(
-                seconds.buckets(SECONDS.to_vec()),
-                &labels,
-            ))?,
+        let counters = |name: &str, help: &str| IntCounterVec::new(Opts::new(name, help), &labels);
+        let timings = Self {
+            seconds: HistogramVec::new(seconds.buckets(buckets.to_vec()), &labels)?,
             count: counters("etcd_requests_total", "Total number of etcd requests.")?,
             errors: counters(
                 "etcd_request_errors_total",
                 "Total number of failed etcd requests.",
             )?,
-        })
+        };
+        registry.register(Box::new(timings.seconds.clone()))?;
+        registry.register(Box::new(timings.count.clone()))?;
+        registry.register(Box::new(timings.errors.clone()))?;
+        Ok(timings)
     }
 
     /// Records a completed request for a key, or for a range that starts with it.

@@ -1,4 +1,4 @@
-//! The StatefulSet strategy: sets `apiVersion` and `kind` on volume claim templates.
+//! Restores what protobuf does not store of a StatefulSet's volume claim templates.
 
 use serde_json::Value;
 

@@ -8,8 +8,8 @@ use api::status::Reason;
 use api::validate::tree::{items, text};
 use serde_json::{Value, json};
 
+use crate::controllers::service_repair::ADDRESSES;
 use crate::fault::Result;
-use crate::kind::service::repair::ADDRESSES;
 use crate::object;
 use crate::server::{Gvr, Server};
 use crate::storage::keys;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use api::status::Reason;
 
-use super::{addresses, held, ports};
 use crate::cache::Entry;
 use crate::fault::Result;
+use crate::kind::service::{addresses, held, ports};
 use crate::retry::Retry;
 use crate::server::{Gvr, Server};
 

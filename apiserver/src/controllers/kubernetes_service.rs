@@ -20,9 +20,10 @@ use futures::future::select_all;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::repair;
+use super::service_repair;
 use crate::cache::Entry;
 use crate::fault::Result;
+use crate::flags::Reconciler;
 use crate::retry::Retry;
 use crate::server::Server;
 use lease::Lease;
@@ -34,19 +35,6 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 const STARTUP_POLL: Duration = Duration::from_millis(10);
 /// How long shutdown waits for the store.
 const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How the API servers of a cluster agree on the addresses behind the Service (`--endpoint-reconciler-type`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Reconciler {
-    /// The addresses that have a live key under `masterleases/` in the store.
-    #[default]
-    Lease,
-    /// This server's address and those already published, at most this many in all.
-    MasterCount(usize),
-    /// The Endpoints and the EndpointSlice are left alone.
-    None,
-}
 
 /// [`run_with`] the lease reconciler.
 pub async fn run(
@@ -97,7 +85,7 @@ pub async fn run_with(
                 lease.keep_alive().await;
             }
         };
-        tokio::join!(renewing, publisher.keep(), repair::keep(&server));
+        tokio::join!(renewing, publisher.keep(), service_repair::keep(&server));
     };
     tokio::select! {
         () = running => {}

@@ -1,0 +1,78 @@
+//! Responses that need no resource: bytes, encoded values and errors.
+
+use api::columns;
+use api::wire::yaml;
+use bytes::Bytes;
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
+use http::{HeaderValue, Response, StatusCode};
+use serde_json::Value;
+
+use super::body;
+use super::media::Encoding;
+use crate::fault::Status;
+use crate::serve::Body;
+use crate::storage::encoding::seal;
+
+/// The media types that objects can be returned in.
+pub const MEDIA: [&str; 3] = [
+    "application/json",
+    "application/yaml",
+    "application/vnd.kubernetes.protobuf",
+];
+
+/// Builds a response with these bytes as its body.
+#[must_use]
+pub fn bytes(code: u16, media: &'static str, bytes: impl Into<Bytes>) -> Response<Body> {
+    with(code, media, body::full(bytes))
+}
+
+pub(crate) fn with(code: u16, media: &'static str, body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    *response.status_mut() =
+        StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(media));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));
+    response
+}
+
+/// Builds the error response for a `Status`.
+#[must_use]
+pub fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
+    let value = status.to_value();
+    let code = if status.code == 0 { 500 } else { status.code };
+    let mut response = encoded(code, encoding, &value);
+    let retry = status
+        .details
+        .as_ref()
+        .map_or(0, |details| details.retry_after_seconds);
+    if retry > 0 {
+        response.headers_mut().insert(RETRY_AFTER, retry.into());
+    }
+    response
+}
+
+/// Builds a response from an unstructured object, falling back to JSON if it has no such encoding.
+#[must_use]
+pub fn encoded(code: u16, encoding: Encoding, value: &Value) -> Response<Body> {
+    match encoding {
+        Encoding::Json => json_of(code, value),
+        Encoding::Yaml => bytes(code, "application/yaml", yaml::write(value)),
+        Encoding::Protobuf => match seal(value) {
+            Ok(sealed) => bytes(code, "application/vnd.kubernetes.protobuf", sealed),
+            Err(_) => json_of(code, value),
+        },
+    }
+}
+
+fn json_of(code: u16, value: &Value) -> Response<Body> {
+    let mut text = value.to_string();
+    text.push('\n');
+    bytes(code, "application/json", text)
+}
+
+/// Converts an object to `PartialObjectMetadata`.
+#[must_use]
+pub fn partial(object: &Value, version: &str) -> Value {
+    columns::partial(object, version == "v1beta1")
+}

@@ -1,0 +1,25 @@
+//! The strategy of roles and role bindings: nobody grants a permission that they do not hold.
+
+use api::status::Reason;
+use serde_json::Value;
+
+use super::strategy::Strategy;
+use crate::authz::rbac::escalation::Refused;
+use crate::fault::{Result, Status};
+use crate::object;
+use crate::request_context::RequestContext;
+
+pub(super) const RBAC: Strategy = Strategy {
+    create_on_update: true,
+    authorize: prevent_escalation,
+    ..Strategy::DEFAULT
+};
+
+fn prevent_escalation(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Result<()> {
+    let (group, plural) = (&ctx.endpoint.group, &ctx.endpoint.plural);
+    let granted = ctx.shared.gate.may_grant(&ctx.user, new, old);
+    granted.map_err(|refused| match refused {
+        Refused::Forbidden(why) => Status::forbidden(group, plural, object::name(new), why),
+        Refused::NoRole(why) => Status::failure(Reason::NotFound, why),
+    })
+}
