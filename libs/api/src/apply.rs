@@ -6,12 +6,14 @@
 //! A manager's fields are a set of paths ([`FieldSet`]). The schema says which lists are merged by key, and which lists
 //! and maps are atomic ([`typed`]).
 
+mod configuration;
 mod element;
 mod fields;
 mod manager;
 mod typed;
 mod value;
 
+pub use self::configuration::merge_configuration;
 pub use self::element::{Path, PathElement, show};
 pub use self::fields::{FieldSet, FieldsError};
 pub use self::manager::{

@@ -7,8 +7,8 @@
 //!      └─ as it is ──► `crate::openapi`
 //! ```
 //!
-//! Rules in CEL (`x-kubernetes-validations`) are kept and published, but not run: objects are not checked
-//! against them, and neither are the rules themselves.
+//! CEL is built on this crate, so the API server compiles and evaluates `x-kubernetes-validations`, through
+//! [`RuleChecker`] and [`Correlation`].
 //!
 //! Source of the rules: k8s.io/apiextensions-apiserver, k8s.io/kube-openapi's validation.
 
@@ -17,6 +17,7 @@ mod conditions;
 mod convert;
 mod defaults;
 mod definition;
+mod field_path;
 mod get;
 mod lists;
 mod object;
@@ -24,15 +25,20 @@ mod prepare;
 mod scale;
 mod schema;
 mod values;
+mod warnings;
 
 pub use columns::{columns, selectable};
 pub use conditions::{FINALIZER, Termination, conditions, terminating};
 pub use convert::convert;
 pub use defaults::defaults;
-pub use definition::validate_definition;
+pub use definition::{
+    RuleChecker, validate_definition, validate_definition_status, validate_definition_with,
+};
+pub use field_path::rule_field_path;
 pub use lists::duplicates;
 pub use object::{validate_embedded, validate_kind, validate_scale};
 pub use prepare::{default_definition, prepare};
 pub use scale::{ScaleError, ScalePaths};
 pub use schema::{SchemaError, schema, type_name, version};
-pub use values::{Validator, validate_value};
+pub use values::{Correlation, Validator, validate_value};
+pub use warnings::definition_warnings;

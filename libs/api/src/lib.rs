@@ -18,6 +18,7 @@ pub mod patch;
 pub mod pod_resources;
 pub mod quantity;
 pub mod quota;
+pub mod regexp;
 pub mod resource_list;
 pub mod resources;
 pub mod schema;

@@ -4,6 +4,7 @@
 //! no type, it is deduced from the value: maps are granular and lists are atomic.
 
 mod atom;
+mod atomics;
 mod compare;
 mod errors;
 mod item;
@@ -79,6 +80,13 @@ impl<'a> Typed<'a> {
     /// Returns this object with everything that `applied` sets.
     pub(super) fn merge(&self, applied: &Self) -> Self {
         self.with(merge::merge(self.node(), &self.value, &applied.value))
+    }
+
+    /// The paths of the atomic lists, maps and structs that the object sets.
+    pub(super) fn atomics(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        atomics::find(self.node(), &self.value, "", &mut found);
+        found
     }
 
     /// The tree without these fields.

@@ -4,16 +4,19 @@
 //! schema have the path `spec.validation`, shared subresources `spec.subresources`, and so on; otherwise the path is
 //! `spec.versions[0].schema`.
 
+mod conversion;
 mod defaults;
 mod labels;
 mod names;
 mod open_api;
+mod rules;
 pub(in crate::crd) mod structural;
 mod version;
 
 use serde_json::Value;
 
 pub(super) use labels::label_1035;
+pub use rules::RuleChecker;
 
 use super::get::{items, text};
 use crate::status::field::{Error, Path};
@@ -22,12 +25,21 @@ use crate::validate::name;
 
 const APPROVAL: &str = "api-approved.kubernetes.io";
 
-/// What is wrong with a definition that was prepared, new or in place of another one. Not validated: the
-/// parts of `metadata` that all kinds share, and rules in CEL. Conversion webhooks are rejected, which
-/// upstream allows. A kube-apiserver may have stored such a CRD, or one whose schema is not structural: it may keep
-/// its webhook, and versions are checked only where they change, or it could not even be deleted.
+/// Validates a CRD like [`validate_definition_with`], but does not compile its CEL rules.
 #[must_use]
 pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
+    validate_definition_with(new, old, &mut rules::Unchecked)
+}
+
+/// Validates a prepared CRD on create or update, except for the metadata that all kinds share. A kube-apiserver may
+/// have stored a CRD whose schema is not structural, so versions are checked only when they change, or it could not
+/// even be deleted.
+#[must_use]
+pub fn validate_definition_with(
+    new: &Value,
+    old: Option<&Value>,
+    rules: &mut dyn RuleChecker,
+) -> Vec<Error> {
     let mut errors = Vec::new();
     if old.is_none() {
         own_name(new, &mut errors);
@@ -37,13 +49,10 @@ pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
     group_and_scope(spec, &path, &mut errors);
     let is_changed = |field: &str| old.is_none_or(|old| old["spec"][field] != spec[field]);
     if is_changed("versions") || is_changed("preserveUnknownFields") {
-        version::all(spec, &path, &mut errors);
+        version::all(spec, &path, rules, &mut errors);
     }
     names::check(&spec["names"], &path.child("names"), &mut errors);
-    let has_webhook = |crd: &Value| crd["spec"]["conversion"]["strategy"] == "Webhook";
-    if !(has_webhook(new) && old.is_some_and(has_webhook)) {
-        conversion(&spec["conversion"], &path.child("conversion"), &mut errors);
-    }
+    conversion::check(new, old, &path.child("conversion"), &mut errors);
     if let Some(old) = old {
         immutable(new, old, &path, &mut errors);
     }
@@ -56,6 +65,18 @@ pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
         let path = path.child("preserveUnknownFields");
         errors.push(Error::invalid(&path, true, detail));
     }
+    errors
+}
+
+/// Validates the status of a CRD that is written through its subresource.
+#[must_use]
+pub fn validate_definition_status(new: &Value) -> Vec<Error> {
+    let mut errors = Vec::new();
+    names::formats(
+        &new["status"]["acceptedNames"],
+        &Path::new("status.acceptedNames"),
+        &mut errors,
+    );
     errors
 }
 
@@ -103,37 +124,13 @@ fn group_and_scope(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-fn conversion(given: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    if given.is_null() {
-        return;
-    }
-    let at = path.child("strategy");
-    match text(&given["strategy"]) {
-        "" => errors.push(Error::required(&at, "")),
-        "None" => {
-            let webhook = &given["webhook"];
-            let unused = "should not be set when strategy is not set to Webhook";
-            if !webhook["clientConfig"].is_null() {
-                errors.push(Error::forbidden(&path.child("webhookClientConfig"), unused));
-            }
-            if !items(&webhook["conversionReviewVersions"]).is_empty() {
-                let at = path.child("conversionReviewVersions");
-                errors.push(Error::forbidden(&at, unused));
-            }
-        }
-        "Webhook" => {
-            let detail = "conversion webhooks are not supported by this server";
-            errors.push(Error::forbidden(&at, detail));
-        }
-        other => errors.push(Error::not_supported(&at, other, ["None", "Webhook"])),
-    }
+fn is_established(definition: &Value) -> bool {
+    let mut conditions = items(&definition["status"]["conditions"]).iter();
+    conditions.any(|it| it["type"] == "Established" && it["status"] == "True")
 }
 
 fn immutable(new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let conditions = items(&old["status"]["conditions"]);
-    let established = conditions
-        .iter()
-        .any(|it| it["type"] == "Established" && it["status"] == "True");
+    let established = is_established(old);
     let names = path.child("names");
     let fields = [
         (path.child("scope"), "/spec/scope", established),

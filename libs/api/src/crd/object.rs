@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::get::{items, text};
 use super::scale::ScalePaths;
 use crate::status::field::{Error, Path};
+use crate::validate::{meta, name};
 
 /// Whether an object is of the kind and version that was asked for; if not, nothing else is looked at.
 #[must_use]
@@ -67,11 +68,15 @@ pub fn validate_scale(version: &Value, object: &Value, status: bool) -> Vec<Erro
     errors
 }
 
-/// Whether the objects within an object (`x-kubernetes-embedded-resource`) have a version and a kind.
+/// Whether the objects within an object (`x-kubernetes-embedded-resource`) have a version, a kind and valid metadata.
 #[must_use]
 pub fn validate_embedded(open_api: &Value, object: &Value) -> Vec<Error> {
+    embedded_errors(open_api, object, &Path::EMPTY)
+}
+
+pub(super) fn embedded_errors(schema: &Value, value: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
-    walk(open_api, object, &Path::EMPTY, &mut errors);
+    walk(schema, value, path, &mut errors);
     errors
 }
 
@@ -121,6 +126,20 @@ fn embedded(map: &serde_json::Map<String, Value>, path: &Path<'_>, errors: &mut 
                 errors.push(Error::invalid(&path, other.clone(), "must be a string"));
             }
         }
+    }
+    if let Some(metadata) = map.get("metadata").filter(|it| it.is_object()) {
+        // An embedded object needs no name.
+        let mut metadata = metadata.clone();
+        if text(&metadata["name"]).is_empty() {
+            metadata["name"] = "unnamed".into();
+        }
+        let is_namespaced = !text(&metadata["namespace"]).is_empty();
+        errors.extend(meta::create(
+            &metadata,
+            is_namespaced,
+            name::path_segment,
+            &path.child("metadata"),
+        ));
     }
 }
 

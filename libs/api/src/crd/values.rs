@@ -4,13 +4,13 @@ mod compile;
 mod correlate;
 mod format;
 mod number;
-mod pattern;
 mod run;
 
 use serde_json::Value;
 
+pub use self::correlate::Correlation;
 use super::schema::{SchemaError, version};
-use crate::status::field::Error;
+use crate::status::field::{Error, Path};
 
 /// A schema made ready to check many objects.
 #[derive(Clone, Debug)]
@@ -55,6 +55,30 @@ impl Validator {
     pub fn validate_update(&self, object: &Value, old: &Value) -> Vec<Error> {
         run::run(&self.node, object, Some(old))
     }
+
+    /// Validates an update through the `status` subresource, for which only the schema of `status` applies.
+    #[must_use]
+    pub fn validate_status(&self, object: &Value, old: &Value) -> Vec<Error> {
+        let (Some(node), Some(status)) = (self.node.properties.get("status"), object.get("status"))
+        else {
+            return Vec::new();
+        };
+        below(
+            &Path::new("status"),
+            run::run(node, status, old.get("status")),
+        )
+    }
+
+    /// Correlates an updated object with the one that it replaces.
+    #[must_use]
+    pub fn correlate<'a>(&'a self, object: &'a Value, old: &'a Value) -> Correlation<'a> {
+        Correlation::new(&self.node, object, old)
+    }
+
+    /// Validates a new value that lies at `path`.
+    pub(super) fn validate_at(&self, value: &Value, path: &Path<'_>) -> Vec<Error> {
+        below(path, self.validate(value))
+    }
 }
 
 /// What is wrong with an object by the schema of one version; for many objects, keep a [`Validator`].
@@ -70,9 +94,20 @@ pub fn validate_value(
     Ok(Validator::of_version(definition, version)?.validate(object))
 }
 
-/// Why a pattern cannot be read; nothing if it can.
-pub(super) fn pattern_error(text: &str) -> Option<String> {
-    pattern::compile(text).err()
+/// Whether a format is checked for values of a type, which may be empty.
+pub(super) fn is_recognized_format(of: &str, format: &str) -> bool {
+    format::applies(&[if of.is_empty() { "string" } else { of }.into()], format)
+}
+
+/// Prefixes the paths of errors.
+fn below(path: &Path<'_>, mut errors: Vec<Error>) -> Vec<Error> {
+    for error in &mut errors {
+        error.path = match error.path.as_str() {
+            "<nil>" => path.to_string(),
+            inner => format!("{path}.{inner}"),
+        };
+    }
+    errors
 }
 
 #[cfg(test)]

@@ -1,12 +1,19 @@
 //! Validation of the `default` values in a CRD schema against that schema.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::super::object::embedded_errors;
 use super::super::values::Validator;
-use crate::status::field::{Error, Path};
+use super::rules::RuleChecker;
+use crate::status::field::{self, Error, Path};
 
-pub(super) fn check(schema: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    walk(schema, true, path, errors);
+pub(super) fn check(schema: &Value, path: &Path<'_>, rules: &mut dyn RuleChecker) -> Vec<Error> {
+    let mut walk = Walk {
+        rules,
+        errors: Vec::new(),
+    };
+    walk.schema(schema, true, None, path);
+    walk.errors
 }
 
 /// Whether a schema has defaults anywhere. It nests as deep as the definition was read at most.
@@ -19,59 +26,103 @@ pub(super) fn any(schema: &Value) -> bool {
             .any(|key| schema[key].is_object() && any(&schema[key]))
 }
 
-/// The schema is structural, so it does not nest too deeply.
-fn walk(schema: &Value, root: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
-    if let Some(default) = schema.get("default").filter(|it| !it.is_null()) {
-        let at = path.child("default");
-        if unknown(schema, default) {
-            let detail = "must not have unknown fields";
-            errors.push(Error::invalid(&at, default.clone(), detail));
+/// Builds a resource around a value that lies within its `apiVersion`, `kind` or `metadata`.
+type Surround<'a> = Option<&'a dyn Fn(Value) -> Value>;
+
+struct Walk<'a> {
+    rules: &'a mut dyn RuleChecker,
+    errors: Vec<Error>,
+}
+
+impl Walk<'_> {
+    /// The schema is structural, so it does not nest too deeply.
+    fn schema(&mut self, schema: &Value, is_root: bool, surround: Surround<'_>, path: &Path<'_>) {
+        if !schema["default"].is_null() {
+            self.default(schema, surround, &path.child("default"));
         }
-        let found = Validator::new(schema).map(|it| it.validate(default));
-        let at = at.to_string();
-        errors.extend(found.into_iter().flatten().map(|mut error| {
-            error.path = match error.path.as_str() {
-                "<nil>" => at.clone(),
-                below => format!("{at}.{below}"),
+        if schema["items"].is_object() {
+            let in_list = surround.map(|outer| move |item| outer(json!([item])));
+            let in_list = in_list.as_ref().map(|it| it as _);
+            self.schema(&schema["items"], false, in_list, &path.child("items"));
+        }
+        // As in Kubernetes, the defaults of additional properties are not checked.
+        let is_resource = is_root || schema["x-kubernetes-embedded-resource"] == true;
+        for (key, property) in schema["properties"].as_object().into_iter().flatten() {
+            let in_object = |value| match surround {
+                Some(outer) => outer(json!({key: value})),
+                None => {
+                    let mut resource = json!({"apiVersion": "validation/v1", "kind": "Validation"});
+                    resource[key] = value;
+                    resource
+                }
             };
-            error
-        }));
-    }
-    if schema["items"].is_object() {
-        walk(&schema["items"], false, &path.child("items"), errors);
-    }
-    // As upstream has it, those of additional properties are not looked at.
-    let embedded = root || schema["x-kubernetes-embedded-resource"] == true;
-    for (key, property) in schema["properties"].as_object().into_iter().flatten() {
-        // Defaults within the metadata of objects are judged by other rules.
-        if embedded && matches!(key.as_str(), "apiVersion" | "kind" | "metadata") {
-            continue;
+            let is_meta = surround.is_some() || is_resource && is_meta_field(key);
+            let path = path.child("properties");
+            self.schema(
+                property,
+                false,
+                is_meta.then_some(&in_object),
+                &path.key(key),
+            );
         }
-        let path = path.child("properties");
-        walk(property, false, &path.key(key), errors);
+    }
+
+    fn default(&mut self, schema: &Value, surround: Surround<'_>, path: &Path<'_>) {
+        let default = &schema["default"];
+        let mut errors = match surround {
+            Some(surround) => {
+                let resource = json!({"x-kubernetes-embedded-resource": true});
+                let found = embedded_errors(&resource, &surround(default.clone()), &Path::EMPTY);
+                let detail = field::aggregate(&found)
+                    .map(|all| format!("must result in valid metadata: {all}"));
+                Vec::from_iter(detail.map(|detail| Error::invalid(path, default.clone(), detail)))
+            }
+            None => {
+                if has_unknown_fields(schema, default) {
+                    let detail = "must not have unknown fields";
+                    self.errors
+                        .push(Error::invalid(path, default.clone(), detail));
+                }
+                embedded_errors(schema, default, path)
+            }
+        };
+        if errors.is_empty()
+            && let Ok(validator) = Validator::new(schema)
+        {
+            errors = validator.validate_at(default, path);
+            if errors.is_empty() {
+                errors = self.rules.check_default(schema, &validator, path);
+            }
+        }
+        self.errors.extend(errors);
     }
 }
 
-/// Whether a value has fields that pruning would take away.
-fn unknown(schema: &Value, value: &Value) -> bool {
+fn is_meta_field(key: &str) -> bool {
+    matches!(key, "apiVersion" | "kind" | "metadata")
+}
+
+/// Whether a value has fields that pruning would remove.
+fn has_unknown_fields(schema: &Value, value: &Value) -> bool {
     let preserve = schema["x-kubernetes-preserve-unknown-fields"] == true;
     let embedded = schema["x-kubernetes-embedded-resource"] == true;
     match value {
         Value::Object(map) => map.iter().any(|(key, value)| {
             let property = &schema["properties"][key];
             let additional = &schema["additionalProperties"];
-            if property.is_object() {
-                unknown(property, value)
+            if embedded && is_meta_field(key) {
+                false
+            } else if property.is_object() {
+                has_unknown_fields(property, value)
             } else if additional.is_object() {
-                unknown(additional, value)
+                has_unknown_fields(additional, value)
             } else {
-                let own = embedded && matches!(key.as_str(), "apiVersion" | "kind" | "metadata");
-                !(preserve || own || *additional == true)
+                !(preserve || *additional == true)
             }
         }),
-        Value::Array(items) if schema["items"].is_object() => {
-            items.iter().any(|item| unknown(&schema["items"], item))
-        }
+        Value::Array(items) if schema["items"].is_object() => items
+            .iter()
+            .any(|item| has_unknown_fields(&schema["items"], item)),
         _ => false,
     }
 }

@@ -12,6 +12,11 @@ pub(super) fn check(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             errors.push(Error::required(&path.child(key), ""));
         }
     }
+    formats(names, path, errors);
+}
+
+/// Validates the names that are set.
+pub(super) fn formats(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for key in ["plural", "singular"] {
         label(text(&names[key]), &path.child(key), errors);
     }

@@ -94,6 +94,7 @@ fn walk(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mu
         errors,
     );
     extensions(schema, path, errors);
+    super::rules::check(schema, path, errors);
 }
 
 /// What stands at a schema itself.

@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::super::get::{empty, items, text};
-use super::super::values::pattern_error;
+use crate::regexp;
 use crate::status::field::{Error, Path};
 use crate::wire::MOST_NESTING;
 
@@ -19,6 +19,7 @@ enum Level {
 pub(in crate::crd) fn check(schema: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     walk(schema, Level::Root, path, 0, &mut errors);
+    complete(schema, schema, path, path, &mut errors);
     errors.sort_by_cached_key(ToString::to_string);
     errors
 }
@@ -83,6 +84,51 @@ fn walk(schema: &Value, level: Level, path: &Path<'_>, depth: usize, errors: &mu
         let detail = "must not be empty if x-kubernetes-embedded-resource is true without \
                       x-kubernetes-preserve-unknown-fields";
         errors.push(Error::required(&path.child("properties"), detail));
+    }
+}
+
+/// Checks that what the root's `allOf`, `anyOf`, `oneOf` and `not` restrict is also declared outside of them.
+fn complete(
+    schema: &Value,
+    restriction: &Value,
+    path: &Path<'_>,
+    at: &Path<'_>,
+    errors: &mut Vec<Error>,
+) {
+    if !restriction.is_object() {
+        return;
+    }
+    if !schema.is_object() {
+        return errors.push(Error::required(
+            path,
+            format!("because it is defined in {at}"),
+        ));
+    }
+    complete(schema, &restriction["not"], path, &at.child("not"), errors);
+    for key in ["allOf", "anyOf", "oneOf"] {
+        for (index, inner) in items(&restriction[key]).iter().enumerate() {
+            complete(schema, inner, path, &at.child(key).index(index), errors);
+        }
+    }
+    if std::ptr::eq(schema, restriction) {
+        return;
+    }
+    complete(
+        &schema["items"],
+        &restriction["items"],
+        &path.child("items"),
+        &at.child("items"),
+        errors,
+    );
+    let (path, at) = (path.child("properties"), at.child("properties"));
+    for (key, inner) in restriction["properties"].as_object().into_iter().flatten() {
+        complete(
+            &schema["properties"][key],
+            inner,
+            &path.key(key),
+            &at.key(key),
+            errors,
+        );
     }
 }
 
@@ -184,7 +230,7 @@ fn values(schema: &Value, skip: Skip, path: &Path<'_>, depth: usize, errors: &mu
     }
     let pattern = text(&schema["pattern"]);
     if !pattern.is_empty()
-        && let Some(error) = pattern_error(pattern)
+        && let Some(error) = regexp::syntax_error(pattern)
     {
         let detail = format!("must be a valid regular expression, but isn't: {error}");
         errors.push(Error::invalid(&path.child("pattern"), pattern, detail));
@@ -192,7 +238,8 @@ fn values(schema: &Value, skip: Skip, path: &Path<'_>, depth: usize, errors: &mu
 }
 
 fn nested(schema: &Value, skip: Skip, path: &Path<'_>, depth: usize, errors: &mut Vec<Error>) {
-    const FORBIDDEN: [(&str, &str); 12] = [
+    const FORBIDDEN: [(&str, &str); 13] = [
+        ("x-kubernetes-validations", "must be empty to be structural"),
         ("type", "must be empty to be structural"),
         ("additionalProperties", "must be undefined to be structural"),
         ("default", "must be undefined to be structural"),

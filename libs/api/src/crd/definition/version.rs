@@ -4,8 +4,10 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
+use super::super::field_path;
 use super::super::get::{empty, items, text};
 use super::labels::label_1035;
+use super::rules::RuleChecker;
 use super::{defaults, open_api, structural};
 use crate::status::field::{Error, Path};
 
@@ -21,7 +23,12 @@ const FORMATS: [&str; 8] = [
     "password",
 ];
 
-pub(super) fn all(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(super) fn all(
+    spec: &Value,
+    path: &Path<'_>,
+    rules: &mut dyn RuleChecker,
+    errors: &mut Vec<Error>,
+) {
     let versions = items(&spec["versions"]);
     let at = path.child("versions");
     let shared = |key: &str| {
@@ -47,7 +54,7 @@ pub(super) fn all(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         deprecation(version, &at, errors);
         let status = version["subresources"]["status"].is_object();
         if !shared("schema") {
-            schema(&version["schema"], status, &at.child("schema"), errors);
+            errors.extend(schema(version, status, &at.child("schema"), rules));
         }
         if !shared("subresources") {
             let at = at.child("subresources");
@@ -85,7 +92,7 @@ pub(super) fn all(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if shared("schema") {
         let mut all = versions.iter();
         let status = all.any(|it| it["subresources"]["status"].is_object());
-        schema(&first["schema"], status, &path.child("validation"), errors);
+        errors.extend(schema(first, status, &path.child("validation"), rules));
     }
     if shared("subresources") {
         let at = path.child("subresources");
@@ -126,26 +133,35 @@ fn deprecation(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-fn schema(given: &Value, status: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let schema = &given["openAPIV3Schema"];
+fn schema(
+    version: &Value,
+    status: bool,
+    path: &Path<'_>,
+    rules: &mut dyn RuleChecker,
+) -> Vec<Error> {
+    let schema = &version["schema"]["openAPIV3Schema"];
+    let mut errors = Vec::new();
     if !schema.is_object() {
-        return;
+        return errors;
     }
     let path = path.child("openAPIV3Schema");
     if status {
-        root(schema, &path, errors);
+        root(schema, &path, &mut errors);
     }
     if schema["nullable"] == true {
         let detail = "nullable cannot be true at the root";
         errors.push(Error::forbidden(&path.child("nullable"), detail));
     }
-    let violations = structural::check(schema, &path);
+    let mut violations = structural::check(schema, &path);
     if violations.is_empty() {
-        defaults::check(schema, &path, errors);
-    } else {
-        errors.extend(violations);
+        violations = defaults::check(schema, &path, rules);
     }
-    open_api::check(schema, &path, errors);
+    let mut keyword_errors = Vec::new();
+    open_api::check(schema, &path, &mut keyword_errors);
+    if violations.is_empty() {
+        rules.check_rules(version, &path, &mut keyword_errors);
+    }
+    [errors, violations, keyword_errors].concat()
 }
 
 /// What may stand at the root if the status is a subresource, by Go's names.
@@ -270,25 +286,19 @@ fn selectable(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             errors.push(Error::required(&at, ""));
             continue;
         }
-        let mut schema = &version["schema"]["openAPIV3Schema"];
-        for step in json.split('.').skip(1) {
-            schema = &schema["properties"][step];
-        }
-        let wrong = if !json.starts_with('.') {
-            let word = json.split(['.', '[']).next().unwrap_or_default();
-            Some(format!("expected [ or . but got: {word}"))
-        } else if json.contains('[') {
-            Some("array notation is not allowed".into())
-        } else {
-            let missing = !schema.is_object();
-            missing.then(|| "does not refer to a valid field".into())
-        };
-        if let Some(wrong) = wrong {
-            let detail = format!("is an invalid path: {wrong}");
-            errors.push(Error::invalid(&at, json, detail));
-            continue;
-        }
-        if json.starts_with(".metadata") {
+        let (resolved, schema) =
+            match field_path::resolve(&version["schema"]["openAPIV3Schema"], json, false) {
+                Ok(found) => found,
+                Err(problem) => {
+                    errors.push(Error::invalid(
+                        &at,
+                        json,
+                        format!("is an invalid path: {problem}"),
+                    ));
+                    continue;
+                }
+            };
+        if resolved.split(['.', '[']).next() == Some("metadata") {
             let detail = "must not point to fields in metadata";
             errors.push(Error::invalid(&at, json, detail));
         }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use regex::Regex;
 use serde_json::Value;
 
-use super::{format, pattern};
+use super::format;
+use crate::regexp::LazyRegexp;
 use crate::schema::ListKind;
 use crate::wire::MOST_NESTING;
 
@@ -22,7 +22,7 @@ pub(super) struct Node {
     pub(super) not: Option<Box<Node>>,
     pub(super) min_length: Option<i64>,
     pub(super) max_length: Option<i64>,
-    pub(super) pattern: Option<Pattern>,
+    pub(super) pattern: Option<Box<LazyRegexp>>,
     pub(super) minimum: Option<f64>,
     pub(super) maximum: Option<f64>,
     pub(super) exclusive_minimum: bool,
@@ -41,15 +41,6 @@ pub(super) struct Node {
     pub(super) additional: Option<Box<Node>>,
     /// Other properties than those named may not be there.
     pub(super) closed: bool,
-    /// A map that changes as a whole.
-    pub(super) atomic: bool,
-}
-
-/// A pattern and what it was made from.
-#[derive(Clone, Debug)]
-pub(super) struct Pattern {
-    pub(super) text: Box<str>,
-    pub(super) regex: Result<Regex, String>,
 }
 
 impl Node {
@@ -97,10 +88,7 @@ impl Node {
             pattern: schema["pattern"]
                 .as_str()
                 .filter(|it| !it.is_empty())
-                .map(|text| Pattern {
-                    text: text.into(),
-                    regex: pattern::compile(text),
-                }),
+                .map(|text| Box::new(LazyRegexp::new(text))),
             minimum: schema["minimum"].as_f64(),
             maximum: schema["maximum"].as_f64(),
             exclusive_minimum: schema["exclusiveMinimum"] == true,
@@ -118,7 +106,6 @@ impl Node {
             properties,
             additional: some("additionalProperties")?,
             closed: schema["additionalProperties"] == false,
-            atomic: schema["x-kubernetes-map-type"] == "atomic",
             types,
         })
     }

@@ -71,7 +71,7 @@ pub(super) fn run(node: &Node, value: &Value, old: Option<&Value>) -> Vec<Error>
 /// A value held against a schema, and against the old value that it stands for, if any.
 fn schema(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
     let found = whole(node, name, value, old);
-    if found.fails() && old == Some(value) {
+    if found.fails() && old.is_some_and(|old| correlate::is_unchanged(node, value, old)) {
         return Outcome {
             errors: Vec::new(),
             matches: found.matches,
@@ -252,12 +252,12 @@ fn string(node: &Node, name: &str, value: &str, out: &mut Outcome) {
     let Some(pattern) = &node.pattern else {
         return;
     };
-    let rest = match &pattern.regex {
+    let rest = match pattern.for_text(value) {
         Ok(regex) if regex.is_match(value) => return,
-        Ok(_) => format!("should match '{}'", pattern.text),
+        Ok(_) => format!("should match '{}'", pattern.as_str()),
         Err(error) => format!(
             "should match '{}, but pattern is invalid: {error}'",
-            pattern.text
+            pattern.as_str()
         ),
     };
     out.invalid(name, value.into(), &rest);
@@ -271,8 +271,9 @@ fn too_many(out: &mut Outcome, name: &str, actual: i64, most: i64) {
 
 fn list(node: &Node, name: &str, items: &[Value], old: Option<&Value>, out: &mut Outcome) {
     if let Some(of) = &node.items {
-        let before = correlate::items(node, items, old);
-        for (at, (value, old)) in items.iter().zip(before).enumerate() {
+        let before = correlate::old_items(node, items, old);
+        for (at, value) in items.iter().enumerate() {
+            let old = before.get(at).copied().flatten();
             out.merge(schema(of, &format!("{name}[{at}]"), value, old));
         }
     }
@@ -340,7 +341,7 @@ fn object(
             let detail = format!("{name}.{key} in body is a forbidden property");
             out.add(Kind::Invalid, name, Some(key.as_str().into()), detail);
         } else if let Some(of) = &node.additional {
-            let before = correlate::field(node, old, key);
+            let before = old.and_then(|old| old.get(key));
             out.merge(schema(of, &format!("{name}.{key}"), value, before));
         }
     }
@@ -356,7 +357,7 @@ fn object(
         let before = if name.is_empty() && matches!(&**key, "apiVersion" | "kind") {
             None
         } else {
-            correlate::field(node, old, key)
+            old.and_then(|old| old.get(&**key))
         };
         out.merge(schema(of, &below, value, before));
     }

@@ -178,21 +178,6 @@ fn formats() {
 }
 
 #[test]
-fn patterns_mean_what_they_mean_in_go() {
-    let fits = |pattern: &str, value: &str| pattern::compile(pattern).unwrap().is_match(value);
-    assert!(!fits(r"^\d$", "٣"));
-    assert!(fits(r"^[\w.]+$", "a.b"));
-    assert!(fits("^[[]$", "["));
-    assert!(fits("^a{$", "a{"));
-    assert!(fits("^a{2}$", "aa"));
-    assert!(fits("^[a&&b]+$", "&&"));
-    assert!(fits(r"^[^\D]$", "1"));
-    assert!(fits(r"^\Qa.b\E$", "a.b"));
-    assert!(fits("^[[:alpha:]]$", "x"));
-    assert!(pattern::compile("(").is_err());
-}
-
-#[test]
 fn items_that_stand_twice() {
     let (schema, id) = schema(&cron_tab(), "v1").unwrap();
     let object = json!({"spec": {
@@ -228,7 +213,6 @@ fn all_is_said_as_upstream_says_it() {
 proptest::proptest! {
     #[test]
     fn no_text_breaks_a_pattern_or_format(text in "\\PC{0,40}", value in "\\PC{0,40}") {
-        let _ = pattern::compile(&text);
         for known in ["uri", "email", "isbn", "duration", "date-time", "cidr", "mac", "rgbcolor"] {
             let _ = format::holds(known, &value);
         }

@@ -1,0 +1,67 @@
+//! Error messages are compared with Go's in the API server's `policy` tests.
+
+use proptest::prelude::*;
+
+use super::*;
+
+#[test]
+fn patterns_mean_what_they_mean_in_go() {
+    let cases = [
+        (r"^\d$", "٣", false),
+        (r"^[\w-.]+$", "a-.b", true),
+        (r"^[\w-.]+$", ",", false),
+        ("^[[]$", "[", true),
+        ("^[]a]+$", "]a", true),
+        ("^[+--]$", ",", true),
+        ("^a{$", "a{", true),
+        ("^a{,2}$", "a{,2}", true),
+        ("^a{02}$", "a{02}", true),
+        ("^a{2}$", "aa", true),
+        ("^[a&&b]+$", "&&", true),
+        (r"^[^\D]$", "1", true),
+        (r"^\Qa.b\E+$", "a.bb", true),
+        ("^[[:alpha:]][[:^alpha:]]$", "x1", true),
+        (r"^\101\x41\x{41}\_\<$", "AAA_<", true),
+        (r"^\p{L}{1,253}$", "abc", true),
+        (r"^\p{Greek}\P{^Lu}[^\pN]$", "αAé", true),
+        (r"^[^\pL]$", "a", false),
+        ("(?ii-s)^A(?P<x>b)(?<x>c)(?)$", "aBC", true),
+        (r"a\bé", "aé", true),
+        (r"\x{d800}|[\x{d800}]", "a", false),
+    ];
+    for (pattern, text, expected) in cases {
+        let regexp = LazyRegexp::new(pattern);
+        let found = regexp.for_text(text).unwrap().is_match(text);
+        assert_eq!(found, expected, "{pattern} on {text}");
+    }
+}
+
+#[test]
+fn deep_nesting_is_rejected() {
+    let nested = |depth: usize| format!("{}a{}", "(b|c".repeat(depth), ")*".repeat(depth));
+    assert!(compile(&nested(100)).is_ok());
+    assert!(
+        compile(&nested(100_000))
+            .unwrap_err()
+            .contains("nests too deeply")
+    );
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        cases: 2000,
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn whatever_parses_compiles_for_both_alphabets(
+        pattern in r"([-ab1é^$.*+?|(){},:&\[\]]|\\[dWbQEx1.]|\(\?i|\\pZ|\{2\}){0,8}",
+        text in "[-ab1 A]{0,4}",
+    ) {
+        if syntax_error(&pattern).is_none() {
+            let ascii = build(&pattern, Alphabet::Ascii).unwrap();
+            prop_assert_eq!(ascii.is_match(&text), compile(&pattern).unwrap().is_match(&text));
+        }
+    }
+}
