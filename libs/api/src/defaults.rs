@@ -6,6 +6,7 @@
 mod apps;
 mod autoscaling;
 mod core;
+mod devices;
 mod rbac;
 mod services;
 
@@ -61,6 +62,7 @@ static RULES: LazyLock<HashMap<TypeId, Rules>> = LazyLock::new(|| {
         core::RULES,
         apps::RULES,
         autoscaling::RULES,
+        devices::RULES,
         rbac::RULES,
         services::RULES,
     ];

@@ -1,6 +1,7 @@
 //! Validation of built-in objects, with Kubernetes' messages in the same order. There is one file per kind or family.
 //!
 //! Objects are canonical and already defaulted. `ObjectMeta` is validated in [`meta`], names and keys in [`name`].
+//! The errors of the metadata come first, then those of the kind's own rules, then the declarative ones.
 //!
 //! Source: Kubernetes' `pkg/apis/*/validation` and `pkg/registry/*/*/strategy.go`.
 
@@ -8,19 +9,31 @@ mod amounts;
 mod api_service;
 mod autoscaler;
 mod budget;
+mod certificate;
 mod claim;
+mod condition;
 mod config_map;
 mod cron_job;
 mod csi;
+mod declarative;
+mod device;
 mod diff;
+mod embedded;
 mod endpoints;
+mod event;
+mod field;
+mod flow_control;
+mod host;
 mod ingress;
 mod ip;
 mod job;
 mod job_policy;
+mod job_status;
 mod lease;
 mod limit_range;
 pub mod meta;
+mod metadata;
+mod migration;
 pub mod name;
 mod namespace;
 mod network_policy;
@@ -32,10 +45,12 @@ mod priority;
 mod quota;
 mod rbac;
 mod replication;
+mod revision;
 mod rule;
 mod runtime_class;
 mod secret;
 mod service;
+mod service_cidr;
 mod shown;
 mod signer;
 mod stateful_set;
@@ -46,14 +61,17 @@ mod volume;
 pub mod warning;
 mod webhook;
 mod workload;
+mod workload_status;
 
 use std::collections::HashSet;
 
 use serde_json::Value;
 
-use self::name::Rule;
+use self::field::{Field, collect};
+pub use self::host::Host;
+pub use self::metadata::rule;
+use self::tree::text;
 use crate::status::field::{Error, Path};
-use tree::{items, text};
 
 /// The kind of the object under validation, and the subresource that is written.
 #[derive(Clone, Copy, Debug)]
@@ -68,19 +86,67 @@ pub struct Subject<'a> {
     pub part: &'a str,
 }
 
-/// Validates an object on create.
+/// Validates an object on create, but for the rules that need a [`Host`].
 #[must_use]
 pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
-    let path = Path::new("metadata");
-    let rule = rule(of.group, of.kind);
-    let mut errors = meta::create(&object["metadata"], of.namespaced, rule, &path);
-    finalizers(of, &object["metadata"], &mut errors);
-    errors.extend(match (of.group, of.kind) {
+    create_on(&(), of, object)
+}
+
+/// Validates an update of `old` to `new`, but for the rules that need a [`Host`].
+#[must_use]
+pub fn update(of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
+    update_on(&(), of, new, old)
+}
+
+/// Validates an object on create.
+#[must_use]
+pub fn create_on(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error> {
+    let mut errors = metadata::create(of, object);
+    errors.extend(created(host, of, object));
+    if errors.is_empty() {
+        errors = metadata::fallback(of, object);
+    }
+    declarative::extend(of.group, of.kind, object, &Value::Null, &mut errors);
+    once(errors)
+}
+
+/// Validates an update of `old` to `new`.
+///
+/// An error for which `old` could not be created today is not reported, so that an object that an earlier release
+/// stored can still be changed and lose its finalizers.
+#[must_use]
+pub fn update_on(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
+    let mut errors = metadata::update(of, new, old);
+    errors.extend(match of.part {
+        "" => updated(host, of, new, old),
+        _ => subresource_updated(host, of, new, old),
+    });
+    declarative::extend(of.group, of.kind, new, old, &mut errors);
+    if !errors.is_empty() {
+        let stored = create(Subject { part: "", ..of }, old);
+        let stored: HashSet<String> = stored.iter().map(Error::to_string).collect();
+        errors.retain(|error| !stored.contains(&error.to_string()));
+    }
+    once(errors)
+}
+
+/// Validates the cluster IPs and IP families of a Service, as its allocator needs them. `old` is null on create.
+#[must_use]
+pub fn service_cluster_ips(new: &Value, old: &Value) -> Vec<Error> {
+    collect(new, old, |service| {
+        service::cluster_ips::check(&service.get("spec"))
+    })
+}
+
+fn created(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error> {
+    let run = |check: &dyn Fn(&Field<'_>)| collect(object, &Value::Null, check);
+    match (of.group, of.kind) {
         ("", "ConfigMap") => config_map::check(object),
         ("", "Endpoints") => endpoints::check(object),
+        ("", "Event") => run(&event::core),
         ("", "LimitRange") => limit_range::check(object),
         ("", "Namespace") => namespace::check(object),
-        ("", "Node") => node::check(object),
+        ("", "Node") => run(&node::create),
         ("", "PersistentVolume") => persistent_volume::create(object),
         ("", "PersistentVolumeClaim") => claim::create(object),
         ("", "Pod") => pod::create(object),
@@ -88,7 +154,7 @@ pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("", "ReplicationController") => replication::controller(object, &Value::Null),
         ("", "ResourceQuota") => quota::check(object, &Value::Null),
         ("", "Secret") => secret::check(object),
-        ("", "Service") => service::check(object),
+        ("", "Service") => run(&service::check),
         ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration") => {
             webhook::check(object, &Value::Null, false)
         }
@@ -96,6 +162,7 @@ pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
             webhook::check(object, &Value::Null, true)
         }
         ("apiregistration.k8s.io", "APIService") => api_service::check(object),
+        ("apps", "ControllerRevision") => run(&revision::create),
         ("apps", "DaemonSet") => workload::daemon_set(&object["spec"], &Value::Null),
         ("apps", "Deployment") => workload::deployment(&object["spec"], &Value::Null),
         ("apps", "ReplicaSet") => workload::replica_set(&object["spec"], &Value::Null),
@@ -103,8 +170,20 @@ pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("autoscaling", "HorizontalPodAutoscaler") => autoscaler::check(object, &Value::Null),
         ("batch", "CronJob") => cron_job::check(object),
         ("batch", "Job") => job::check(object),
+        ("certificates.k8s.io", "CertificateSigningRequest") => {
+            run(&|csr| certificate::request::check(csr, ""))
+        }
+        ("certificates.k8s.io", "ClusterTrustBundle") => run(&certificate::bundle::check),
+        ("certificates.k8s.io", "PodCertificateRequest") => run(&certificate::pod_request::create),
         ("discovery.k8s.io", "EndpointSlice") => endpoints::slice(object),
         ("coordination.k8s.io", "Lease") => lease::check(object),
+        ("events.k8s.io", "Event") => run(&event::strict),
+        ("flowcontrol.apiserver.k8s.io", "FlowSchema") => run(&flow_control::schema::check),
+        ("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration") => {
+            run(&flow_control::level::check)
+        }
+        ("networking.k8s.io", "IPAddress") => run(&service_cidr::address),
+        ("networking.k8s.io", "ServiceCIDR") => run(&service_cidr::create),
         ("networking.k8s.io", "Ingress") => ingress::create(object),
         ("networking.k8s.io", "IngressClass") => ingress::class(object),
         ("networking.k8s.io", "NetworkPolicy") => network_policy::check(object),
@@ -114,6 +193,13 @@ pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
             rbac::binding(object, of.namespaced)
         }
+        ("resource.k8s.io", "DeviceClass") => run(&|class| device::class(class, host)),
+        ("resource.k8s.io", "DeviceTaintRule") => run(&device::taint_rule),
+        ("resource.k8s.io", "ResourceClaim") => run(&|claim| device::claim::create(claim, host)),
+        ("resource.k8s.io", "ResourceClaimTemplate") => {
+            run(&|template| device::claim::template(template, host))
+        }
+        ("resource.k8s.io", "ResourceSlice") => run(&device::slice::check),
         ("scheduling.k8s.io", "PriorityClass") => priority::check(object),
         ("storage.k8s.io", "CSIDriver") => csi::driver(object, &Value::Null),
         ("storage.k8s.io", "CSINode") => csi::node(object, &Value::Null),
@@ -121,20 +207,22 @@ pub fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("storage.k8s.io", "StorageClass") => storage::class(object),
         ("storage.k8s.io", "VolumeAttachment") => csi::attachment(object, &Value::Null),
         ("storage.k8s.io", "VolumeAttributesClass") => storage::attributes(object),
+        ("storagemigration.k8s.io", "StorageVersionMigration") => run(&migration::check),
         _ => Vec::new(),
-    });
-    once(errors)
+    }
 }
 
-/// Validates an update of `old` to `new`.
-#[must_use]
-pub fn update(of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
-    let mut errors = metadata(of, &new["metadata"], &old["metadata"]);
-    errors.extend(match (of.group, of.kind, of.part) {
+fn subresource_updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
+    let run = |check: &dyn Fn(&Field<'_>)| collect(new, old, check);
+    match (of.group, of.kind, of.part) {
         ("", "Namespace", "status") => namespace::status(new),
         ("", "Namespace", "finalize") => namespace::check(new),
         ("", "PersistentVolumeClaim", "status") => claim::status(new),
-        ("", "ReplicationController", "status") => replication::status(new),
+        ("", "Node", "status") => run(&node::status),
+        ("", "Service", "status") => run(&service::load_balancer::status),
+        ("", "ReplicationController", "status") | ("apps", _, "status") => {
+            run(&|workload| workload_status::check(of.kind, workload))
+        }
         ("", "Pod", "status") => pod::update_status(new, old),
         ("", "Pod", "ephemeralcontainers") => pod::update_ephemeral(new, old),
         ("", "Pod", "resize") => pod::resize(new, old),
@@ -145,90 +233,95 @@ pub fn update(of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
         ("", "PersistentVolume", "status") => versioned(new),
         ("apiregistration.k8s.io", "APIService", "status") => api_service::status(new),
         ("storage.k8s.io", "VolumeAttachment", "status") => csi::attachment(new, old),
-        (_, _, "status" | "finalize" | "approval") => Vec::new(),
-        ("", "ConfigMap", _) => config_map::update(new, old),
-        ("", "Endpoints", _) => endpoints::update(new, old),
-        ("", "LimitRange", _) => limit_range::check(new),
-        ("", "Node", _) => node::update(new, old),
-        ("", "PersistentVolume", _) => persistent_volume::update(new, old),
-        ("", "PersistentVolumeClaim", _) => claim::update(new, old),
-        ("", "Pod", _) => pod::update(new, old),
-        ("", "PodTemplate", _) => replication::pod_template(new, old),
-        ("", "ReplicationController", _) => replication::controller(new, old),
-        ("", "ResourceQuota", _) => quota::check(new, old),
-        ("", "Secret", _) => secret::update(new, old),
-        ("", "Service", _) => service::update(new, old),
-        ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration", _) => {
-            webhook::check(new, old, false)
+        ("batch", "Job", "status") => run(&job_status::check),
+        ("certificates.k8s.io", "CertificateSigningRequest", _) => {
+            run(&|csr| certificate::request::check(csr, of.part))
         }
-        ("admissionregistration.k8s.io", "MutatingWebhookConfiguration", _) => {
-            webhook::check(new, old, true)
+        ("certificates.k8s.io", "PodCertificateRequest", "status") => {
+            run(&|request| certificate::pod_request::status(request, host))
         }
-        ("apiregistration.k8s.io", "APIService", _) => api_service::check(new),
-        ("apps", "DaemonSet", _) => workload::daemon_set_update(new, old),
-        ("apps", "Deployment", _) => workload::update(workload::deployment, new, old),
-        ("apps", "ReplicaSet", _) => workload::update(workload::replica_set, new, old),
-        ("apps", "StatefulSet", _) => stateful_set::update(new, old),
-        ("autoscaling", "HorizontalPodAutoscaler", _) => autoscaler::check(new, old),
-        ("batch", "CronJob", _) => cron_job::update(new, old),
-        ("batch", "Job", _) => job::update(new, old),
-        ("discovery.k8s.io", "EndpointSlice", _) => endpoints::slice_update(new, old),
-        ("coordination.k8s.io", "Lease", _) => lease::check(new),
-        ("networking.k8s.io", "Ingress", _) => ingress::check(new),
-        ("networking.k8s.io", "IngressClass", _) => ingress::class_update(new, old),
-        ("networking.k8s.io", "NetworkPolicy", _) => network_policy::update(new, old),
-        ("node.k8s.io", "RuntimeClass", _) => runtime_class::update(new, old),
-        ("policy", "PodDisruptionBudget", _) => budget::check(new),
-        ("rbac.authorization.k8s.io", "Role" | "ClusterRole", _) => rbac::role(new, of.namespaced),
-        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding", _) => {
-            rbac::binding_update(new, old, of.namespaced)
+        ("flowcontrol.apiserver.k8s.io", _, "status") => run(&flow_control::status),
+        ("resource.k8s.io", "DeviceTaintRule", "status") => run(&device::taint_rule_status),
+        ("resource.k8s.io", "ResourceClaim", "status") => {
+            run(&|claim| device::claim_status::check(claim, host))
         }
-        ("scheduling.k8s.io", "PriorityClass", _) => priority::update(new, old),
-        ("storage.k8s.io", "CSIDriver", _) => csi::driver(new, old),
-        ("storage.k8s.io", "CSINode", _) => csi::node(new, old),
-        ("storage.k8s.io", "CSIStorageCapacity", _) => csi::capacity(new, old),
-        ("storage.k8s.io", "VolumeAttachment", _) => csi::attachment(new, old),
-        ("storage.k8s.io", "VolumeAttributesClass", _) => storage::attributes_update(new, old),
-        ("storage.k8s.io", "StorageClass", _) => storage::class_update(new, old),
-        _ => Vec::new(),
-    });
-    once(errors)
+        ("storagemigration.k8s.io", "StorageVersionMigration", "status") => run(&migration::status),
+        (_, _, "status") => Vec::new(),
+        // The scale subresource changes the spec.
+        _ => updated(host, of, new, old),
+    }
 }
 
-/// What is wrong with metadata that takes the place of others. Some kinds are looked at as if they were new, too.
-fn metadata(of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
-    let path = Path::new("metadata");
-    let is_as_new = match (of.kind, of.part) {
-        (
-            "LimitRange"
-            | "CSINode"
-            | "VolumeAttachment"
-            | "MutatingWebhookConfiguration"
-            | "ValidatingWebhookConfiguration",
-            _,
-        )
-        | ("Pod", "" | "resize" | "ephemeralcontainers") => true,
-        (
-            "ConfigMap"
-            | "CSIStorageCapacity"
-            | "PersistentVolume"
-            | "PersistentVolumeClaim"
-            | "Secret"
-            | "StorageClass"
-            | "VolumeAttributesClass",
-            part,
-        ) => part.is_empty(),
-        ("ReplicationController", _) => new["name"] != old["name"],
-        _ => false,
-    };
-    let mut errors = meta::create(new, of.namespaced, name::path_segment, &path);
-    errors.extend(meta::update(new, old, &path));
-    finalizers(of, new, &mut errors);
-    if is_as_new {
-        let rule = rule(of.group, of.kind);
-        errors.extend(meta::create(new, of.namespaced, rule, &path));
+fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
+    let run = |check: &dyn Fn(&Field<'_>)| collect(new, old, check);
+    match (of.group, of.kind) {
+        ("", "ConfigMap") => config_map::update(new, old),
+        ("", "Endpoints") => endpoints::update(new, old),
+        ("", "LimitRange") => limit_range::check(new),
+        ("", "Node") => run(&node::update),
+        ("", "PersistentVolume") => persistent_volume::update(new, old),
+        ("", "PersistentVolumeClaim") => claim::update(new, old),
+        ("", "Pod") => pod::update(new, old),
+        ("", "PodTemplate") => replication::pod_template(new, old),
+        ("", "ReplicationController") => replication::controller(new, old),
+        ("", "ResourceQuota") => quota::check(new, old),
+        ("", "Secret") => secret::update(new, old),
+        ("", "Service") => run(&service::check),
+        ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration") => {
+            webhook::check(new, old, false)
+        }
+        ("admissionregistration.k8s.io", "MutatingWebhookConfiguration") => {
+            webhook::check(new, old, true)
+        }
+        ("apiregistration.k8s.io", "APIService") => api_service::check(new),
+        ("apps", "DaemonSet") => workload::daemon_set_update(new, old),
+        ("apps", "Deployment") => workload::update(workload::deployment, new, old),
+        ("apps", "ReplicaSet") => workload::update(workload::replica_set, new, old),
+        ("apps", "StatefulSet") => stateful_set::update(new, old),
+        ("autoscaling", "HorizontalPodAutoscaler") => autoscaler::check(new, old),
+        ("batch", "CronJob") => cron_job::update(new, old),
+        ("batch", "Job") => job::update(new, old),
+        ("discovery.k8s.io", "EndpointSlice") => endpoints::slice_update(new, old),
+        ("coordination.k8s.io", "Lease") => lease::check(new),
+        ("networking.k8s.io", "Ingress") => ingress::check(new),
+        ("networking.k8s.io", "IngressClass") => ingress::class_update(new, old),
+        ("networking.k8s.io", "NetworkPolicy") => network_policy::update(new, old),
+        ("node.k8s.io", "RuntimeClass") => runtime_class::update(new, old),
+        ("policy", "PodDisruptionBudget") => budget::update(new, old),
+        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => rbac::role(new, of.namespaced),
+        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
+            rbac::binding_update(new, old, of.namespaced)
+        }
+        ("scheduling.k8s.io", "PriorityClass") => priority::update(new, old),
+        ("storage.k8s.io", "CSIDriver") => csi::driver(new, old),
+        ("storage.k8s.io", "CSINode") => csi::node(new, old),
+        ("storage.k8s.io", "CSIStorageCapacity") => csi::capacity(new, old),
+        ("storage.k8s.io", "VolumeAttachment") => csi::attachment(new, old),
+        ("storage.k8s.io", "VolumeAttributesClass") => storage::attributes_update(new, old),
+        ("storage.k8s.io", "StorageClass") => storage::class_update(new, old),
+        ("", "Event") => run(&event::core),
+        ("apps", "ControllerRevision") => run(&revision::update),
+        ("certificates.k8s.io", "CertificateSigningRequest") => {
+            run(&|csr| certificate::request::check(csr, ""))
+        }
+        ("certificates.k8s.io", "ClusterTrustBundle") => run(&certificate::bundle::check),
+        ("certificates.k8s.io", "PodCertificateRequest") => run(&certificate::pod_request::update),
+        ("events.k8s.io", "Event") => run(&event::strict),
+        ("flowcontrol.apiserver.k8s.io", "FlowSchema") => run(&flow_control::schema::check),
+        ("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration") => {
+            run(&flow_control::level::check)
+        }
+        ("networking.k8s.io", "IPAddress") => run(&service_cidr::address),
+        ("networking.k8s.io", "ServiceCIDR") => run(&service_cidr::update),
+        ("resource.k8s.io", "DeviceClass") => run(&|class| device::class(class, host)),
+        ("resource.k8s.io", "DeviceTaintRule") => run(&device::taint_rule),
+        ("resource.k8s.io", "ResourceClaimTemplate") => {
+            run(&|template| device::claim::template(template, host))
+        }
+        ("resource.k8s.io", "ResourceSlice") => run(&device::slice::check),
+        ("storagemigration.k8s.io", "StorageVersionMigration") => run(&migration::check),
+        _ => Vec::new(),
     }
-    errors
 }
 
 /// Removes duplicate errors.
@@ -238,57 +331,11 @@ fn once(errors: Vec<Error>) -> Vec<Error> {
     errors.into_iter().filter(is_new).collect()
 }
 
-/// What the names of a kind look like.
-#[must_use]
-pub fn rule(group: &str, kind: &str) -> Rule {
-    match (group, kind) {
-        // Those of services since 1.37.
-        ("", "Namespace" | "Service") | ("apps", "StatefulSet") => name::is_label_name,
-        // Names of users and the like stand in them.
-        ("rbac.authorization.k8s.io", _)
-        | (_, "Event")
-        | ("certificates.k8s.io", "CertificateSigningRequest" | "ClusterTrustBundle")
-        | ("apiregistration.k8s.io", _) => name::path_segment,
-        ("networking.k8s.io", "IPAddress") => ip_address,
-        _ => name::is_subdomain_name,
-    }
-}
-
 /// Some kinds ask once more for the version that a status is of.
 fn versioned(object: &Value) -> Vec<Error> {
     let missing = text(&object["metadata"]["resourceVersion"]).is_empty();
     let missing = missing.then(|| Error::required(&Path::new("resourceVersion"), ""));
     missing.into_iter().collect()
-}
-
-/// The name of an `IPAddress` is one, in its shortest form.
-fn ip_address(name: &str, _: bool) -> Vec<String> {
-    match name.parse::<std::net::IpAddr>() {
-        Ok(ip) if ip.to_string() == name => Vec::new(),
-        Ok(ip) => vec![format!("must be in canonical form (\"{ip}\")")],
-        Err(_) => vec!["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()],
-    }
-}
-
-/// Finalizers of built-in kinds have a domain, but for those that Kubernetes knows. The kinds of the API itself
-/// are checked as custom objects are.
-fn finalizers(of: Subject<'_>, meta: &Value, errors: &mut Vec<Error>) {
-    if matches!(
-        of.group,
-        "admissionregistration.k8s.io" | "apiextensions.k8s.io" | "apiregistration.k8s.io"
-    ) {
-        return;
-    }
-    let path = Path::new("metadata.finalizers");
-    for (at, name) in items(&meta["finalizers"]).iter().map(text).enumerate() {
-        errors.extend(finalizer(name, &path.index(at)));
-    }
-}
-
-fn finalizer(name: &str, path: &Path<'_>) -> Option<Error> {
-    let is_known = matches!(name, "kubernetes" | "orphan" | "foregroundDeletion");
-    let detail = "name is neither a standard finalizer name nor is it fully qualified";
-    (!is_known && !name.contains('/')).then(|| Error::invalid(path, name, detail))
 }
 
 #[cfg(test)]

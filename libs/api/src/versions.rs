@@ -9,6 +9,8 @@ mod event;
 mod metric;
 pub mod stored;
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
 use crate::schema::{Gvk, TypeId, builtin};
@@ -88,6 +90,15 @@ pub fn convert(object: &mut Value, to: &str) -> Result<(), DecodeError> {
         object.insert("kind".to_owned(), kind.into());
     }
     Ok(())
+}
+
+/// Returns an Event of either group with the field names of the core group.
+pub(crate) fn core_event(event: &Value) -> Cow<'_, Value> {
+    let mut core = Cow::Borrowed(event);
+    if event.get("regarding").is_some() {
+        event::to_core(core.to_mut());
+    }
+    core
 }
 
 /// Moves a field of an object to another name.

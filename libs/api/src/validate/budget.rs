@@ -5,26 +5,42 @@ mod tests;
 
 use serde_json::Value;
 
-use super::meta::{not_negative, selector};
+use super::condition;
+use super::field::collect;
+use super::meta::{has_odd_value, not_negative, selector, selector_of_any};
 use super::numbers::{count_or_percent, not_more_than_all};
+use super::shown::shown;
 use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
 const STATUS: Path<'static> = Path::new("status");
 
 pub(super) fn check(object: &Value) -> Vec<Error> {
+    update(object, &Value::Null)
+}
+
+pub(super) fn update(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
     let fields = ["minAvailable", "maxUnavailable"];
     if fields.iter().all(|field| !spec[*field].is_null()) {
         let detail = "minAvailable and maxUnavailable cannot be both set";
-        errors.push(Error::invalid(&SPEC, spec.clone(), detail));
+        errors.push(Error::invalid_shown(
+            &SPEC,
+            shown("PodDisruptionBudgetSpec", spec),
+            detail,
+        ));
     }
     for field in fields {
         let path = SPEC.child(field);
         count_or_percent(&spec[field], &path, &mut errors);
         not_more_than_all(&spec[field], &path, &mut errors);
     }
+    let selector = if has_odd_value(&old["spec"]["selector"]) {
+        selector_of_any
+    } else {
+        selector
+    };
     errors.extend(selector(&spec["selector"], &SPEC.child("selector")));
     let policies = ["AlwaysAllow", "IfHealthyBudget"];
     if let Some(policy) = spec["unhealthyPodEvictionPolicy"].as_str()
@@ -37,7 +53,9 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
 }
 
 pub(super) fn status(object: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
+    let mut errors = collect(object, &Value::Null, |budget| {
+        condition::list(&budget.get("status.conditions"))
+    });
     for field in [
         "disruptionsAllowed",
         "currentHealthy",

@@ -3,8 +3,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::net::IpAddr;
-
 use serde_json::Value;
 
 use super::ip;
@@ -68,32 +66,8 @@ fn address(address: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         ));
     }
     match found {
-        Some(found) => reachable(found, own, &at, errors),
+        Some(found) => ip::reachable(found, own, &at, errors),
         None => errors.push(Error::invalid(&at, own, "must be a valid IP address")),
-    }
-}
-
-/// An address that others can reach.
-fn reachable(ip: IpAddr, own: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let (is_local, is_local_multicast) = match ip {
-        IpAddr::V4(it) => (it.is_link_local(), it.octets()[..3] == [224, 0, 0]),
-        IpAddr::V6(it) => (
-            it.is_unicast_link_local(),
-            it.segments()[0] & 0xff0f == 0xff02,
-        ),
-    };
-    let mut wrong = |detail: String| errors.push(Error::invalid(path, own, detail));
-    if ip.is_unspecified() {
-        wrong(format!("may not be unspecified ({own})"));
-    }
-    if ip.is_loopback() {
-        wrong("may not be in the loopback range (127.0.0.0/8, ::1/128)".to_owned());
-    }
-    if is_local {
-        wrong("may not be in the link-local range (169.254.0.0/16, fe80::/10)".to_owned());
-    }
-    if is_local_multicast {
-        wrong("may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)".to_owned());
     }
 }
 
@@ -206,7 +180,7 @@ fn endpoint(of: &Value, kind: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
                 let detail = format!("must be an {kind} address");
                 errors.push(Error::invalid(&at, address, detail));
             }
-            reachable(found, address, &own, errors);
+            ip::reachable(found, address, &own, errors);
         }
     }
     if let Some(node) = of["nodeName"].as_str() {

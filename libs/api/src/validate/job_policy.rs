@@ -170,7 +170,7 @@ pub(super) fn success(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 /// How many indexes a text names: `1,3-5`.
-fn count_indexes(text: &str, completions: i64) -> Result<i64, String> {
+pub(super) fn count_indexes(text: &str, completions: i64) -> Result<i64, String> {
     let (mut last, mut total) = (None, 0);
     for part in text.split(',').filter(|_| !text.is_empty()) {
         let (from, to) = interval(part, completions)?;
@@ -187,7 +187,7 @@ fn count_indexes(text: &str, completions: i64) -> Result<i64, String> {
     Ok(total)
 }
 
-fn interval(part: &str, completions: i64) -> Result<(i64, i64), String> {
+pub(super) fn interval(part: &str, completions: i64) -> Result<(i64, i64), String> {
     let limits: Vec<&str> = part.split('-').collect();
     if limits.len() > 2 {
         return Err(format!(

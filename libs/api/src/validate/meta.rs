@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::name::{self, Rule};
+use super::shown::shown;
 use super::tree::{int, items, map, text};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_meta::*;
@@ -12,7 +13,7 @@ use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 
 /// The most that keys and values of annotations take together, in bytes.
-const ANNOTATIONS: usize = 256 * 1024;
+pub(super) const ANNOTATIONS: usize = 256 * 1024;
 const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
 
@@ -169,7 +170,11 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
         }
         if (version, text(&owner["kind"])) == ("v1", "Event") {
             let detail = "/v1, Kind=Event is disallowed from being an owner";
-            errors.push(Error::invalid(&path_of, owner.clone(), detail));
+            errors.push(Error::invalid_shown(
+                &path_of,
+                shown("OwnerReference", owner),
+                detail,
+            ));
         }
         if owner["controller"] == true {
             let own = format!("{}/{}", text(&owner["kind"]), text(&owner["name"]));
@@ -179,7 +184,11 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
                 let detail = format!(
                     "Only one reference can have Controller set to true. Found \"true\" in references for {first} and {own}"
                 );
-                errors.push(Error::invalid(path, owners.clone(), detail));
+                errors.push(Error::invalid_shown(
+                    path,
+                    shown("OwnerReference", owners),
+                    detail,
+                ));
             }
         }
     }
@@ -199,6 +208,20 @@ pub fn finalizers(finalizers: &Value, path: &Path<'_>) -> Vec<Error> {
         errors.push(Error::invalid(path, finalizers.clone(), detail));
     }
     errors
+}
+
+/// Requires a domain in every finalizer that is not one of Kubernetes' own.
+pub(super) fn standard_finalizers(meta: &Value, errors: &mut Vec<Error>) {
+    let path = Path::new("metadata.finalizers");
+    for (index, name) in items(&meta["finalizers"]).iter().map(text).enumerate() {
+        errors.extend(standard_finalizer(name, &path.index(index)));
+    }
+}
+
+pub(super) fn standard_finalizer(name: &str, path: &Path<'_>) -> Option<Error> {
+    let is_known = matches!(name, "kubernetes" | ORPHAN | FOREGROUND);
+    let detail = "name is neither a standard finalizer name nor is it fully qualified";
+    (!is_known && !name.contains('/')).then(|| Error::invalid(path, name, detail))
 }
 
 fn managed(entries: &Value, path: &Path<'_>) -> Vec<Error> {

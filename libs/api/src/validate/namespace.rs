@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::meta::invalid_each;
+use super::meta::{invalid_each, standard_finalizer};
+use super::name;
 use super::tree::{items, text};
-use super::{finalizer, name};
 use crate::status::field::{Error, Path};
 
 pub(super) fn check(object: &Value) -> Vec<Error> {
@@ -13,7 +13,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     for name in items(&object["spec"]["finalizers"]).iter().map(text) {
         let wrong = invalid_each(name::qualified(name), &path, name);
         if wrong.is_empty() {
-            errors.extend(finalizer(name, &path));
+            errors.extend(standard_finalizer(name, &path));
         }
         errors.extend(wrong);
     }

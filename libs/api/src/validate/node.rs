@@ -1,91 +1,153 @@
 //! Node validation.
 
-use std::collections::HashSet;
+mod annotations;
+mod config;
 
+use gocompat::net::parse_cidr_sloppy;
 use serde_json::Value;
 
-use super::meta::invalid_each;
-use super::name;
-use super::tree::{items, text};
+use super::field::Field;
+use super::shown::shown;
+use super::tree::{items, map, text};
+use super::{amounts, ip, name};
 use crate::status::field::{Error, Path};
+use crate::status::text::quote;
 
-pub(super) fn check(object: &Value) -> Vec<Error> {
-    let spec = &object["spec"];
-    let mut errors = taints(&spec["taints"], &Path::new("spec.taints"));
-    let path = Path::new("spec.podCIDRs");
-    for (at, cidr) in items(&spec["podCIDRs"]).iter().map(text).enumerate() {
-        if !is_cidr(cidr) {
-            let detail = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
-            errors.push(Error::invalid(&path.index(at), cidr, detail));
-        }
+const FEATURE_BYTES_MAX: usize = 253;
+
+pub(super) fn create(node: &Field<'_>) {
+    annotations::check(&node.get("metadata.annotations"));
+    spec_taints(node);
+    resources(node);
+    let swap = node.get("status.nodeInfo.swap.capacity");
+    if swap.is_set() && swap.int() <= 0 {
+        let swap = swap.at(Path::new("metadata.nodeSwapStatus.capacity"));
+        swap.invalid("must be greater than zero");
     }
-    if items(&spec["podCIDRs"]).len() > 2 {
-        let detail = "may specify no more than one CIDR for each IP family";
-        errors.push(Error::invalid(&path, spec["podCIDRs"].clone(), detail));
-    }
-    errors
+    features(&node.get("status.declaredFeatures"));
+    pod_cidrs(&node.get("spec.podCIDRs"));
 }
 
-fn is_cidr(text: &str) -> bool {
-    gocompat::net::parse_cidr(text).is_some()
+pub(super) fn update(node: &Field<'_>) {
+    create(node);
+    status(node);
 }
 
-fn taints(taints: &Value, path: &Path<'_>) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let mut seen = HashSet::new();
-    for (at, taint) in items(taints).iter().enumerate() {
-        let path = path.index(at);
-        let (key, value, effect) = (
-            text(&taint["key"]),
-            text(&taint["value"]),
-            text(&taint["effect"]),
-        );
-        errors.extend(invalid_each(name::qualified(key), &path.child("key"), key));
-        let wrong = name::label_value(value);
-        if !wrong.is_empty() {
-            errors.push(Error::invalid(&path.child("value"), value, wrong.join(";")));
-        }
-        if !matches!(effect, "NoSchedule" | "PreferNoSchedule" | "NoExecute") {
-            let known = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
-            errors.push(Error::not_supported(&path.child("effect"), effect, known));
-        }
-        if !seen.insert((key, effect)) {
-            let mut twice = Error::duplicate(&path, taint.clone());
-            twice.detail = "taints must be unique by key and effect pair".to_owned();
-            errors.push(twice);
-        }
+/// Validates an update through the status subresource, and what other updates have in common with it.
+pub(super) fn status(node: &Field<'_>) {
+    annotations::check(&node.get("metadata.annotations"));
+    resources(node);
+    features(&node.get("status.declaredFeatures"));
+    node.get("status.addresses").each_repeated(
+        |address| (text(&address["type"]), text(&address["address"])),
+        |address| address.duplicate_shown(shown("NodeAddress", address.value), ""),
+    );
+    let (cidrs, provider) = (node.get("spec.podCIDRs"), node.get("spec.providerID"));
+    if !items(cidrs.old).is_empty() && cidrs.is_changed() {
+        cidrs.forbidden("node updates may not change podCIDR except from \"\" to valid");
     }
-    errors
+    if !text(provider.old).is_empty() && provider.is_changed() {
+        let change = if provider.is_empty() {
+            "cleared"
+        } else {
+            "modified"
+        };
+        provider.invalid_as(Value::Null, format!("field cannot be {change} once set"));
+    }
+    config::check(node);
+    spec_taints(node);
+    if node.get("spec.externalID").is_changed() {
+        node.get("spec.externalID").forbidden("may not be updated");
+    }
 }
 
-pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let (now, before) = (&new["spec"], &old["spec"]);
-    if !items(&before["podCIDRs"]).is_empty() && now["podCIDRs"] != before["podCIDRs"] {
-        let detail = "node updates may not change podCIDR except from \"\" to valid";
-        errors.push(Error::forbidden(&Path::new("spec.podCIDRs"), detail));
-    }
-    let provider = text(&before["providerID"]);
-    if !provider.is_empty() && text(&now["providerID"]) != provider {
-        let detail = "node updates may not change providerID except from \"\" to valid";
-        errors.push(Error::forbidden(&Path::new("spec.providerID"), detail));
-    }
-    errors.extend(check(new));
-    let rest = |spec: &Value| -> Vec<(String, Value)> {
-        let fields = super::tree::map(spec);
-        let kept = fields.filter(|(key, _)| {
-            !matches!(
-                key.as_str(),
-                "taints" | "unschedulable" | "podCIDR" | "podCIDRs" | "providerID" | "configSource"
-            )
+fn spec_taints(node: &Field<'_>) {
+    taints(&node.get("spec.taints").at(Path::new("metadata.taints")));
+}
+
+fn taints(taints: &Field<'_>) {
+    taints.each_keyed(
+        |taint| (text(&taint["key"]), text(&taint["effect"])),
+        |taint, is_repeated| {
+            taint.get("key").format(name::qualified);
+            let reasons = name::label_value(text(&taint.value["value"]));
+            if !reasons.is_empty() {
+                taint.get("value").invalid(reasons.join(";"));
+            }
+            taint
+                .get("effect")
+                .required_one_of(&["NoSchedule", "PreferNoSchedule", "NoExecute"]);
+            if is_repeated {
+                let detail = "taints must be unique by key and effect pair";
+                taint.duplicate_shown(shown("Taint", taint.value), detail);
+            }
+        },
+    );
+}
+
+fn resources(node: &Field<'_>) {
+    for list in ["status.capacity", "status.allocatable"] {
+        node.get(list).apply(|list, path, errors| {
+            for (resource, amount) in map(list) {
+                amounts::well(resource, amount, &path.child(resource), errors);
+            }
         });
-        kept.map(|(key, value)| (key.clone(), value.clone()))
-            .collect()
-    };
-    if rest(now) != rest(before) {
-        let detail = "node updates may only change labels, taints, or capacity (or configSource, if the \
-                      DynamicKubeletConfig feature gate is enabled)";
-        errors.push(Error::forbidden(&Path::new(""), detail));
     }
-    errors
+}
+
+/// Feature names look like `Feature/subFeature`, and are sorted.
+fn features(features: &Field<'_>) {
+    for (index, name) in features.items().iter().map(text).enumerate() {
+        let is_segment = |segment: &str| {
+            segment.starts_with(|c: char| c.is_ascii_alphabetic())
+                && segment.chars().all(|c| c.is_ascii_alphanumeric())
+        };
+        let reject = |why: &str| {
+            features
+                .item(index)
+                .invalid(format!("invalid feature name {}: {why}", quote(name)));
+        };
+        if name.len() > FEATURE_BYTES_MAX {
+            reject(&name::max_length(FEATURE_BYTES_MAX));
+        } else if !name.starts_with(|c: char| c.is_ascii_uppercase())
+            || !name.split('/').all(is_segment)
+        {
+            reject(
+                "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., \
+                 MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters and slashes",
+            );
+        }
+        let next = features.item(index + 1);
+        match next.value.as_str() {
+            Some(same) if same == name => next.duplicate(same),
+            Some(earlier) if earlier < name => next.invalid("list must be sorted alphabetically"),
+            _ => {}
+        }
+    }
+}
+
+fn pod_cidrs(cidrs: &Field<'_>) {
+    cidrs.each(|cidr| _ = cidr.apply(|value, path, errors| ip::cidr(text(value), path, errors)));
+    if cidrs.items().len() < 2 {
+        return;
+    }
+    let is_ipv4 = |cidr| {
+        let parsed = parse_cidr_sloppy(text(cidr)).ok_or(text(cidr));
+        parsed.map(|(ip, _)| ip.to_canonical().is_ipv4())
+    };
+    let families: Result<Vec<bool>, &str> = cidrs.items().iter().map(is_ipv4).collect();
+    if let Err(malformed) = families {
+        let why = format!(
+            "invalid PodCIDRs. failed to check with dual stack with error:invalid CIDR[{}]: invalid CIDR address: {malformed}",
+            cidrs
+                .items()
+                .iter()
+                .position(|cidr| cidr == malformed)
+                .unwrap_or_default(),
+        );
+        cidrs.report([Error::internal(&cidrs.path, why)]);
+    }
+    if !matches!(families.as_deref(), Ok([first, second]) if first != second) {
+        cidrs.invalid("may specify no more than one CIDR for each IP family");
+    }
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::meta::not_negative;
-use super::tree::{int, is_set, map};
+use super::tree::{is_set, map};
 use super::{pod, template};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
@@ -37,38 +37,6 @@ pub(super) fn controller(object: &Value, old: &Value) -> Vec<Error> {
     template::selected(made, &LabelSelector::from_map(selector), &path, &mut errors);
     let old = &old["spec"]["template"];
     template::of_running(made, old, "ReplicationController", &path, &mut errors);
-    errors
-}
-
-/// The status of a `ReplicationController`.
-pub(super) fn status(object: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let (status, path) = (&object["status"], Path::new("status"));
-    for field in [
-        "replicas",
-        "fullyLabeledReplicas",
-        "readyReplicas",
-        "availableReplicas",
-        "observedGeneration",
-    ] {
-        not_negative(&status[field], &path.child(field), &mut errors);
-    }
-    let counts = [
-        ("fullyLabeledReplicas", "replicas", "status.replicas"),
-        ("readyReplicas", "replicas", "status.replicas"),
-        ("availableReplicas", "replicas", "status.replicas"),
-        ("availableReplicas", "readyReplicas", "readyReplicas"),
-    ];
-    for (field, most, shown) in counts {
-        if int(&status[field]) > int(&status[most]) {
-            let detail = format!("cannot be greater than {shown}");
-            errors.push(Error::invalid(
-                &path.child(field),
-                int(&status[field]),
-                detail,
-            ));
-        }
-    }
     errors
 }
 

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use super::config_map::{MAX, decoded, frozen};
+use super::embedded::{Root, decode};
 use super::meta::{immutable, invalid_each};
 use super::name;
 use super::tree::{map, text};
@@ -38,7 +39,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         "kubernetes.io/basic-auth" if !has("username") && !has("password") => {
             errors.extend([required("username"), required("password")]);
         }
-        "kubernetes.io/ssh-auth" if !has("ssh-privatekey") => {
+        "kubernetes.io/ssh-auth" if text(&data["ssh-privatekey"]).is_empty() => {
             errors.push(required("ssh-privatekey"))
         }
         "kubernetes.io/tls" => {
@@ -57,12 +58,8 @@ fn json(data: &Value, key: &str, path: &Path<'_>) -> Option<Error> {
         return Some(Error::required(&path, ""));
     };
     let bytes = STANDARD.decode(text(value)).unwrap_or_default();
-    let wrong = crate::wire::json::read_any(&bytes).err()?;
-    Some(Error::invalid(
-        &path,
-        "<secret contents redacted>",
-        wrong.to_string(),
-    ))
+    let wrong = decode(&bytes, Root::Object, "map[string]interface {}").err()?;
+    Some(Error::invalid(&path, "<secret contents redacted>", wrong))
 }
 
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {

@@ -14,6 +14,7 @@ use std::sync::LazyLock;
 use serde_json::Value;
 
 use super::tree::map;
+use crate::schema::{Shape, builtin};
 use crate::status::text::json;
 
 static TYPES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
@@ -40,6 +41,41 @@ pub(super) fn lines(of: &str, value: &Value) -> String {
     let mut out = String::new();
     write(&make(of, value), Some(0), &mut out);
     out
+}
+
+/// The text of an object of a versioned type such as `resource.v1.CounterSet`: its JSON, in the order of the struct.
+pub(super) fn versioned(of: &str, value: &Value) -> String {
+    let shape = builtin()
+        .named(&format!("io.k8s.api.{of}"))
+        .map_or(Shape::Any, Shape::Object);
+    let mut out = String::new();
+    write(&in_order(&shape, value), None, &mut out);
+    out
+}
+
+fn in_order(shape: &Shape, value: &Value) -> Shown {
+    let field = |name: &str, shape, value| (json(&name.into()), in_order(shape, value));
+    match (shape, value) {
+        (Shape::Object(id), Value::Object(fields)) => {
+            let known = builtin().get(*id).fields.iter();
+            let present = known
+                .filter_map(|one| Some(field(&one.json, &one.slot.shape, fields.get(&*one.json)?)));
+            Shown::Fields(present.collect())
+        }
+        (Shape::Map(of), Value::Object(entries)) => Shown::Fields(
+            entries
+                .iter()
+                .map(|(key, value)| field(key, &of.value.shape, value))
+                .collect(),
+        ),
+        (Shape::List(of), Value::Array(items)) => Shown::List(
+            items
+                .iter()
+                .map(|item| in_order(&of.item.shape, item))
+                .collect(),
+        ),
+        _ => make("", value),
+    }
 }
 
 fn make(of: &str, value: &Value) -> Shown {

@@ -1,7 +1,10 @@
 //! Validation of certificate signer names and ClusterTrustBundle names (`core/validation/names.go`).
 
-use super::meta::invalid_each;
+use serde_json::Value;
+
+use super::meta::{ANNOTATIONS, invalid_each};
 use super::name;
+use super::tree::{map, text};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 
@@ -73,5 +76,26 @@ pub(super) fn bundle_of(signer: &str, called: &str) -> Vec<String> {
         None => vec![format!(
             "ClusterTrustBundle for signerName {signer} must be named with prefix {start}"
         )],
+    }
+}
+
+/// Validates the annotations that a pod passes to a signer, whose keys need a domain.
+pub(super) fn user_annotations(annotations: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    for key in map(annotations).map(|(key, _)| key.to_lowercase()) {
+        let mut reasons = name::qualified(&key);
+        if key.is_empty() {
+            errors.push(Error::required(path, ""));
+            continue;
+        }
+        if reasons.is_empty() && !key.contains('/') {
+            reasons.push("must be a domain-prefixed key (such as \"acme.io/foo\")".to_owned());
+        }
+        errors.extend(invalid_each(reasons, path, &key));
+    }
+    let size: usize = map(annotations)
+        .map(|(key, value)| key.len() + text(value).len())
+        .sum();
+    if size > ANNOTATIONS {
+        errors.push(Error::too_long(path, ANNOTATIONS));
     }
 }

@@ -1,9 +1,11 @@
 //! API warnings (the `Warning` header) for objects that are valid but deprecated or suspect.
 
-use std::net::IpAddr;
+mod network;
 
 use serde_json::Value;
 
+pub(super) use self::network::ip;
+use super::certificate::key_pair;
 use super::tree::{int, is_set, items, map, text};
 use super::{Subject, amounts, name, pod};
 use crate::status::field::Path;
@@ -11,6 +13,7 @@ use crate::status::text::quote;
 
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
+const MOUNTABLE: &str = "kubernetes.io/enforce-mountable-secrets";
 const NAMES: &str = "Pod names and hostnames";
 /// From here on an indexed job may lose count: completions, and pods at once.
 const MANY: (i64, i64) = (100_000, 10_000);
@@ -18,13 +21,21 @@ const MANY: (i64, i64) = (100_000, 10_000);
 /// The warnings about an object in the place of another one (or of null).
 #[must_use]
 pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
-    if !of.part.is_empty() {
-        return match (of.group, of.kind, of.part) {
-            ("", "Pod", "status") => addresses(&new["status"]),
-            _ => Vec::new(),
-        };
-    }
     let mut all = Vec::new();
+    if !of.part.is_empty() {
+        match (of.group, of.kind, of.part) {
+            ("", "Pod", "status") => {
+                for addresses in ["podIPs[].ip", "hostIPs[].ip"] {
+                    network::each(&new["status"], "status", addresses, ip, &mut all);
+                }
+            }
+            ("", "Service", "status") | ("networking.k8s.io", "Ingress", "status") => {
+                network::load_balancer(new, &mut all)
+            }
+            _ => {}
+        }
+        return all;
+    }
     let is_new = old.is_null();
     let spec = &new["spec"];
     let is_other = match of.kind {
@@ -82,6 +93,32 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
                 all.push("cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details".to_owned());
             }
         }
+        ("", "Endpoints") => network::endpoints(new, &mut all),
+        ("", "Node") => node(new, &mut all),
+        ("", "Secret") if new["type"] == "kubernetes.io/tls" => {
+            let data = &new["data"];
+            all.extend(key_pair::warning(
+                text(&data["tls.crt"]),
+                text(&data["tls.key"]),
+            ));
+        }
+        ("", "Service") => network::service(new, &mut all),
+        ("", "ServiceAccount") => {
+            let is_annotated =
+                |account: &Value| is_set(&account["metadata"]["annotations"][MOUNTABLE]);
+            if is_annotated(new) && !is_annotated(old) {
+                all.push(format!("metadata.annotations[{MOUNTABLE}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"));
+            }
+        }
+        ("discovery.k8s.io", "EndpointSlice") => network::endpoint_slice(new, is_new, &mut all),
+        ("networking.k8s.io", "Ingress") if is_new => network::new_ingress(new, &mut all),
+        ("networking.k8s.io", "NetworkPolicy") => network::policy(new, &mut all),
+        ("resource.k8s.io", "ResourceSlice") => {
+            let driver = text(&spec["driver"]);
+            if driver != driver.to_lowercase() {
+                all.push(format!("spec.driver: driver names should be lowercase; {} contains uppercase characters", quote(driver)));
+            }
+        }
         ("", "PersistentVolume") => volume(new, &mut all),
         ("", "PersistentVolumeClaim") => {
             if is_set(&new["metadata"]["annotations"][CLASS]) {
@@ -126,16 +163,17 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
     all
 }
 
-fn addresses(status: &Value) -> Vec<String> {
-    let mut all = Vec::new();
-    for field in ["podIPs", "hostIPs"] {
-        let path = Path::new("status");
-        let path = path.child(field);
-        for (at, one) in items(&status[field]).iter().enumerate() {
-            ip(text(&one["ip"]), &path.index(at).child("ip"), &mut all);
-        }
+fn node(node: &Value, all: &mut Vec<String>) {
+    let spec = &node["spec"];
+    if is_set(&spec["configSource"]) {
+        all.push("spec.configSource: the feature is removed".to_owned());
     }
-    all
+    if is_set(&spec["externalID"]) {
+        all.push(
+            "spec.externalID: this field is deprecated, and is unused by Kubernetes".to_owned(),
+        );
+    }
+    network::each(spec, "spec", "podCIDRs[]", network::cidr, all);
 }
 
 fn many(job: &Value, path: &str, all: &mut Vec<String>) {
@@ -243,31 +281,5 @@ pub(super) fn claim_spec(spec: &Value, path: &Path<'_>, all: &mut Vec<String>) {
         let path = path.child("resources");
         let value = &spec["resources"][list]["storage"];
         fraction(value, &path.child(list).key("storage"), all);
-    }
-}
-
-/// An address that is not written as it should be.
-pub(super) fn ip(value: &str, path: &Path<'_>, all: &mut Vec<String>) {
-    let Some(found) = super::ip::ip(value, path, &mut Vec::new()) else {
-        return;
-    };
-    let given = quote(value);
-    match value.parse::<IpAddr>() {
-        Ok(IpAddr::V4(_)) => {}
-        Ok(IpAddr::V6(ip)) if ip.to_ipv4_mapped().is_none() => {
-            let form = ip.to_string();
-            if form != value {
-                let form = quote(&form);
-                all.push(format!(
-                    "{path}: IPv6 address {given} should be in RFC 5952 canonical format ({form})"
-                ));
-            }
-        }
-        _ => {
-            let form = quote(&found.to_canonical().to_string());
-            all.push(format!(
-                "{path}: non-standard IP address {given} is invalid: use {form}"
-            ));
-        }
     }
 }

@@ -31,6 +31,8 @@ type oneCase struct {
 	Kind       string `json:"kind"`
 	Namespaced bool   `json:"namespaced"`
 	Part       string `json:"part"`
+	// As it came.
+	Raw any `json:"raw"`
 	// As it came, with its defaults.
 	Given json.RawMessage `json:"given"`
 	// As it is validated.
@@ -38,6 +40,8 @@ type oneCase struct {
 	Old      json.RawMessage `json:"old,omitempty"`
 	Errors   []wrong         `json:"errors"`
 	Warnings []string        `json:"warnings"`
+	// The fields for which the old object could not have been created.
+	OldInvalid []string `json:"oldInvalid,omitempty"`
 }
 
 type wrong struct {
@@ -82,6 +86,7 @@ func tryCase(g *generator, k kind) (made oneCase, err error) {
 	isUpdate := part != "" || g.once(3)
 	made = oneCase{Group: k.version.Group, Kind: k.name, Part: part, Errors: []wrong{}, Warnings: []string{}}
 	if !isUpdate {
+		made.Raw = tree
 		object, err := decode(k, tree)
 		if err != nil {
 			return made, err
@@ -103,8 +108,18 @@ func tryCase(g *generator, k kind) (made oneCase, err error) {
 		return made, nil
 	}
 	before := tree
+	if g.once(2) {
+		before = k.object(g)
+	}
 	strategy := k.parts[part]
 	after := g.changed(before, 1+g.Intn(3))
+	if g.once(4) {
+		// Another object under the same name, for transitions that no few changes make.
+		other := g.changed(k.object(g), g.Intn(2)).(map[string]any)
+		other["metadata"] = before.(map[string]any)["metadata"]
+		after = other
+	}
+	made.Raw = after
 	old, err := decode(k, before)
 	if err != nil {
 		return made, err
@@ -141,6 +156,10 @@ func tryCase(g *generator, k kind) (made oneCase, err error) {
 		warnings.texts = append(warnings.texts, strategy.WarningsOnUpdate(ctx, object, old)...)
 	}
 	made.Warnings = append(made.Warnings, warnings.texts...)
+	ctx, _ = newContext(k, "", made.Namespaced)
+	for _, err := range rest.ValidateCreate(ctx, old, k.create) {
+		made.OldInvalid = append(made.OldInvalid, err.Field)
+	}
 	return made, nil
 }
 
@@ -158,7 +177,7 @@ func newContext(k kind, part string, namespaced bool) (context.Context, *recorde
 	ctx := request.WithNamespace(context.Background(), namespace)
 	ctx = request.WithUser(ctx, &user.DefaultInfo{Name: "me"})
 	ctx = request.WithRequestInfo(ctx, &request.RequestInfo{
-		IsResourceRequest: true, APIGroup: k.version.Group, APIVersion: k.version.Version, Subresource: part,
+		IsResourceRequest: true, APIGroup: k.version.Group, APIVersion: k.version.Version, Subresource: part, Verb: "update",
 	})
 	warnings := &recorder{}
 	return warning.WithWarningRecorder(ctx, warnings), warnings

@@ -9,15 +9,30 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
+	certificatesv1 "k8s.io/api/certificates/v1"
 	"k8s.io/api/core/v1"
+	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	devicesv1 "k8s.io/api/resource/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	storagemigrationv1 "k8s.io/api/storagemigration/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/kubernetes/pkg/apis/apps"
 	"k8s.io/kubernetes/pkg/apis/batch"
+	"k8s.io/kubernetes/pkg/apis/certificates"
 	"k8s.io/kubernetes/pkg/apis/core"
+	"k8s.io/kubernetes/pkg/apis/flowcontrol"
+	"k8s.io/kubernetes/pkg/apis/networking"
+	"k8s.io/kubernetes/pkg/apis/policy"
+	"k8s.io/kubernetes/pkg/apis/rbac"
+	devices "k8s.io/kubernetes/pkg/apis/resource"
 	"k8s.io/kubernetes/pkg/apis/storage"
+	"k8s.io/kubernetes/pkg/apis/storagemigration"
 )
 
 // Upstream's own structs that errors show, beside the types of the API that they are made of.
@@ -38,6 +53,22 @@ var shown = [][2]reflect.Type{
 	{reflect.TypeFor[apps.DeploymentStrategy](), reflect.TypeFor[appsv1.DeploymentStrategy]()},
 	{reflect.TypeFor[apps.DaemonSetUpdateStrategy](), reflect.TypeFor[appsv1.DaemonSetUpdateStrategy]()},
 	{reflect.TypeFor[apps.StatefulSetUpdateStrategy](), reflect.TypeFor[appsv1.StatefulSetUpdateStrategy]()},
+	{reflect.TypeFor[core.Taint](), reflect.TypeFor[v1.Taint]()},
+	{reflect.TypeFor[core.ServicePort](), reflect.TypeFor[v1.ServicePort]()},
+	{reflect.TypeFor[core.NodeAddress](), reflect.TypeFor[v1.NodeAddress]()},
+	{reflect.TypeFor[core.NodeConfigSource](), reflect.TypeFor[v1.NodeConfigSource]()},
+	{reflect.TypeFor[core.EventSource](), reflect.TypeFor[v1.EventSource]()},
+	{reflect.TypeFor[batch.UncountedTerminatedPods](), reflect.TypeFor[batchv1.UncountedTerminatedPods]()},
+	{reflect.TypeFor[policy.PodDisruptionBudgetSpec](), reflect.TypeFor[policyv1.PodDisruptionBudgetSpec]()},
+	{reflect.TypeFor[rbac.RoleRef](), reflect.TypeFor[rbacv1.RoleRef]()},
+	{reflect.TypeFor[flowcontrol.FlowSchemaSpec](), reflect.TypeFor[flowcontrolv1.FlowSchemaSpec]()},
+	{reflect.TypeFor[flowcontrol.PriorityLevelConfigurationSpec](), reflect.TypeFor[flowcontrolv1.PriorityLevelConfigurationSpec]()},
+	{reflect.TypeFor[networking.ServiceCIDRSpec](), reflect.TypeFor[networkingv1.ServiceCIDRSpec]()},
+	{reflect.TypeFor[certificates.PodCertificateRequestSpec](), reflect.TypeFor[certificatesv1.PodCertificateRequestSpec]()},
+	{reflect.TypeFor[certificates.CertificateSigningRequestCondition](), reflect.TypeFor[certificatesv1.CertificateSigningRequestCondition]()},
+	{reflect.TypeFor[devices.ResourceClaimTemplateSpec](), reflect.TypeFor[devicesv1.ResourceClaimTemplateSpec]()},
+	{reflect.TypeFor[storagemigration.StorageVersionMigrationSpec](), reflect.TypeFor[storagemigrationv1.StorageVersionMigrationSpec]()},
+	{reflect.TypeFor[metav1.Condition](), reflect.TypeFor[metav1.Condition]()},
 }
 
 // Prints a type a line: its name, then its fields in the order of the struct. Of a field: the name that is shown,
@@ -71,7 +102,14 @@ func fields(own, api reflect.Type, under string, lines map[string]string) string
 	for i := range own.NumField() {
 		field := own.Field(i)
 		of, found := api.FieldByName(field.Name)
-		if !found || field.Name == "TypeMeta" {
+		if field.Name == "TypeMeta" {
+			continue
+		}
+		if !found {
+			// Only the internal struct has it, so it is always empty.
+			if field.Type.Kind() == reflect.Slice {
+				line += fmt.Sprintf(" %s,-,,", field.Name)
+			}
 			continue
 		}
 		if field.Anonymous {
@@ -106,12 +144,14 @@ func fields(own, api reflect.Type, under string, lines map[string]string) string
 				zero = "false"
 			case field.Type.Kind() == reflect.Int32 || field.Type.Kind() == reflect.Int64:
 				zero = "0"
+			case field.Type == reflect.TypeFor[metav1.Time]() || field.Type == reflect.TypeFor[runtime.RawExtension]():
 			case field.Type.Kind() == reflect.Struct:
 				zero = "{}"
 			}
 		}
 		kind := ""
-		leaf := inner == reflect.TypeFor[resource.Quantity]() || inner == reflect.TypeFor[intstr.IntOrString]() || inner == reflect.TypeFor[metav1.Time]()
+		leaf := inner == reflect.TypeFor[resource.Quantity]() || inner == reflect.TypeFor[intstr.IntOrString]() || inner == reflect.TypeFor[metav1.Time]() ||
+			inner == reflect.TypeFor[runtime.RawExtension]()
 		if inner.Kind() == reflect.Struct && !leaf {
 			kind = inner.Name()
 			describe(inner, innerAPI, lines)

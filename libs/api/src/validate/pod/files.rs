@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::volume::mode;
 use super::{SPEC, before, downward};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::{annotations, invalid_each, selector};
+use crate::validate::meta::{invalid_each, selector};
 use crate::validate::shown::shown;
 use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::path::{local, no_backsteps};
@@ -250,7 +250,7 @@ impl<'a> Projected<'a> {
         signer::check(signer, &path.child("signerName"), errors);
         let own = &source["userAnnotations"];
         if is_set(own) {
-            errors.extend(annotations(own, &path.child("userAnnotations")));
+            signer::user_annotations(own, &path.child("userAnnotations"), errors);
         }
         let known = [
             "RSA3072",

@@ -12,3 +12,4 @@
       spec:
         backoffLimit: 3
         template: {spec: {restartPolicy: OnFailure, containers: [{name: a, image: a}]}}
+  status: {lastScheduleTime: "2026-01-01T00:00:00Z"}

@@ -9,3 +9,4 @@
     minReadySeconds: 1
     progressDeadlineSeconds: 600
     revisionHistoryLimit: 3
+  status: {observedGeneration: 1, replicas: 3, updatedReplicas: 3, readyReplicas: 2, availableReplicas: 2, unavailableReplicas: 1, terminatingReplicas: 0, collisionCount: 1}
