@@ -32,7 +32,8 @@ pub use conditions::{FINALIZER, Termination, conditions, terminating};
 pub use convert::convert;
 pub use defaults::defaults;
 pub use definition::{
-    RuleChecker, validate_definition, validate_definition_status, validate_definition_with,
+    RuleChecker, show_rule, validate_definition, validate_definition_status,
+    validate_definition_with,
 };
 pub use field_path::rule_field_path;
 pub use lists::duplicates;

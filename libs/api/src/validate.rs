@@ -5,6 +5,7 @@
 //!
 //! Source: Kubernetes' `pkg/apis/*/validation` and `pkg/registry/*/*/strategy.go`.
 
+pub mod admission;
 mod amounts;
 mod api_service;
 mod autoscaler;
@@ -46,7 +47,6 @@ mod quota;
 mod rbac;
 mod replication;
 mod revision;
-mod rule;
 mod runtime_class;
 mod secret;
 mod service;
@@ -59,7 +59,6 @@ mod template;
 pub mod tree;
 mod volume;
 pub mod warning;
-mod webhook;
 mod workload;
 mod workload_status;
 
@@ -155,11 +154,8 @@ fn created(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("", "ResourceQuota") => quota::check(object, &Value::Null),
         ("", "Secret") => secret::check(object),
         ("", "Service") => run(&service::check),
-        ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration") => {
-            webhook::check(object, &Value::Null, false)
-        }
-        ("admissionregistration.k8s.io", "MutatingWebhookConfiguration") => {
-            webhook::check(object, &Value::Null, true)
+        ("admissionregistration.k8s.io", _) => {
+            admission::without_expressions(of, object, &Value::Null)
         }
         ("apiregistration.k8s.io", "APIService") => api_service::check(object),
         ("apps", "ControllerRevision") => run(&revision::create),
@@ -246,6 +242,7 @@ fn subresource_updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Valu
             run(&|claim| device::claim_status::check(claim, host))
         }
         ("storagemigration.k8s.io", "StorageVersionMigration", "status") => run(&migration::status),
+        ("admissionregistration.k8s.io", ..) => admission::without_expressions(of, new, old),
         (_, _, "status") => Vec::new(),
         // The scale subresource changes the spec.
         _ => updated(host, of, new, old),
@@ -267,12 +264,7 @@ fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Er
         ("", "ResourceQuota") => quota::check(new, old),
         ("", "Secret") => secret::update(new, old),
         ("", "Service") => run(&service::check),
-        ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration") => {
-            webhook::check(new, old, false)
-        }
-        ("admissionregistration.k8s.io", "MutatingWebhookConfiguration") => {
-            webhook::check(new, old, true)
-        }
+        ("admissionregistration.k8s.io", _) => admission::without_expressions(of, new, old),
         ("apiregistration.k8s.io", "APIService") => api_service::check(new),
         ("apps", "DaemonSet") => workload::daemon_set_update(new, old),
         ("apps", "Deployment") => workload::update(workload::deployment, new, old),

@@ -10,6 +10,7 @@ mod labels;
 mod names;
 mod open_api;
 mod rules;
+mod shown;
 pub(in crate::crd) mod structural;
 mod version;
 
@@ -17,11 +18,12 @@ use serde_json::Value;
 
 pub(super) use labels::label_1035;
 pub use rules::RuleChecker;
+pub use shown::show_rule;
 
 use super::get::{items, text};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
-use crate::validate::name;
+use crate::validate::{meta, name};
 
 const APPROVAL: &str = "api-approved.kubernetes.io";
 
@@ -31,7 +33,7 @@ pub fn validate_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
     validate_definition_with(new, old, &mut rules::Unchecked)
 }
 
-/// Validates a prepared CRD on create or update, except for the metadata that all kinds share. A kube-apiserver may
+/// Validates a prepared CRD on create or update, except for the metadata of an update. A kube-apiserver may
 /// have stored a CRD whose schema is not structural, so versions are checked only when they change, or it could not
 /// even be deleted.
 #[must_use]
@@ -42,7 +44,7 @@ pub fn validate_definition_with(
 ) -> Vec<Error> {
     let mut errors = Vec::new();
     if old.is_none() {
-        own_name(new, &mut errors);
+        create_metadata(new, &mut errors);
     }
     let spec = &new["spec"];
     let path = Path::new("spec");
@@ -80,26 +82,34 @@ pub fn validate_definition_status(new: &Value) -> Vec<Error> {
     errors
 }
 
-fn own_name(new: &Value, errors: &mut Vec<Error>) {
-    let name = text(&new["metadata"]["name"]);
-    let spec = &new["spec"];
+fn create_metadata(new: &Value, errors: &mut Vec<Error>) {
+    let (metadata, spec) = (&new["metadata"], &new["spec"]);
+    errors.extend(meta::create(
+        metadata,
+        false,
+        name::is_subdomain_name,
+        &Path::new("metadata"),
+    ));
     let wanted = format!(
         "{}.{}",
         text(&spec["names"]["plural"]),
         text(&spec["group"])
     );
-    let path = Path::new("metadata.name");
-    if name.is_empty() {
-        let detail = "name or generateName is required";
-        errors.push(Error::required(&path, detail));
-        return;
-    }
-    for detail in name::subdomain(name) {
-        errors.push(Error::invalid(&path, name, detail));
-    }
-    if name != wanted {
-        let detail = r#"must be spec.names.plural+"."+spec.group"#;
-        errors.push(Error::invalid(&path, name, detail));
+    // Each of these follows the other errors of its field.
+    for (field, earlier) in [("generateName", 1), ("name", 2)] {
+        let name = text(&metadata[field]);
+        if !name.is_empty() && name != wanted {
+            let earlier = &["metadata.generateName", "metadata.name"][..earlier];
+            let at = errors
+                .iter()
+                .take_while(|it| earlier.contains(&it.path.as_str()))
+                .count();
+            let detail = r#"must be spec.names.plural+"."+spec.group"#;
+            errors.insert(
+                at,
+                Error::invalid(&Path::new("metadata").child(field), name, detail),
+            );
+        }
     }
 }
 

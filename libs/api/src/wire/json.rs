@@ -3,6 +3,7 @@
 mod any;
 mod decode;
 mod kind;
+mod metadata;
 mod path;
 mod scan;
 mod seen;
@@ -23,7 +24,12 @@ use crate::schema::{Schema, TypeId};
 /// With Kubernetes' message: if the text is no JSON, which is reported before all else, or if a value is not of
 /// its field's type.
 pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeError> {
-    decode::read(schema, id, bytes)
+    decode::read(schema, id, bytes).map_err(|error| match error {
+        DecodeError::Value(_) if schema.get(id).loose => {
+            metadata::error(schema, id, bytes).unwrap_or(error)
+        }
+        error => error,
+    })
 }
 
 /// Reads any JSON value as it is; problems are keys that are there twice.

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::super::get::{items, text};
 use crate::status::field::{Error, Path};
+use crate::validate::admission::webhook;
 
 pub(super) fn check(new: &Value, old: Option<&Value>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let conversion = &new["spec"]["conversion"];
@@ -40,6 +41,7 @@ pub(super) fn check(new: &Value, old: Option<&Value>, path: &Path<'_>, errors: &
         let detail = "required when strategy is set to Webhook";
         errors.push(Error::required(&config_path, detail));
     } else {
+        webhook::client(config, &config_path, errors);
         // Charts install a placeholder that an injector replaces, so only a working CRD is kept from breaking.
         if old.is_some_and(|old| super::is_established(old) && has_valid_ca(old))
             && !has_valid_ca(new)
@@ -54,6 +56,13 @@ pub(super) fn check(new: &Value, old: Option<&Value>, path: &Path<'_>, errors: &
     }
     if items(versions).is_empty() {
         errors.push(Error::required(&versions_path, ""));
+    } else {
+        let had_unknown = old.is_some_and(|old| {
+            webhook::has_only_unknown(
+                &old["spec"]["conversion"]["webhook"]["conversionReviewVersions"],
+            )
+        });
+        webhook::versions(versions, had_unknown, &versions_path, errors);
     }
 }
 

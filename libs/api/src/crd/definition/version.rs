@@ -8,7 +8,7 @@ use super::super::field_path;
 use super::super::get::{empty, items, text};
 use super::labels::label_1035;
 use super::rules::RuleChecker;
-use super::{defaults, open_api, structural};
+use super::{defaults, open_api, shown, structural};
 use crate::status::field::{Error, Path};
 
 const TYPES: [&str; 5] = ["boolean", "date", "integer", "number", "string"];
@@ -69,11 +69,19 @@ pub(super) fn all(
     }
     if !unique {
         let detail = "must contain unique version names";
-        errors.push(Error::invalid(&at, spec["versions"].clone(), detail));
+        errors.push(Error::invalid_shown(
+            &at,
+            shown::versions(&spec["versions"]),
+            detail,
+        ));
     }
     if stored != 1 {
         let detail = "must have exactly one version marked as storage version";
-        errors.push(Error::invalid(&at, spec["versions"].clone(), detail));
+        errors.push(Error::invalid_shown(
+            &at,
+            shown::versions(&spec["versions"]),
+            detail,
+        ));
     }
     let Some(first) = versions.first() else {
         return;
@@ -207,7 +215,7 @@ fn root(schema: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             "only [{}] fields are allowed at the root of the schema if the status subresource is enabled",
             ALLOWED.join(" ")
         );
-        errors.push(Error::invalid(path, schema.clone(), detail));
+        errors.push(Error::invalid_shown(path, shown::schema(schema), detail));
     }
 }
 

@@ -2,36 +2,41 @@
 
 use serde_json::Value;
 
-use super::meta::{selector, selector_of_any};
-use super::tree::{int, is_set, items, text};
-use super::{name, rule};
+use super::expression::{self, Compiler};
+use super::{one_of, rule};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::validate::meta::{invalid_each, selector, selector_of_any};
+use crate::validate::name;
+use crate::validate::tree::{int, is_set, items, text};
 
-/// Versions of `AdmissionReview` that are spoken.
+/// The supported versions of `AdmissionReview` and `ConversionReview`.
 const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 const HARMLESS: [&str; 2] = ["None", "NoneOnDryRun"];
 const SELECTORS: [&str; 2] = ["namespaceSelector", "objectSelector"];
 
 /// A configuration, in the place of another one (or of null). What that one had wrong is left alone.
-pub(super) fn check(object: &Value, old: &Value, mutates: bool) -> Vec<Error> {
-    let mut errors = Vec::new();
+pub(super) fn check(
+    object: &Value,
+    old: &Value,
+    mutates: bool,
+    compiler: &mut dyn Compiler,
+    errors: &mut Vec<Error>,
+) {
     let (hooks, before) = (items(&object["webhooks"]), items(&old["webhooks"]));
     let has_odd = |hook: &Value| {
         SELECTORS
             .iter()
             .any(|field| !selector(&hook[*field], &Path::EMPTY).is_empty())
     };
-    let has_unknown = |hook: &Value| {
-        let versions = items(&hook["admissionReviewVersions"]);
-        !versions.is_empty() && !versions.iter().any(|one| VERSIONS.contains(&text(one)))
-    };
     let had = Had {
         effects: before
             .iter()
             .any(|hook| !HARMLESS.contains(&text(&hook["sideEffects"]))),
         values: before.iter().any(has_odd),
-        versions: before.iter().any(has_unknown),
+        versions: before
+            .iter()
+            .any(|hook| has_only_unknown(&hook["admissionReviewVersions"])),
         conditions: is_set(old)
             && before.len() == hooks.len()
             && before
@@ -48,19 +53,27 @@ pub(super) fn check(object: &Value, old: &Value, mutates: bool) -> Vec<Error> {
     let path = Path::new("webhooks");
     for (at, hook) in hooks.iter().enumerate() {
         let path = path.index(at);
-        one(hook, &had, mutates, &path, &mut errors);
+        one(hook, &had, mutates, &path, errors);
+        if !had.conditions {
+            expression::conditions(hook, &path, compiler, errors);
+        }
         versions(
             &hook["admissionReviewVersions"],
             had.versions,
             &path.child("admissionReviewVersions"),
-            &mut errors,
+            errors,
         );
         let called = text(&hook["name"]);
         if !had_twice && !called.is_empty() && is_twice(hooks, at) {
             errors.push(Error::duplicate(&path.child("name"), called));
         }
     }
-    errors
+}
+
+/// Whether a list of review versions has some, but no supported one.
+pub(crate) fn has_only_unknown(versions: &Value) -> bool {
+    let versions = items(versions);
+    !versions.is_empty() && !versions.iter().any(|one| VERSIONS.contains(&text(one)))
 }
 
 /// What the configuration before had already.
@@ -77,18 +90,8 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
     for (index, one) in items(&hook["rules"]).iter().enumerate() {
         rule::check(one, &at.index(index), errors);
     }
-    let known = |field: &str, known: &[&str], errors: &mut Vec<Error>| {
-        let value = text(&hook[field]);
-        if is_set(&hook[field]) && !known.contains(&value) {
-            errors.push(Error::not_supported(
-                &path.child(field),
-                value,
-                known.iter().copied(),
-            ));
-        }
-    };
-    known("failurePolicy", &["Fail", "Ignore"], errors);
-    known("matchPolicy", &["Equivalent", "Exact"], errors);
+    one_of(hook, "failurePolicy", &["Fail", "Ignore"], path, errors);
+    one_of(hook, "matchPolicy", &["Equivalent", "Exact"], path, errors);
     let effects: &[&str] = if had.effects {
         &["None", "NoneOnDryRun", "Some", "Unknown"]
     } else {
@@ -98,7 +101,7 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
         let detail = format!("must specify one of {}", effects.join(", "));
         errors.push(Error::required(&path.child("sideEffects"), detail));
     }
-    known("sideEffects", effects, errors);
+    one_of(hook, "sideEffects", effects, path, errors);
     let timeout = &hook["timeoutSeconds"];
     if is_set(timeout) && !(1..=30).contains(&int(timeout)) {
         let detail = "the timeout value must be between 1 and 30 seconds";
@@ -117,16 +120,15 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
         errors.extend(look(&hook[field], &path.child(field)));
     }
     if mutates {
-        known("reinvocationPolicy", &["IfNeeded", "Never"], errors);
-    }
-    client(&hook["clientConfig"], &path.child("clientConfig"), errors);
-    if !had.conditions {
-        rule::conditions(
-            &hook["matchConditions"],
-            &path.child("matchConditions"),
+        one_of(
+            hook,
+            "reinvocationPolicy",
+            &["IfNeeded", "Never"],
+            path,
             errors,
         );
     }
+    client(&hook["clientConfig"], &path.child("clientConfig"), errors);
 }
 
 /// A domain of three parts at least.
@@ -142,7 +144,12 @@ fn full_name(called: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-fn versions(versions: &Value, had_unknown: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(crate) fn versions(
+    versions: &Value,
+    had_unknown: bool,
+    path: &Path<'_>,
+    errors: &mut Vec<Error>,
+) {
     let list: Vec<&str> = items(versions).iter().map(text).collect();
     let known = VERSIONS.join(", ");
     if list.is_empty() {
@@ -157,7 +164,7 @@ fn versions(versions: &Value, had_unknown: bool, path: &Path<'_>, errors: &mut V
         if list[..at].contains(one) {
             errors.push(Error::invalid(&path, *one, "duplicate version"));
         } else {
-            errors.extend(super::meta::invalid_each(name::label_1035(one), &path, one));
+            errors.extend(invalid_each(name::label_1035(one), &path, one));
         }
     }
     if !had_unknown && !list.iter().any(|one| VERSIONS.contains(one)) {
@@ -167,7 +174,7 @@ fn versions(versions: &Value, had_unknown: bool, path: &Path<'_>, errors: &mut V
 }
 
 /// Where the webhook is: an address or a service.
-fn client(config: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(crate) fn client(config: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let service = &config["service"];
     match (config["url"].as_str(), is_set(service)) {
         (Some(address), false) => url(address, &path.child("url"), errors),

@@ -1,16 +1,17 @@
-//! Validation of the rules and match conditions of admission webhooks and policies.
+//! Validation of the rules of admission webhooks and policies.
 
 use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::meta::invalid_each;
-use super::name;
-use super::tree::{is_set, items, text};
+use super::one_of;
 use crate::status::field::{Error, Path};
+use crate::validate::meta::{invalid_each, selector};
+use crate::validate::name;
+use crate::validate::tree::{items, text};
 
 const ALL: &str = "*";
-pub(super) const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
+const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
 /// Values of which one stands for all others.
 fn alone(values: &Value, what: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -46,13 +47,44 @@ pub(super) fn check(rule: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
     }
     resources(&rule["resources"], &path.child("resources"), errors);
-    let (scope, known) = (&rule["scope"], ["*", "Cluster", "Namespaced"]);
-    if is_set(scope) && !known.contains(&text(scope)) {
-        errors.push(Error::not_supported(
-            &path.child("scope"),
-            text(scope),
-            known,
-        ));
+    one_of(rule, "scope", &["*", "Cluster", "Namespaced"], path, errors);
+}
+
+/// Validates a policy's `matchConstraints` or a binding's `matchResources`.
+pub(super) fn match_resources(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    one_of(of, "matchPolicy", &["Equivalent", "Exact"], path, errors);
+    for field in ["namespaceSelector", "objectSelector"] {
+        errors.extend(selector(&of[field], &path.child(field)));
+    }
+    for field in ["resourceRules", "excludeResourceRules"] {
+        let path = path.child(field);
+        for (index, rule) in items(&of[field]).iter().enumerate() {
+            let path = path.index(index);
+            resource_names(&rule["resourceNames"], &path.child("resourceNames"), errors);
+            check(rule, &path, errors);
+        }
+    }
+}
+
+/// Checks that the rules of a mutating policy or binding do not name DELETE.
+pub(super) fn mutating_operations(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    const MUTATING: [&str; 4] = ["*", "CONNECT", "CREATE", "UPDATE"];
+    let path = path.child("resourceRules.operations");
+    let operations = items(&of["resourceRules"])
+        .iter()
+        .flat_map(|rule| items(&rule["operations"]));
+    let unsupported = operations.map(text).filter(|it| !MUTATING.contains(it));
+    errors.extend(unsupported.map(|it| Error::not_supported(&path, it, MUTATING)));
+}
+
+fn resource_names(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    let mut seen = HashSet::new();
+    for (index, name) in items(names).iter().map(text).enumerate() {
+        let path = path.index(index);
+        errors.extend(invalid_each(name::path_segment(name, false), &path, name));
+        if !seen.insert(name) {
+            errors.push(Error::duplicate(&path, name));
+        }
     }
 }
 
@@ -97,31 +129,5 @@ fn resources(resources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if list.contains(&ALL) && last.is_some_and(|one| *one != ALL) {
         let detail = "if '*' is present, must not specify other resources without subresources";
         errors.push(Error::invalid(path, resources.clone(), detail));
-    }
-}
-
-/// Conditions under which they are asked. Their expressions are not compiled here.
-pub(super) fn conditions(conditions: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let list = items(conditions);
-    if list.len() > 64 {
-        errors.push(Error::too_many(path, Some(list.len()), 64));
-    }
-    for (at, one) in list.iter().enumerate() {
-        let path = path.index(at);
-        if text(&one["expression"]).trim().is_empty() {
-            errors.push(Error::required(&path.child("expression"), ""));
-        }
-        let (called, path) = (text(&one["name"]), path.child("name"));
-        if called.is_empty() {
-            errors.push(Error::required(&path, ""));
-            continue;
-        }
-        errors.extend(invalid_each(name::qualified(called), &path, called));
-        if list[..at]
-            .iter()
-            .any(|other| text(&other["name"]) == called)
-        {
-            errors.push(Error::duplicate(&path, called));
-        }
     }
 }
