@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::quota::{self, Evaluator};
 use async_trait::async_trait;
@@ -31,6 +32,9 @@ pub use crate::deprecated::in_resource_quota_evaluation::*;
 const WORKERS: usize = 5;
 /// Resources that wait to be watched; if the channel is full, the quota is requeued.
 const PENDING_MONITORS: usize = 64;
+/// Admission charges a quota before the object is stored. Recounting in between would undo the charge and let the next
+/// request exceed the quota, so events that may stem from such a write are followed up only after this delay.
+const SETTLE: Duration = Duration::from_millis(750);
 
 /// The ResourceQuota controller.
 #[derive(Clone, Copy, Debug, Default)]
@@ -63,8 +67,10 @@ impl Controller for ResourceQuotas {
                 json!({"metadata": {"uid": quota.uid()}, "spec": spec, "status": status})
             },
             |change: Change<Value>| {
-                if let Change::Applied(key, _) = change {
-                    state.queue.add(key);
+                if let Change::Applied(key, quota) = change {
+                    let is_counted = quota["spec"]["hard"] == quota["status"]["hard"];
+                    let delay = if is_counted { SETTLE } else { Duration::ZERO };
+                    state.queue.add_after(key, delay);
                 }
             },
         );
@@ -188,10 +194,17 @@ impl State {
     async fn follow(&self, evaluator: Evaluator, resource: Resource, store: Store<Value>) {
         let tell = |change: Change<Value>| match change {
             Change::Applied(..) if !store.is_synced() => {}
-            Change::Applied(key, _) | Change::Deleted(key, _) => {
-                self.enqueue(&evaluator, self.quotas.within(&key.namespace));
+            Change::Applied(key, _) => {
+                self.enqueue(&evaluator, self.quotas.within(&key.namespace), SETTLE);
             }
-            Change::Synced => self.enqueue(&evaluator, self.quotas.all()),
+            Change::Deleted(key, _) => {
+                self.enqueue(
+                    &evaluator,
+                    self.quotas.within(&key.namespace),
+                    Duration::ZERO,
+                );
+            }
+            Change::Synced => self.enqueue(&evaluator, self.quotas.all(), Duration::ZERO),
         };
         // Counting objects needs only their metadata.
         if !matches!(evaluator, Evaluator::Count { .. }) {
@@ -222,10 +235,10 @@ impl State {
         }
     }
 
-    fn enqueue(&self, evaluator: &Evaluator, quotas: Vec<(Key, Arc<Value>)>) {
+    fn enqueue(&self, evaluator: &Evaluator, quotas: Vec<(Key, Arc<Value>)>, delay: Duration) {
         for (key, quota) in quotas {
             if quota::evaluators(&quota).contains(evaluator) {
-                self.queue.add(key);
+                self.queue.add_after(key, delay);
             }
         }
     }
