@@ -5,13 +5,15 @@
 //! strategy prepares and validates the object, [`Chain::validate`] after that, and last [`quota::charge`] if
 //! [`Chain::counts`]; for DELETE it calls only [`Chain::delete`]. Charges are written to the ResourceQuotas before the
 //! object is stored, and are recomputed if a quota has changed meanwhile. All of this is pure: other cluster state
-//! comes from a [`Lookup`].
+//! comes from a [`Lookup`]. Policies and webhooks, which wait for I/O, follow the built-in plugins of each phase: see
+//! [`dynamic`].
 //!
 //! Error messages match Kubernetes exactly. Sources: `plugin/pkg/admission` of kubernetes and `pkg/admission/plugin`
 //! of its API server library, 1.37.2.
 
 pub mod certificates;
 pub mod chain;
+pub(crate) mod dynamic;
 pub mod ingress_class;
 pub mod lifecycle;
 pub mod limit_ranger;
@@ -34,6 +36,7 @@ pub mod storage_protection;
 pub mod tolerations;
 pub mod unstructured;
 pub mod volume_resize;
+mod webhook;
 
 #[cfg(test)]
 mod fixture;

@@ -9,7 +9,7 @@
 //!                                                    └─▶ inner: a function call
 //! ```
 //!
-//! `registration`, `autoregister`, `resolver`, `available` and `trust::combined` are pure.
+//! `registration`, `autoregister`, `available` and `trust::combined` are pure.
 
 mod autoregister;
 mod available;
@@ -19,7 +19,6 @@ mod inner;
 mod probe;
 mod registration;
 mod remote;
-mod resolver;
 pub(crate) mod swagger;
 mod trust;
 
@@ -42,6 +41,7 @@ pub use trust::Trust;
 use crate::flags::Flags;
 use crate::registry::ServedResource;
 use crate::server::{Gvr, Server};
+use crate::service_resolver as resolver;
 use crate::verb::deletion::time;
 
 #[allow(deprecated, reason = "alias of a released name")]
@@ -92,7 +92,7 @@ pub struct Aggregation {
     /// The client certificate presented to extension API servers.
     identity: tls::Settings,
     /// Whether to connect to endpoints instead of the ClusterIP (`--enable-aggregator-routing`).
-    by_endpoint: bool,
+    pub(crate) by_endpoint: bool,
     inner: watch::Sender<Vec<Inner>>,
 }
 

@@ -20,7 +20,7 @@ mod version;
 pub use checks::{check, validate_crd};
 pub use cleanup::marked;
 pub use controller::run;
-pub(crate) use conversion::check_write_conversion;
+pub(crate) use conversion::Converter;
 pub use scale::{scale_of, set_scale};
 pub use shapes::Shapes;
 pub use version::Custom;

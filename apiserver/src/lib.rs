@@ -5,6 +5,7 @@
 
 pub mod admission;
 pub mod aggregate;
+mod annotations;
 pub mod auth_chain;
 pub mod authn;
 pub mod authz;
@@ -35,11 +36,14 @@ pub mod run;
 pub mod serve;
 pub mod server;
 mod service_range;
+mod service_resolver;
 pub mod shared;
 pub mod start;
 pub mod storage;
 pub mod tokens;
 pub mod verb;
+mod webhook;
+mod webhook_endpoint;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_root::*;

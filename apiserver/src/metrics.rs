@@ -38,6 +38,7 @@ pub struct Metrics {
     pub requests: Requests,
     /// Calls of the store.
     pub store: Arc<Timings>,
+    pub(crate) webhooks: crate::webhook_endpoint::Metrics,
     objects: IntGaugeVec,
     resources: IntGaugeVec,
     process: process::Process,
@@ -71,6 +72,7 @@ impl Metrics {
         let made = Self {
             requests: Requests::new(&register)?,
             store: Arc::new(Timings::new(&register.0, &SECONDS)?),
+            webhooks: crate::webhook_endpoint::Metrics::new(&register.0)?,
             objects: register.gauges(
                 "apiserver_storage_objects",
                 "Number of stored objects, by resource.",

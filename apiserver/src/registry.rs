@@ -280,6 +280,17 @@ impl Served {
         by_folder.into_iter()
     }
 
+    /// Returns the other versions, in any group, that serve the objects of a resource.
+    pub(crate) fn equivalents<'a>(
+        &'a self,
+        of: &'a ServedResource,
+    ) -> impl Iterator<Item = &'a Arc<ServedResource>> {
+        let named = self.endpoints.get(&of.plural).into_iter().flatten();
+        named.filter(|it| {
+            it.folder == of.folder && (&it.group, &it.version) != (&of.group, &of.version)
+        })
+    }
+
     /// The resource of this path.
     #[must_use]
     pub fn find(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<ServedResource>> {

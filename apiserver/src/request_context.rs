@@ -85,6 +85,11 @@ impl RequestContext {
         }
     }
 
+    /// Whether the server itself makes this request, and not a client.
+    pub(crate) fn is_loopback(&self) -> bool {
+        self.info.path.is_empty()
+    }
+
     /// The schema of the resource and its type in it.
     ///
     /// # Errors

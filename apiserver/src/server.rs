@@ -42,7 +42,7 @@ use crate::verb::frames::Frames;
 use crate::verb::list::Selector;
 use crate::verb::options::ListOptions;
 use crate::verb::{
-    bind, component_status, create, delete, get, list, patch, review, scale, update,
+    admit, bind, component_status, create, delete, get, list, patch, review, scale, update,
     watch as watching, write_options,
 };
 use crate::{aggregate, chain, connect, documents, metrics};
@@ -279,9 +279,16 @@ impl Server {
                 };
                 self.authorize(&user, &creating, "")?;
             }
+            let (headers, shared) = (http::HeaderMap::new(), self.shared.clone());
+            let mut ctx = request_context(info, query, user, endpoint, headers, shared)?;
+            if ctx.info.subresource != "log" {
+                let admitted = Box::pin(admit::connect(&self.cache, &ctx)).await;
+                warnings.append(ctx.warnings.get_mut());
+                ctx.query = admitted?.unwrap_or(ctx.query);
+            }
             let asked = connect::Request {
-                info: &info,
-                query: &query,
+                info: &ctx.info,
+                query: &ctx.query,
                 parts,
             };
             return connect::answer(&self.cache, &self.shared.kubelets, asked, body).await;
@@ -291,7 +298,7 @@ impl Server {
             query,
             user,
             endpoint,
-            parts,
+            parts.headers,
             self.shared.clone(),
         )?);
         let outcome = self.verb(&ctx, body).await;
@@ -384,7 +391,6 @@ impl Server {
             |verb| verbs.has(verb) || (is_custom && matches!(verb, Verb::Update | Verb::Patch));
         write_options::validate(ctx)?;
         let cache = &*self.cache;
-        crate::custom::check_write_conversion(cache, ctx)?;
         let is_create = ctx.info.verb == "create" && has(Verb::Create);
         // To the end of the request.
         let mut held = self.bodies.held();
@@ -486,11 +492,11 @@ fn request_context(
     query: Query,
     user: User,
     endpoint: Arc<ServedResource>,
-    parts: Parts,
+    headers: http::HeaderMap,
     shared: Arc<Shared>,
 ) -> Result<RequestContext> {
     let part = endpoint.subresource(&info.subresource).cloned();
-    let header = chain::joined(&parts.headers, ACCEPT);
+    let header = chain::joined(&headers, ACCEPT);
     let protobuf = endpoint.has_protobuf();
     let accepted = media::accept(&header, protobuf, true);
     let accepted = accepted.ok_or_else(|| Status::not_acceptable(&response::MEDIA))?;
@@ -509,7 +515,7 @@ fn request_context(
         endpoint,
         part,
         accepted,
-        headers: parts.headers,
+        headers,
         now: Timestamp::now(),
         warnings: parking_lot::Mutex::default(),
         shared,

@@ -16,6 +16,7 @@ use crate::health::Made;
 use crate::metrics::Metrics;
 use crate::registry::Served;
 use crate::service_range::Ranges;
+use crate::webhook_endpoint;
 
 /// The state and settings that all requests share.
 pub struct Shared {
@@ -39,6 +40,8 @@ pub struct Shared {
     pub components: Components,
     /// The memory budget of list responses.
     pub(crate) lists: Budget,
+    /// What the calls of admission and conversion webhooks share.
+    pub(crate) webhooks: webhook_endpoint::Settings,
     served: watch::Sender<Arc<Served>>,
 }
 
@@ -61,6 +64,10 @@ impl Shared {
         metrics: Metrics,
     ) -> Self {
         Self {
+            webhooks: webhook_endpoint::Settings::new(
+                aggregation.by_endpoint,
+                metrics.webhooks.clone(),
+            ),
             gate,
             admission,
             ranges,

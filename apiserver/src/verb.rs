@@ -6,6 +6,7 @@ pub mod apply;
 mod baseline;
 pub mod bind;
 pub(crate) mod component_status;
+mod convert;
 pub mod create;
 pub mod decode;
 pub mod delete;

@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use super::dynamic::{DynamicPlugin, Plugins};
 use super::plugin::{Lookup, Plugin};
 use super::privileged::DenyPrivileged;
 use super::quota::ResourceQuota;
@@ -10,7 +11,7 @@ use super::request::Request;
 use super::{
     certificates, ingress_class, lifecycle, limit_ranger, node_features, node_restriction,
     node_taint, optional, pod_resize, pod_security, pod_topology, priority, runtime_class,
-    service_account, storage_class, storage_protection, tolerations, volume_resize,
+    service_account, storage_class, storage_protection, tolerations, volume_resize, webhook,
 };
 use crate::fault::Result;
 use crate::object;
@@ -30,28 +31,36 @@ pub enum ChainError {
 }
 
 type Make = fn() -> Box<dyn Plugin>;
+type MakeDynamic = fn() -> Box<dyn DynamicPlugin>;
 
 /// A plugin name that the flags accept.
 struct PluginEntry {
     name: &'static str,
     is_default: bool,
-    /// `None` for those that do nothing here.
+    /// `None` for those that do nothing here, and for dynamic ones.
     make: Option<Make>,
+    make_dynamic: Option<MakeDynamic>,
 }
 
 const fn on(name: &'static str, make: Make) -> PluginEntry {
     PluginEntry {
-        name,
-        is_default: true,
         make: Some(make),
+        ..absent(name, true)
     }
 }
 
 const fn off(name: &'static str, make: Make) -> PluginEntry {
     PluginEntry {
-        name,
-        is_default: false,
         make: Some(make),
+        ..absent(name, false)
+    }
+}
+
+/// A plugin that API objects configure.
+const fn dynamic(name: &'static str, make: MakeDynamic) -> PluginEntry {
+    PluginEntry {
+        make_dynamic: Some(make),
+        ..absent(name, true)
     }
 }
 
@@ -61,6 +70,7 @@ const fn absent(name: &'static str, is_default: bool) -> PluginEntry {
         name,
         is_default,
         make: None,
+        make_dynamic: None,
     }
 }
 
@@ -144,9 +154,13 @@ static KNOWN: [PluginEntry; 39] = [
         Box::new(pod_resize::PodResizeValidator)
     }),
     absent("MutatingAdmissionPolicy", true),
-    absent("MutatingAdmissionWebhook", true),
+    dynamic(webhook::MUTATING, || {
+        Box::new(webhook::MutatingWebhooks::new())
+    }),
     absent("ValidatingAdmissionPolicy", true),
-    absent("ValidatingAdmissionWebhook", true),
+    dynamic(webhook::VALIDATING, || {
+        Box::new(webhook::ValidatingWebhooks::new())
+    }),
     on(super::quota::NAME, || Box::new(ResourceQuota)),
     off(optional::always_deny::NAME, || {
         Box::new(optional::always_deny::AlwaysDeny)
@@ -157,6 +171,7 @@ static KNOWN: [PluginEntry; 39] = [
 #[derive(Debug)]
 pub struct Chain {
     plugins: Vec<Box<dyn Plugin>>,
+    dynamic: Plugins,
     absent: Vec<&'static str>,
 }
 
@@ -190,13 +205,15 @@ impl Chain {
         });
         let mut chain = Self {
             plugins: Vec::new(),
+            dynamic: Plugins::default(),
             absent: Vec::new(),
         };
         for known in wanted {
-            match known.make {
-                Some(make) => chain.plugins.push(make()),
-                None if has(enabled, known.name) => chain.absent.push(known.name),
-                None => {}
+            match (known.make, known.make_dynamic) {
+                (Some(make), _) => chain.plugins.push(make()),
+                (_, Some(make)) => chain.dynamic.0.push(make()),
+                _ if has(enabled, known.name) => chain.absent.push(known.name),
+                _ => {}
             }
         }
         Ok(chain)
@@ -206,6 +223,11 @@ impl Chain {
     #[must_use]
     pub fn absent(&self) -> &[&'static str] {
         &self.absent
+    }
+
+    /// Returns the enabled policy and webhook plugins.
+    pub(crate) fn dynamic(&self) -> &Plugins {
+        &self.dynamic
     }
 
     /// Sets the default `tolerationSeconds` for the not-ready and unreachable taints.
@@ -228,7 +250,7 @@ impl Chain {
         self
     }
 
-    /// The names of the plugins that run, in their order.
+    /// The names of the built-in plugins that run, in their order.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.plugins.iter().map(|plugin| plugin.name())
     }

@@ -14,11 +14,12 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use super::available::{self, Availability};
-use super::remote::{Remote, SERVICE, SERVICES, SLICES};
+use super::remote::Remote;
 use super::{APISERVICES, STORAGE_PREFIX};
 use crate::cache::{Cache, Entry};
 use crate::connect::dial;
 use crate::server::Server;
+use crate::service_resolver::{SERVICE, SERVICES, SLICES};
 use crate::verb::deletion::time;
 
 /// The interval between probes.

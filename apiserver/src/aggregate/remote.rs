@@ -67,28 +67,18 @@ impl Remote {
 
     /// The service and its EndpointSlices.
     pub(super) fn objects(&self, cache: &Cache) -> (Option<Value>, Vec<Value>) {
-        let service = cache.bucket(SERVICES).get(&self.reference.key());
-        let within = format!("{}/", self.reference.namespace);
-        let slices = cache.snapshot(SLICES);
-        let own = slices
-            .from(&within, "")
-            .filter(|slice| slice.label(SERVICE) == Some(&self.reference.name));
-        let tree = |entry: &crate::cache::Entry| entry.tree().ok();
-        let slices = own.filter_map(|slice| tree(slice)).collect();
-        (service.and_then(|service| tree(&service)), slices)
+        let (namespace, name) = (&self.reference.namespace, &self.reference.name);
+        (
+            resolver::service(cache, namespace, name),
+            resolver::slices(cache, namespace, name),
+        )
     }
 
     /// Host and port of the server.
     pub(super) fn place(&self, cache: &Cache) -> Result<resolver::HostPort, ProxyError> {
-        let (service, slices) = self.objects(cache);
-        let named = || format!("service {:?} not found", self.reference.name);
-        let service = service.ok_or_else(|| ProxyError::NoPlace(named()))?;
-        let port = self.reference.port;
-        let found = match self.by_endpoint {
-            true => resolver::of_endpoint(&service, &slices, port),
-            false => resolver::of_service(&service, port),
-        };
-        found.map_err(ProxyError::NoPlace)
+        let service = (&*self.reference.namespace, &*self.reference.name);
+        resolver::resolve(cache, service, self.reference.port, self.by_endpoint)
+            .map_err(ProxyError::NoPlace)
     }
 
     async fn way(
@@ -168,10 +158,3 @@ impl Remote {
         Ok((code, body.to_bytes()))
     }
 }
-
-/// The storage key prefix of Services.
-pub(super) const SERVICES: &str = "services/specs";
-/// The storage key prefix of EndpointSlices.
-pub(super) const SLICES: &str = "endpointslices";
-/// The label by which they name their service.
-pub(super) const SERVICE: &str = "kubernetes.io/service-name";

@@ -114,6 +114,15 @@ pub struct Cursor {
 }
 
 impl Event {
+    /// Returns the same event with its objects in another form.
+    pub(crate) fn with_objects(&self, object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
+        Self {
+            object,
+            before,
+            ..*self
+        }
+    }
+
     /// Returns the previous object with the event's revision, which a watcher receives when the object stops matching
     /// its selector.
     #[must_use]
@@ -356,6 +365,11 @@ impl State {
 }
 
 impl Snapshot {
+    /// Whether no object has changed between two snapshots of a bucket.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.objects.ptr_eq(&other.objects)
+    }
+
     /// Returns this snapshot as of an earlier revision, or `None` if the objects may have differed then.
     #[must_use]
     pub fn as_of(mut self, revision: i64) -> Option<Self> {

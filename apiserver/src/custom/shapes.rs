@@ -66,6 +66,21 @@ impl Shapes {
         crd::defaults(schema, *id, object);
     }
 
+    /// Whether the CRD has this `apiVersion`.
+    pub(crate) fn has_version(&self, api_version: &str) -> bool {
+        self.schemas.contains_key(api_version)
+    }
+
+    /// Prunes the fields that the version named by the object's `apiVersion` does not define.
+    pub(crate) fn prune_by_own_version(&self, object: &mut Value) {
+        let version = object["apiVersion"].as_str().unwrap_or_default();
+        if let Some((schema, id)) = self.schemas.get(version)
+            && let Ok(made) = pruned(schema, *id, object)
+        {
+            *object = made;
+        }
+    }
+
     /// Prunes the fields that the storage version does not define.
     pub fn prune(&self, object: &mut Value) {
         if let Some((schema, id)) = self.schemas.get(&self.stored)

@@ -6,7 +6,9 @@ use api::crd::{self, ScalePaths, SchemaError, Validator};
 use api::schema::{Schema, TypeId};
 use serde_json::Value;
 
-use super::Shapes;
+use super::{Converter, Shapes};
+use crate::fault::Status;
+use crate::webhook_endpoint::Caller;
 
 /// The CRD-specific part of a served resource.
 #[derive(Debug)]
@@ -29,8 +31,8 @@ pub struct Custom {
     pub shapes: Arc<Shapes>,
     /// Objects of this version look as those that are stored, but for `apiVersion`.
     is_stored_form: bool,
-    /// The versions, with their group, whose objects only the CRD's conversion webhook could convert to this one.
-    webhook_versions: Vec<String>,
+    /// The CRD's conversion webhook, if it has one.
+    converter: Option<Converter>,
 }
 
 impl Custom {
@@ -52,7 +54,7 @@ impl Custom {
         Ok(Self {
             validator: Validator::of_version(definition, name)?,
             is_stored_form: stored.is_some_and(|it| it["schema"] == declared["schema"]),
-            webhook_versions: webhook_versions(&definition["spec"], &declared),
+            converter: Converter::of(&definition["spec"], name, shapes),
             scale: ScalePaths::of_version(&declared),
             definition: definition.clone(),
             list_kind: list_kind.unwrap_or_default().to_owned(),
@@ -69,25 +71,37 @@ impl Custom {
         self.is_stored_form
     }
 
-    /// Checks that objects can be converted between this version and the one they are stored in.
+    /// Checks that an object of the version `stored` can be presented in this one without the conversion webhook.
     ///
     /// # Errors
-    /// That takes a conversion webhook. Changing only `apiVersion` would serve the wrong fields and prune the right ones.
+    /// It cannot. Changing only `apiVersion` would serve the wrong fields and prune the right ones.
     pub fn check_conversion(&self, stored: &str) -> Result<(), String> {
-        if !self
-            .webhook_versions
-            .iter()
-            .any(|version| version == stored)
-        {
-            return Ok(());
+        match self.converter().is_some_and(|it| it.is_needed(stored)) {
+            true => Err(format!(
+                "an object of {stored} needs the conversion webhook"
+            )),
+            false => Ok(()),
         }
-        Err(format!(
-            "conversion webhook for {stored}, Kind={} failed: conversion webhooks are not supported; use the stored \
-             version, {stored}",
-            self.definition["spec"]["names"]["kind"]
-                .as_str()
-                .unwrap_or_default()
-        ))
+    }
+
+    /// Returns the CRD's conversion webhook, if it has one.
+    pub(crate) fn converter(&self) -> Option<&Converter> {
+        self.converter.as_ref()
+    }
+
+    /// Converts an object from any version of the CRD to any other, by the CRD's strategy, and prunes the result.
+    pub(crate) async fn convert_to(
+        &self,
+        caller: Caller<'_>,
+        object: &mut Value,
+        api_version: &str,
+    ) -> Result<(), Status> {
+        if let Some(converter) = &self.converter {
+            return converter.convert(caller, object, api_version).await;
+        }
+        object["apiVersion"] = api_version.into();
+        self.shapes.prune_by_own_version(object);
+        Ok(())
     }
 
     /// Converts a cached object to this version, leaving `apiVersion` unchanged.
@@ -113,17 +127,4 @@ impl Custom {
     pub fn has_status(&self) -> bool {
         self.declared["subresources"]["status"].is_object()
     }
-}
-
-/// The versions of a CRD with a conversion webhook whose schema differs from that of `declared`.
-fn webhook_versions(spec: &Value, declared: &Value) -> Vec<String> {
-    if spec["conversion"]["strategy"] != "Webhook" {
-        return Vec::new();
-    }
-    let group = spec["group"].as_str().unwrap_or_default();
-    let versions = spec["versions"].as_array().into_iter().flatten();
-    versions
-        .filter(|version| version["schema"] != declared["schema"])
-        .map(|version| format!("{group}/{}", version["name"].as_str().unwrap_or_default()))
-        .collect()
 }

@@ -1,12 +1,22 @@
 //! Runs the admission chain for a verb, and writes its ResourceQuota charges.
+//!
+//! A verb [begins](Admission::begin) admission, then calls [`Admission::mutate`] before the kind's strategy and
+//! [`Admission::check`] after it. The synchronous methods run only the built-in plugins.
+
+mod connect;
+mod dynamic;
 
 use std::pin::Pin;
 
 use serde_json::Value;
 
+pub(crate) use self::connect::connect;
+use super::deletion::Options;
 use super::store::{self, Change};
+use crate::admission::dynamic::Scope;
 use crate::admission::quota::{self, Charge};
 use crate::admission::{Lookup, Notes, Operation, PermissionCheck, Request};
+use crate::annotations;
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -48,10 +58,12 @@ pub struct Admission<'a> {
     ctx: &'a RequestContext,
     operation: Operation,
     notes: Notes,
+    /// Whether a policy or a webhook may apply to the request.
+    is_dynamic: bool,
 }
 
 impl<'a> Admission<'a> {
-    /// Binds the admission chain to a request and its operation.
+    /// Binds the built-in admission plugins to a request and its operation.
     #[must_use]
     pub fn new(cache: &'a Cache, ctx: &'a RequestContext, operation: Operation) -> Self {
         Self {
@@ -59,6 +71,109 @@ impl<'a> Admission<'a> {
             ctx,
             operation,
             notes: Notes::default(),
+            is_dynamic: false,
+        }
+    }
+
+    /// Binds the whole chain to a request and its operation.
+    ///
+    /// Policies and webhooks do not see the server's own writes, so none can keep it from starting. Where one may see
+    /// an existing object, the watch cache catches up first: a call cannot be taken back if that object was stale.
+    ///
+    /// # Errors
+    /// The store is unreachable.
+    pub(crate) async fn begin(
+        cache: &'a Cache,
+        ctx: &'a RequestContext,
+        operation: Operation,
+    ) -> Result<Self> {
+        let mut admission = Self::new(cache, ctx, operation);
+        if ctx.is_loopback() {
+            return Ok(admission);
+        }
+        if !cache.is_filled() {
+            // Until then there seem to be no webhooks.
+            cache.filled().await;
+        }
+        let scope = Scope {
+            operation,
+            resource: &ctx.endpoint,
+            subresource: &ctx.info.subresource,
+        };
+        admission.is_dynamic = ctx.shared.admission.dynamic().apply(cache, scope);
+        if admission.is_dynamic && (operation != Operation::Create || ctx.part.is_some()) {
+            cache.catch_up().await?;
+        }
+        Ok(admission)
+    }
+
+    pub(crate) fn operation(&self) -> Operation {
+        self.operation
+    }
+
+    /// Whether a policy or a webhook may apply to the request.
+    pub(crate) fn is_dynamic(&self) -> bool {
+        self.is_dynamic
+    }
+
+    /// Runs the whole mutating phase, before the kind's strategy.
+    ///
+    /// # Errors
+    /// An admission plugin rejects the request.
+    pub(crate) async fn mutate(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
+        let name = crate::object::name(object).to_owned();
+        if old.is_some() {
+            self.admit_as(&name, object, old)?;
+        } else {
+            let mut admitted = object.clone();
+            if self.admit_as(&name, &mut admitted, None).is_ok() {
+                *object = admitted;
+            } else {
+                // The cache may be stale: the namespace may have been created just now.
+                self.cache.catch_up().await?;
+                self.admit_as(&name, object, None)?;
+            }
+        }
+        if self.is_dynamic {
+            Box::pin(self.mutate_dynamic(&name, object, old)).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs the whole validating phase, after the kind's strategy. Quotas are not charged here.
+    ///
+    /// # Errors
+    /// An admission plugin rejects the request.
+    pub(crate) async fn check(&self, object: &Value, old: Option<&Value>) -> Result<()> {
+        self.validate(Some(object), old)?;
+        if self.is_dynamic {
+            Box::pin(self.check_dynamic(crate::object::name(object), object, old)).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs both whole phases for the deletion of an existing object.
+    ///
+    /// # Errors
+    /// An admission plugin rejects the request.
+    pub(crate) async fn check_delete(
+        &self,
+        name: &str,
+        old: &Value,
+        options: &Options,
+    ) -> Result<()> {
+        match self.is_dynamic {
+            true => Box::pin(self.delete_dynamic(name, old, options)).await,
+            false => self.delete(name, old),
+        }
+    }
+
+    /// Returns the namespace of the request, which for a Namespace is its name.
+    fn namespace<'b>(&'b self, name: &'b str) -> &'b str {
+        let info = &self.ctx.info;
+        match info.group.is_empty() && info.resource == "namespaces" {
+            true => name,
+            false => &info.namespace,
         }
     }
 
@@ -70,9 +185,7 @@ impl<'a> Admission<'a> {
     ) -> Result<T> {
         let ctx = self.ctx;
         let info = &ctx.info;
-        // Of a namespace itself the namespace is its name.
-        let is_namespace = info.group.is_empty() && info.resource == "namespaces";
-        let namespace = if is_namespace { name } else { &info.namespace };
+        let namespace = self.namespace(name);
         let may = |ask: &PermissionCheck<'_>| {
             let what = Attributes {
                 user: &ctx.user,
@@ -113,6 +226,9 @@ impl<'a> Admission<'a> {
         for warning in std::mem::take(&mut *self.notes.warnings.lock()) {
             ctx.warn(warning);
         }
+        for (key, value) in std::mem::take(&mut *self.notes.audit.lock()) {
+            annotations::add(&key, || value);
+        }
         outcome
     }
 
@@ -127,23 +243,31 @@ impl<'a> Admission<'a> {
         })
     }
 
-    /// Runs the mutating phase, before the kind's strategy.
+    /// Runs the built-in plugins of the mutating phase, before the kind's strategy.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
     pub fn admit(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
         let name = crate::object::name(object).to_owned();
+        self.admit_as(&name, object, old)
+    }
+
+    fn admit_as(&self, name: &str, object: &mut Value, old: Option<&Value>) -> Result<()> {
         let chain = &self.ctx.shared.admission;
-        self.with(&name, old, |request, lookup| {
+        self.with(name, old, |request, lookup| {
             chain.admit(request, object, lookup)
         })
     }
 
-    /// Admits a create on a subresource of the addressed object, such as a token.
+    /// Runs both whole phases for a request on a subresource whose object is not stored, such as a token.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
     pub async fn admit_part(&self, object: &mut Value) -> Result<()> {
+        let whole = Self::begin(self.cache, self.ctx, self.operation).await?;
+        if whole.is_dynamic {
+            return Box::pin(whole.part_dynamic(object)).await;
+        }
         let mut admitted = object.clone();
         if self.part(&mut admitted).is_ok() {
             *object = admitted;
@@ -154,6 +278,22 @@ impl<'a> Admission<'a> {
         self.part(object)
     }
 
+    async fn part_dynamic(&self, object: &mut Value) -> Result<()> {
+        let name = match &*self.ctx.info.name {
+            "" => crate::object::name(object).to_owned(),
+            name => name.to_owned(),
+        };
+        self.admit_as(&name, object, None)?;
+        self.mutate_dynamic(&name, object, None).await?;
+        self.with(&name, None, |request, lookup| {
+            self.ctx
+                .shared
+                .admission
+                .validate(request, Some(object), lookup)
+        })?;
+        self.check_dynamic(&name, object, None).await
+    }
+
     fn part(&self, object: &mut Value) -> Result<()> {
         let chain = &self.ctx.shared.admission;
         self.with(&self.ctx.info.name, None, |request, lookup| {
@@ -162,7 +302,7 @@ impl<'a> Admission<'a> {
         })
     }
 
-    /// Runs the validating phase, after the kind's strategy. A deletion has no new object.
+    /// Runs the built-in plugins of the validating phase, after the kind's strategy. A deletion has no new object.
     ///
     /// # Errors
     /// An admission plugin rejects the request.

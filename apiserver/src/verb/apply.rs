@@ -5,9 +5,11 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
+use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::store::Written;
-use super::{create, managed_fields, store, update};
+use super::store::Attempts;
+use super::{create, managed_fields, update};
+use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -42,17 +44,23 @@ pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     };
     decode::apply_field_validation(ctx, &expected, read.problems)?;
     let rest = ctx.rest();
+    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
     for _ in 0..TRIES {
-        let outcome = store::update_charged(cache, ctx, &rest, |found| {
-            let found = found.ok_or_else(|| ctx.not_found())?;
-            let new = managed_fields::applied(ctx, Some(&found.object), &wanted, force)?;
-            let new = made(ctx, &expected, new)?;
-            update::update_with_managed_fields(cache, ctx, found, new)
-        });
-        match outcome.await {
-            Ok(Written { object, .. }) => return response::object(ctx, 200, &object),
-            Err(status) if status.reason == Reason::NotFound && ctx.part.is_none() => {}
-            Err(status) => return Err(status),
+        let mut attempts = Attempts::begin(cache, ctx, &rest, Some(&admission)).await?;
+        loop {
+            let change = async {
+                let found = attempts.found().ok_or_else(|| ctx.not_found())?;
+                let new = managed_fields::applied(ctx, Some(&found.object), &wanted, force)?;
+                let new = made(ctx, &expected, new)?;
+                update::replace_with_managed_fields(&admission, ctx, found, new).await
+            }
+            .await;
+            match attempts.commit(change).await {
+                Ok(None) => {}
+                Ok(Some(written)) => return response::object(ctx, 200, &written.object),
+                Err(status) if ctx.part.is_none() && attempts.is_absent(&status) => break,
+                Err(status) => return Err(status),
+            }
         }
         create::may_create(ctx)?;
         let uid = object::text(&wanted, "uid");

@@ -30,6 +30,12 @@ const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 /// How many are added, and how much of what is given is kept at most.
 const ADDED: usize = 5;
 const BASE_MAX: usize = 63 - ADDED;
+/// The metadata fields that no new object has.
+const CLEARED: [&str; 3] = [
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "selfLink",
+];
 
 /// Creates the object of a body.
 ///
@@ -71,15 +77,15 @@ pub async fn create_with_managed_fields(
 ) -> Result<Value> {
     let endpoint = &ctx.endpoint;
     match_namespace(ctx, &mut object)?;
-    let admission = Admission::new(cache, ctx, Operation::Create);
-    let mut admitted = object.clone();
-    if admission.admit(&mut admitted, None).is_err() {
-        // What the cache has may be old: a namespace made just now is one.
-        cache.catch_up().await?;
-        admission.admit(&mut object, None)?;
-    } else {
-        object = admitted;
+    let admission = Admission::begin(cache, ctx, Operation::Create).await?;
+    if admission.is_dynamic() {
+        // Webhooks must not take the client's values for the server's.
+        for field in ["uid", "creationTimestamp"].iter().chain(&CLEARED) {
+            object::set(&mut object, field, None);
+        }
     }
+    admission.mutate(&mut object, None).await?;
+    match_namespace(ctx, &mut object)?;
     fill(ctx, &mut object);
     let is_generated =
         object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
@@ -90,7 +96,7 @@ pub async fn create_with_managed_fields(
             object::set(&mut candidate, "name", Some(name.into()));
         }
         strategy::prepare_create(ctx, &mut candidate)?;
-        admission.validate(Some(&candidate), None)?;
+        admission.check(&candidate, None).await?;
         unenforced::warn(ctx, &candidate);
         admission.charge(&candidate, None).await?;
         let rest = endpoint.rest(object::namespace(&candidate), object::name(&candidate));
@@ -142,11 +148,7 @@ pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 
 /// Sets the metadata fields that only the server may set.
 fn fill(ctx: &RequestContext, object: &mut Value) {
-    for field in [
-        "deletionTimestamp",
-        "deletionGracePeriodSeconds",
-        "selfLink",
-    ] {
+    for field in CLEARED {
         object::set(object, field, None);
     }
     object::set(object, "creationTimestamp", Some(time(ctx.now).into()));

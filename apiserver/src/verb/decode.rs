@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 pub use crate::object::set_kind as name;
+use crate::registry::ServedResource;
 use crate::request_context::{FieldValidation, RequestContext};
 use crate::response::MEDIA;
 
@@ -136,8 +137,17 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
 /// # Errors
 /// None that a tree that has just been read could give.
 pub fn default(ctx: &RequestContext, expected: &Expected<'_>, value: &mut Value) -> Result<()> {
+    default_for(&ctx.endpoint, expected, value)
+}
+
+/// Fills in the default values of an object of a resource, or of one of its subresources.
+pub(super) fn default_for(
+    endpoint: &ServedResource,
+    expected: &Expected<'_>,
+    value: &mut Value,
+) -> Result<()> {
     let (schema, id) = expected.schema;
-    if let Some(custom) = &ctx.endpoint.custom
+    if let Some(custom) = &endpoint.custom
         && custom.id == id
         && std::ptr::eq(schema, &raw const custom.schema)
     {
@@ -145,13 +155,13 @@ pub fn default(ctx: &RequestContext, expected: &Expected<'_>, value: &mut Value)
         return Ok(());
     }
     api::defaults::apply(id, value);
-    let is_whole = ctx.endpoint.resource.type_id == Some(id);
+    let is_whole = endpoint.resource.type_id == Some(id);
     if is_whole {
-        (crate::kind::of(&ctx.endpoint).decoded)(value);
+        (crate::kind::of(endpoint).decoded)(value);
     }
     wire::normalize(schema, id, value)
         .and_then(|()| match is_whole {
-            true => ctx.endpoint.fill(value),
+            true => endpoint.fill(value),
             false => Ok(()),
         })
         .map_err(|error| refuse(expected, &error))

@@ -8,7 +8,7 @@ use super::admit::Admission;
 use super::deletion::{self, DeleteStrategy, Options, Propagation, Step};
 use super::list::{self, Selector};
 use super::options::ListOptions;
-use super::store::{self, Change, Written};
+use super::store::{self, Attempts, Change, Written};
 use super::{write_options, write_policy};
 use crate::admission::Operation;
 use crate::cache::Cache;
@@ -64,11 +64,8 @@ pub async fn remove(
     name: &str,
     options: &Options,
 ) -> Result<Written> {
-    let admission = Admission::new(cache, ctx, Operation::Delete);
-    remove_if(cache, ctx, rest, name, options, |found| {
-        admission.delete(name, found)
-    })
-    .await
+    let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
+    remove_if(cache, ctx, rest, name, options, Some(&admission)).await
 }
 
 /// Deletes an object whose deletion has already passed admission.
@@ -82,7 +79,7 @@ pub async fn remove_judged(
     name: &str,
     options: &Options,
 ) -> Result<Written> {
-    remove_if(cache, ctx, rest, name, options, |_| Ok(())).await
+    remove_if(cache, ctx, rest, name, options, None).await
 }
 
 async fn remove_if(
@@ -91,7 +88,7 @@ async fn remove_if(
     rest: &str,
     name: &str,
     options: &Options,
-    may: impl Fn(&Value) -> Result<()>,
+    mut admission: Option<&Admission<'_>>,
 ) -> Result<Written> {
     let endpoint = &ctx.endpoint;
     if options.is_dry {
@@ -101,41 +98,32 @@ async fn remove_if(
     let mut marked: Option<Written> = None;
     loop {
         let mut again = false;
-        let written = store::update(cache, ctx, rest, |found| {
-            // What has taken the name of the marked one is not meant.
-            let uid = marked.as_ref().map(|it| object::text(&it.object, "uid"));
-            let found = found
-                .filter(|it| uid.is_none_or(|uid| uid == object::text(&it.object, "uid")))
-                .ok_or_else(|| Status::not_found(&endpoint.group, &endpoint.plural, name))?;
-            deletion::check(&found.object, &options)
-                .map_err(|unmet| Status::conflict(&endpoint.group, &endpoint.kind, name, unmet))?;
-            may(&found.object)?;
-            again = false;
-            if is_namespace(ctx) {
-                return Ok(namespace_step(found, ctx.now));
+        let mut attempts = Attempts::begin(cache, ctx, rest, admission).await?;
+        let written = loop {
+            let change = async {
+                // What has taken the name of the marked one is not meant.
+                let uid = marked.as_ref().map(|it| object::text(&it.object, "uid"));
+                let found = attempts
+                    .found()
+                    .filter(|it| uid.is_none_or(|uid| uid == object::text(&it.object, "uid")))
+                    .ok_or_else(|| Status::not_found(&endpoint.group, &endpoint.plural, name))?;
+                deletion::check(&found.object, &options).map_err(|unmet| {
+                    Status::conflict(&endpoint.group, &endpoint.kind, name, unmet)
+                })?;
+                if let Some(admission) = admission {
+                    admission
+                        .check_delete(name, &found.object, &options)
+                        .await?;
+                }
+                let change;
+                (change, again) = step(ctx, found, &options);
+                Ok(change)
             }
-            let cleaned = custom::is_crd(endpoint).then(|| custom::marked(&found.object, ctx.now));
-            let object = cleaned.as_ref().unwrap_or(&found.object);
-            let options = effective(ctx, object, &options);
-            Ok(
-                match deletion::step(object, &options, delete_strategy(ctx, object), ctx.now) {
-                    Step::Delete => Change::Delete,
-                    Step::Pending => Change::Keep(found.object.clone()),
-                    Step::Mark {
-                        object,
-                        then_delete,
-                    } => {
-                        again = then_delete;
-                        if object == found.object {
-                            Change::Keep(object)
-                        } else {
-                            Change::Write(object)
-                        }
-                    }
-                },
-            )
-        });
-        let written = written.await;
+            .await;
+            if let Some(outcome) = attempts.commit(change).await.transpose() {
+                break outcome;
+            }
+        };
         let written = match (written, marked) {
             // Who saw the mark was faster, a kubelet for one. Upstream counts that as a success, too.
             (Err(status), Some(marked)) if status.code == 404 => Written {
@@ -153,6 +141,29 @@ async fn remove_if(
             options.revision = Some(object::text(&written.object, "resourceVersion").to_owned());
         }
         marked = Some(written);
+        admission = None;
+    }
+}
+
+/// Returns the next change to an object that is to be deleted, and whether its removal follows at once.
+fn step(ctx: &RequestContext, found: &store::Found, options: &Options) -> (Change, bool) {
+    if is_namespace(ctx) {
+        return (namespace_step(found, ctx.now), false);
+    }
+    let cleaned = custom::is_crd(&ctx.endpoint).then(|| custom::marked(&found.object, ctx.now));
+    let object = cleaned.as_ref().unwrap_or(&found.object);
+    let options = effective(ctx, object, options);
+    match deletion::step(object, &options, delete_strategy(ctx, object), ctx.now) {
+        Step::Delete => (Change::Delete, false),
+        Step::Pending => (Change::Keep(found.object.clone()), false),
+        Step::Mark {
+            object,
+            then_delete,
+        } if object == found.object => (Change::Keep(object), then_delete),
+        Step::Mark {
+            object,
+            then_delete,
+        } => (Change::Write(object), then_delete),
     }
 }
 
@@ -247,8 +258,18 @@ pub async fn delete_collection(
     let listing = ListOptions::read(&ctx.query, false)?;
     let selector = Selector::of(ctx, &listing)?;
     let listed = list::list(cache, ctx, &listing, &selector).await?;
+    let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
     for entry in &listed.items {
-        match remove(cache, ctx, &entry.key, entry.name(), &options).await {
+        match remove_if(
+            cache,
+            ctx,
+            &entry.key,
+            entry.name(),
+            &options,
+            Some(&admission),
+        )
+        .await
+        {
             // Somebody else was faster.
             Err(status) if status.code == 404 => {}
             outcome => {

@@ -2,6 +2,7 @@
 
 use http::Response;
 
+use super::convert;
 use super::list::freshen;
 use super::options::get_version;
 use crate::cache::Cache;
@@ -18,5 +19,6 @@ pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> 
     freshen(cache, get_version(&ctx.query)?).await?;
     let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
     let entry = entry.ok_or_else(|| ctx.not_found())?;
+    let entry = convert::entry(cache, ctx, entry).await?;
     response::entry(ctx, &entry)
 }

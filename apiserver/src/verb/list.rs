@@ -8,8 +8,10 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use self::past::past;
+use super::convert;
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Entry, Snapshot};
+use crate::custom::Converter;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 pub use crate::response::Listed;
@@ -77,14 +79,18 @@ impl Selector {
         }
     }
 
+    /// Returns whether an object's namespace and name allow it to match.
+    pub(super) fn matches_key(&self, entry: &Entry) -> bool {
+        let name = self.fields.exact("metadata.name");
+        entry.key.starts_with(&self.prefix) && name.is_none_or(|name| name == entry.name())
+    }
+
     /// Returns whether an object matches. One that cannot be decoded does, unless its name rules it out: the client
     /// gets an error instead of a list that silently lacks it.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
         if entry.bare.is_err() {
-            let name = self.fields.exact("metadata.name");
-            return entry.key.starts_with(&self.prefix)
-                && name.is_none_or(|name| name == entry.name());
+            return self.matches_key(entry);
         }
         entry.key.starts_with(&self.prefix)
             && self.labels.matches(|key| entry.label(key))
@@ -163,6 +169,52 @@ pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
 /// # Errors
 /// The options are invalid, the revision is compacted or in the future, or the store is unreachable.
 pub async fn list(
+    cache: &Cache,
+    ctx: &RequestContext,
+    options: &ListOptions,
+    selector: &Selector,
+) -> Result<Listed> {
+    match convert::converter(ctx) {
+        Some(converter) => Box::pin(converted(cache, ctx, converter, options, selector)).await,
+        None => stored(cache, ctx, options, selector).await,
+    }
+}
+
+/// Lists custom resources through their conversion webhook.
+async fn converted(
+    cache: &Cache,
+    ctx: &RequestContext,
+    converter: &Converter,
+    options: &ListOptions,
+    selector: &Selector,
+) -> Result<Listed> {
+    // Which objects fill a page is known only after their conversion.
+    let (limit, stored_limit) = match (options.limit, selector.is_everything()) {
+        (0, _) | (_, true) => (usize::MAX, options.limit),
+        (limit, false) => (limit, 0),
+    };
+    let options = ListOptions {
+        limit: stored_limit,
+        ..options.clone()
+    };
+    let all = Selector {
+        labels: LabelSelector::everything(),
+        fields: FieldSelector::default(),
+        prefix: selector.prefix.clone(),
+    };
+    let mut listed = stored(cache, ctx, &options, &all).await?;
+    let more = limit.saturating_add(1);
+    listed.items = convert::matching(cache, ctx, converter, selector, listed.items, more).await?;
+    if listed.items.len() > limit
+        && let Some(next) = listed.items.pop()
+    {
+        listed.next = Token::write(listed.revision, &next.key[all.prefix.len()..]);
+    }
+    Ok(listed)
+}
+
+/// Lists objects in the versions that they are stored in.
+async fn stored(
     cache: &Cache,
     ctx: &RequestContext,
     options: &ListOptions,

@@ -8,9 +8,11 @@ use http::Response;
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
+use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::store::Written;
-use super::{apply, create, store, strategy, update};
+use super::store::Attempts;
+use super::{apply, create, strategy, update};
+use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::request_context::{FieldValidation, RequestContext};
@@ -44,18 +46,23 @@ pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         kind: ctx.endpoint.gvk(),
         schema: ctx.schema()?,
     };
-    let rest = ctx.rest();
-    let written = store::update_charged(cache, ctx, &rest, |found| {
-        let found = found.ok_or_else(|| ctx.not_found())?;
-        let mut new = changed(ctx, &found.object, body, &expected)?;
-        if new["metadata"]["name"] != found.object["metadata"]["name"] {
-            strategy::match_name(ctx, &mut new)?;
+    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
+    let mut attempts = Attempts::begin(cache, ctx, &ctx.rest(), Some(&admission)).await?;
+    loop {
+        let change = async {
+            let found = attempts.found().ok_or_else(|| ctx.not_found())?;
+            let mut new = changed(ctx, &found.object, body, &expected)?;
+            if new["metadata"]["name"] != found.object["metadata"]["name"] {
+                strategy::match_name(ctx, &mut new)?;
+            }
+            create::match_namespace(ctx, &mut new)?;
+            update::replace(&admission, ctx, found, new).await
         }
-        create::match_namespace(ctx, &mut new)?;
-        update::change(cache, ctx, found, new)
-    });
-    let Written { object, .. } = written.await?;
-    response::object(ctx, 200, &object)
+        .await;
+        if let Some(written) = attempts.commit(change).await? {
+            return response::object(ctx, 200, &written.object);
+        }
+    }
 }
 
 /// The media type of the body.

@@ -6,11 +6,13 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::{Value, json};
 
+use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::list::freshen;
 use super::options::Version;
-use super::store::{self, Found};
-use super::{patch, update};
+use super::store::{self, Attempts, Found};
+use super::{baseline, convert, managed_fields, patch, strategy, update};
+use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::custom;
 use crate::fault::{Result, Status};
@@ -74,7 +76,7 @@ pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         freshen(cache, Version::Latest).await?;
         let entry = cache.bucket(&ctx.endpoint.folder).get(&rest);
         let entry = entry.ok_or_else(|| ctx.not_found())?;
-        let found = store::of_entry(ctx, &entry)?;
+        let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;
         return response::object(ctx, 200, &scale_of(ctx, &found.object, false)?);
     }
     let expected = expected()?;
@@ -82,25 +84,36 @@ pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         "update" => Some(decode::object(ctx, body, &expected)?),
         _ => None,
     };
-    let written = store::update_charged(cache, ctx, &rest, |found| {
-        let found = found.ok_or_else(|| ctx.not_found())?;
-        let old = scale_of(ctx, &found.object, true)?;
-        let scale = match &asked {
-            Some(asked) => asked.clone(),
-            None => patch::changed(ctx, &old, body, &expected)?,
-        };
-        change(cache, ctx, found, &old, &scale)
-    });
-    response::object(ctx, 200, &scale_of(ctx, &written.await?.object, false)?)
+    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
+    let mut attempts = Attempts::begin(cache, ctx, &rest, Some(&admission)).await?;
+    loop {
+        let change = async {
+            let found = attempts.found().ok_or_else(|| ctx.not_found())?;
+            let old = scale_of(ctx, &found.object, true)?;
+            let mut scale = match &asked {
+                Some(asked) => asked.clone(),
+                None => patch::changed(ctx, &old, body, &expected)?,
+            };
+            let shown = scale_of(ctx, &found.object, false)?;
+            admission.mutate(&mut scale, Some(&shown)).await?;
+            let new = scaled(ctx, found, &old, &scale)?;
+            let mut new = managed_fields::written(ctx, Some(&found.object), new)?;
+            let baseline = baseline::of(ctx, found, &new)?;
+            strategy::prepare_update(ctx, &mut new, &baseline)?;
+            admission
+                .check(&scale_of(ctx, &new, false)?, Some(&shown))
+                .await?;
+            Ok(update::conclude(ctx, found, new))
+        }
+        .await;
+        if let Some(written) = attempts.commit(change).await? {
+            return response::object(ctx, 200, &scale_of(ctx, &written.object, false)?);
+        }
+    }
 }
 
-fn change(
-    cache: &Cache,
-    ctx: &RequestContext,
-    found: &Found,
-    old: &Value,
-    scale: &Value,
-) -> Result<store::Change> {
+/// Returns the object with the replicas of a `Scale`.
+fn scaled(ctx: &RequestContext, found: &Found, old: &Value, scale: &Value) -> Result<Value> {
     if object::name(scale) != object::name(old) {
         let (named, name) = (object::name(scale), object::name(old));
         return Err(Status::bad_request(format!(
@@ -122,10 +135,10 @@ fn change(
     let mut new = found.object.clone();
     if let Some(custom) = &ctx.endpoint.custom {
         custom::set_scale(custom, &mut new, scale)?;
-        return update::change(cache, ctx, found, new);
+        return Ok(new);
     }
     new["spec"]["replicas"] = replicas.into();
     let revision = object::text(scale, "resourceVersion");
     object::set(&mut new, "resourceVersion", Some(revision.into()));
-    update::change(cache, ctx, found, new)
+    Ok(new)
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::admit::Admission;
+use super::convert;
 use crate::admission::Operation;
 use crate::cache::{Cache, Entry, set_revision};
 use crate::fault::{Result, Status};
@@ -70,7 +71,7 @@ pub async fn create(
     let key = key(cache, ctx, rest);
     let claims = service::claim(cache, ctx, None, &mut object).await?;
     let store = ctx.store(cache);
-    let outcome = match encode(ctx, &mut object) {
+    let outcome = match encode(cache, ctx, &mut object).await {
         Ok(value) => {
             let created = store.create(key.as_bytes(), value, lease).await;
             created.map_err(Status::from)
@@ -101,10 +102,22 @@ fn exists(ctx: &RequestContext, object: &Value) -> Status {
     Status::already_exists(&ctx.endpoint.group, &ctx.endpoint.plural, name)
 }
 
-fn encode(ctx: &RequestContext, object: &mut Value) -> Result<Bytes> {
+/// Encodes an object in its storage version. After a conversion webhook, `object` becomes what a read will return.
+async fn encode(cache: &Cache, ctx: &RequestContext, object: &mut Value) -> Result<Bytes> {
     if let Some(custom) = &ctx.endpoint.custom {
         let mut stored = object.clone();
-        custom.store(&mut stored);
+        match custom.converter() {
+            // It is still in the version that it was stored in; see `present`.
+            Some(_) if ctx.is_loopback() => {}
+            Some(converter) if converter.is_needed(&custom.shapes.stored) => {
+                let caller = convert::caller(cache, ctx);
+                Box::pin(converter.convert(caller, &mut stored, &custom.shapes.stored)).await?;
+                let mut read = stored.clone();
+                ctx.endpoint.shape(&mut read);
+                *object = present(cache, ctx, read).await?;
+            }
+            _ => custom.store(&mut stored),
+        }
         return encoding::encode(&mut stored, false)
             .map_err(|error| Status::internal(error.to_string()));
     }
@@ -150,63 +163,119 @@ async fn write(
     cache: &Cache,
     ctx: &RequestContext,
     rest: &str,
-    admission: Option<&Admission<'_>>,
+    charged: Option<&Admission<'_>>,
     mut decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    let key = key(cache, ctx, rest);
-    let store = ctx.store(cache);
-    let mut found = cached(cache, ctx, rest)?;
-    // What the cache has may be old: a refusal counts only when it is of what the store has.
-    let mut is_fresh = false;
-    for _ in 0..TRIES {
-        let change = match decide(found.as_ref()) {
-            Ok(change) => change,
-            Err(fault) if is_fresh => return Err(fault),
-            Err(fault) => {
-                if fault.code == 403 {
-                    // So may be what else was looked at.
-                    cache.catch_up().await?;
-                }
-                found = read(cache, ctx, &key).await?;
-                is_fresh = true;
-                continue;
-            }
-        };
-        if let (Change::Write(new), Some(old), Some(admission)) = (&change, &found, admission) {
-            match admission.charge(new, Some(&old.object)).await {
-                // What was found may be old, and so what it is less than what is written.
-                Err(_) if !is_fresh => {
-                    found = read(cache, ctx, &key).await?;
-                    is_fresh = true;
-                    continue;
-                }
-                outcome => outcome?,
-            }
+    let mut attempts = Attempts::begin(cache, ctx, rest, charged).await?;
+    loop {
+        let change = decide(attempts.found());
+        if let Some(written) = attempts.commit(change).await? {
+            return Ok(written);
         }
-        let before = found.as_ref().map_or(0, |found| found.revision);
-        let lease = found.as_ref().map_or(0, |found| found.lease);
-        let (outcome, object, is_deleted) = match change {
+    }
+}
+
+/// An optimistic write, for callers whose decision is asynchronous. They decide on [`Attempts::found`] and
+/// [commit](Attempts::commit) that, until it is written.
+///
+/// The first attempt is on the cached object, which may be stale, so its failure counts only once it is confirmed on
+/// the stored one.
+pub(crate) struct Attempts<'a> {
+    cache: &'a Cache,
+    ctx: &'a RequestContext,
+    key: String,
+    admission: Option<&'a Admission<'a>>,
+    found: Option<Found>,
+    /// Whether `found` is as recent as the request.
+    is_fresh: bool,
+    /// Whether `found` is a custom resource stored in a version that is no longer the storage version.
+    needs_migration: bool,
+    left: usize,
+}
+
+impl<'a> Attempts<'a> {
+    /// Reads the cached object. If `admission` is for an update, that is charged to the namespace's ResourceQuotas.
+    pub(crate) async fn begin(
+        cache: &'a Cache,
+        ctx: &'a RequestContext,
+        rest: &str,
+        admission: Option<&'a Admission<'a>>,
+    ) -> Result<Self> {
+        let mut attempts = Self {
+            cache,
+            ctx,
+            key: key(cache, ctx, rest),
+            admission,
+            found: None,
+            // The cache has caught up for policies and webhooks.
+            is_fresh: admission.is_some_and(Admission::is_dynamic),
+            needs_migration: false,
+            left: TRIES,
+        };
+        if let Some(entry) = cache.bucket(&ctx.endpoint.folder).get(rest) {
+            let mut object = entry.tree().map_err(Status::internal)?;
+            if ctx.endpoint.custom.is_some() {
+                object["apiVersion"] = (*entry.version).into();
+            }
+            attempts.set(object, entry.revision, entry.lease).await?;
+        }
+        Ok(attempts)
+    }
+
+    /// Returns the object of this attempt, in the requested version.
+    pub(crate) fn found(&self) -> Option<&Found> {
+        self.found.as_ref()
+    }
+
+    /// Whether a failure of [`Attempts::commit`] is that the object does not exist.
+    pub(crate) fn is_absent(&self, failure: &Status) -> bool {
+        self.found.is_none() && failure.code == 404
+    }
+
+    /// Carries out the decision of this attempt. `None` means that there is another attempt.
+    ///
+    /// # Errors
+    /// The decision is a failure, a quota is exceeded, there are too many conflicts, or the store cannot be written.
+    pub(crate) async fn commit(&mut self, decision: Result<Change>) -> Result<Option<Written>> {
+        let (cache, ctx) = (self.cache, self.ctx);
+        self.left = self.left.checked_sub(1).ok_or_else(|| ctx.stale())?;
+        let update = self
+            .admission
+            .filter(|it| it.operation() == Operation::Update);
+        let change = match decision {
+            // An update that changes nothing is how objects are migrated.
+            Ok(Change::Keep(object)) if self.needs_migration && update.is_some() => {
+                Change::Write(object)
+            }
+            Ok(change) => change,
+            Err(fault) => return self.retry(fault).await,
+        };
+        if let (Change::Write(new), Some(old), Some(update)) = (&change, &self.found, update)
+            && let Err(fault) = update.charge(new, Some(&old.object)).await
+        {
+            return self.retry(fault).await;
+        }
+        let store = ctx.store(cache);
+        let before = self.revision();
+        let lease = self.found.as_ref().map_or(0, |found| found.lease);
+        let (outcome, mut object, is_deleted) = match change {
             Change::Keep(object) => {
-                if !is_fresh {
-                    found = read(cache, ctx, &key).await?;
-                    is_fresh = true;
-                    if found.as_ref().map_or(0, |found| found.revision) != before {
-                        continue;
-                    }
+                if !self.is_fresh {
+                    self.read().await?;
                 }
-                return Ok(Written {
+                return Ok((self.revision() == before).then_some(Written {
                     object,
                     is_deleted: false,
                     is_created: false,
-                });
+                }));
             }
             Change::Write(mut object) => {
-                let old = found.as_ref().map(|found| &found.object);
+                let old = self.found.as_ref().map(|found| &found.object);
                 let claims = service::claim(cache, ctx, old, &mut object).await?;
-                let outcome = match encode(ctx, &mut object) {
+                let outcome = match encode(cache, ctx, &mut object).await {
                     Ok(value) => {
-                        let written = store.update(key.as_bytes(), before, value, lease).await;
-                        written.map_err(Status::from)
+                        let written = store.update(self.key.as_bytes(), before, value, lease);
+                        written.await.map_err(Status::from)
                     }
                     Err(status) => Err(status),
                 };
@@ -217,8 +286,8 @@ async fn write(
                 (outcome?, object, false)
             }
             Change::Delete => {
-                let outcome = store.delete(key.as_bytes(), before).await?;
-                let last = found.as_ref().map(|found| found.object.clone());
+                let outcome = store.delete(self.key.as_bytes(), before).await?;
+                let last = self.found.take().map(|found| found.object);
                 if let (Ok(_), Some(last)) = (&outcome, &last) {
                     service::release(cache, ctx, last).await;
                 }
@@ -227,30 +296,64 @@ async fn write(
         };
         match outcome {
             Ok(revision) => {
-                let mut object = object;
                 set_revision(&mut object, revision);
-                return Ok(Written {
+                Ok(Some(Written {
                     object,
                     is_deleted,
                     is_created: before == 0,
-                });
+                }))
             }
-            Err(Current { stored }) => {
-                found = stored.map(|stored| decode(ctx, &stored)).transpose()?;
-                is_fresh = true;
-            }
+            Err(Current { stored }) => self.set_stored(stored).await.map(|()| None),
         }
     }
-    Err(ctx.stale())
+
+    fn revision(&self) -> i64 {
+        self.found.as_ref().map_or(0, |found| found.revision)
+    }
+
+    /// Prepares another attempt if the failure may be due to a stale cache, and otherwise returns it.
+    async fn retry(&mut self, fault: Status) -> Result<Option<Written>> {
+        if self.is_fresh {
+            return Err(fault);
+        }
+        if fault.code == 403 {
+            // Other objects that were looked at may be stale, too.
+            self.cache.catch_up().await?;
+        }
+        self.read().await.map(|()| None)
+    }
+
+    async fn read(&mut self) -> Result<()> {
+        let (stored, _) = self.cache.store().get(self.key.as_bytes()).await?;
+        self.set_stored(stored).await
+    }
+
+    async fn set_stored(&mut self, stored: Option<Stored>) -> Result<()> {
+        (self.found, self.is_fresh) = (None, true);
+        let Some(stored) = stored else {
+            return Ok(());
+        };
+        let endpoint = &self.ctx.endpoint;
+        let object = encoding::decode_stored(&endpoint.folder, &stored);
+        let mut object = object.map_err(Status::internal)?;
+        endpoint.shape(&mut object);
+        set_revision(&mut object, stored.revision);
+        self.set(object, stored.revision, stored.lease).await
+    }
+
+    async fn set(&mut self, object: Value, revision: i64, lease: i64) -> Result<()> {
+        let custom = self.ctx.endpoint.custom.as_ref();
+        self.needs_migration = custom.is_some_and(|it| object["apiVersion"] != it.shapes.stored);
+        self.found = Some(Found {
+            object: present(self.cache, self.ctx, object).await?,
+            revision,
+            lease,
+        });
+        Ok(())
+    }
 }
 
-/// What the cache has of an object.
-fn cached(cache: &Cache, ctx: &RequestContext, rest: &str) -> Result<Option<Found>> {
-    let entry = cache.bucket(&ctx.endpoint.folder).get(rest);
-    entry.map(|entry| of_entry(ctx, &entry)).transpose()
-}
-
-/// Decodes a cached object and presents it in the requested API version.
+/// Decodes a cached object and presents it in the requested API version, which must not take a conversion webhook.
 ///
 /// # Errors
 /// It cannot be decoded.
@@ -264,20 +367,19 @@ pub fn of_entry(ctx: &RequestContext, entry: &Arc<Entry>) -> Result<Found> {
     })
 }
 
-async fn read(cache: &Cache, ctx: &RequestContext, key: &str) -> Result<Option<Found>> {
-    let (stored, _) = cache.store().get(key.as_bytes()).await?;
-    stored.map(|stored| decode(ctx, &stored)).transpose()
-}
-
-fn decode(ctx: &RequestContext, stored: &Stored) -> Result<Found> {
-    let mut object =
-        encoding::decode_stored(&ctx.endpoint.folder, stored).map_err(Status::internal)?;
-    ctx.endpoint.shape(&mut object);
-    set_revision(&mut object, stored.revision);
+/// Converts a stored object to the requested version.
+///
+/// The server's own writes to custom resources change only metadata. They skip a conversion webhook, so that a CRD can
+/// be deleted after its webhook.
+async fn present(cache: &Cache, ctx: &RequestContext, mut object: Value) -> Result<Value> {
+    if let Some(converter) = convert::converter(ctx) {
+        object["kind"] = (*ctx.endpoint.kind).into();
+        if ctx.is_loopback() {
+            return Ok(object);
+        }
+        let (caller, version) = (convert::caller(cache, ctx), ctx.endpoint.api_version());
+        Box::pin(converter.convert(caller, &mut object, &version)).await?;
+    }
     ctx.endpoint.present(&mut object);
-    Ok(Found {
-        object,
-        revision: stored.revision,
-        lease: stored.lease,
-    })
+    Ok(object)
 }

@@ -32,7 +32,6 @@ const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
 const RESOURCE: &str = "resource.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
-const NO_WEBHOOKS: &str = "admission webhooks are never called, whatever their failurePolicy";
 const NO_POLICIES: &str = "admission policies are never evaluated";
 const NO_FAIRNESS: &str = "API Priority and Fairness is not implemented";
 const NO_DRA: &str = "the built-in scheduler and kubelet do not allocate devices";
@@ -43,8 +42,6 @@ const NO_DISK_LIMIT: &str = "the built-in kubelet does not evict a pod that exce
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    (Kind(ADMISSION, "ValidatingWebhookConfiguration"), "", any, NO_WEBHOOKS),
-    (Kind(ADMISSION, "MutatingWebhookConfiguration"), "", any, NO_WEBHOOKS),
     (Kind(ADMISSION, "ValidatingAdmissionPolicy"), "", any, NO_POLICIES),
     (Kind(ADMISSION, "ValidatingAdmissionPolicyBinding"), "", any, NO_POLICIES),
     (Kind(ADMISSION, "MutatingAdmissionPolicy"), "", any, NO_POLICIES),

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::store::{Change, Found, Written};
-use super::{baseline, create, managed_fields, store, strategy, unenforced, write_policy};
+use super::store::{Attempts, Change, Found};
+use super::{baseline, create, managed_fields, strategy, unenforced, write_policy};
 use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::Result;
@@ -36,17 +36,20 @@ pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     create::match_namespace(ctx, &mut object)?;
     let rest = ctx.rest();
     let may_create = ctx.part.is_none() && write_policy::allows_create_on_update(&ctx.endpoint);
+    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
     for _ in 0..TRIES {
-        let mut is_absent = false;
-        let written = store::update_charged(cache, ctx, &rest, |found| {
-            is_absent = found.is_none();
-            let found = found.ok_or_else(|| ctx.not_found())?;
-            change(cache, ctx, found, object.clone())
-        });
-        match written.await {
-            Ok(Written { object, .. }) => return response::object(ctx, 200, &object),
-            Err(status) if may_create && is_absent && status.reason == Reason::NotFound => {}
-            Err(status) => return Err(status),
+        let mut attempts = Attempts::begin(cache, ctx, &rest, Some(&admission)).await?;
+        loop {
+            let change = match attempts.found() {
+                Some(found) => replace(&admission, ctx, found, object.clone()).await,
+                None => Err(ctx.not_found()),
+            };
+            match attempts.commit(change).await {
+                Ok(None) => {}
+                Ok(Some(written)) => return response::object(ctx, 200, &written.object),
+                Err(status) if may_create && attempts.is_absent(&status) => break,
+                Err(status) => return Err(status),
+            }
         }
         strategy::check_uid(ctx, &object, "")?;
         create::may_create(ctx)?;
@@ -60,7 +63,38 @@ pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     Err(ctx.stale())
 }
 
-/// Returns the change that an update makes to the stored object.
+/// Returns the change that a client's update makes to the stored object.
+pub(super) async fn replace(
+    admission: &Admission<'_>,
+    ctx: &RequestContext,
+    found: &Found,
+    mut new: Value,
+) -> Result<Change> {
+    baseline::align(ctx, found, &mut new)?;
+    new = managed_fields::written(ctx, Some(&found.object), new)?;
+    replace_with_managed_fields(admission, ctx, found, new).await
+}
+
+/// Admits and validates a client's update whose `managedFields` are already set.
+pub(super) async fn replace_with_managed_fields(
+    admission: &Admission<'_>,
+    ctx: &RequestContext,
+    found: &Found,
+    mut new: Value,
+) -> Result<Change> {
+    baseline::align(ctx, found, &mut new)?;
+    let mut old = baseline::of(ctx, found, &new)?;
+    admission.mutate(&mut new, Some(&old.object)).await?;
+    if admission.is_dynamic() {
+        baseline::align(ctx, found, &mut new)?;
+        old = baseline::of(ctx, found, &new)?;
+    }
+    strategy::prepare_update(ctx, &mut new, &old)?;
+    admission.check(&new, Some(&old.object)).await?;
+    Ok(conclude(ctx, found, new))
+}
+
+/// Returns the change that an update by the server itself makes, which only the built-in admission plugins see.
 ///
 /// # Errors
 /// Admission or validation rejects the update.
@@ -75,7 +109,7 @@ pub fn change(
     update_with_managed_fields(cache, ctx, found, new)
 }
 
-/// Admits and validates an update whose `managedFields` are already set.
+/// Like [`change`], for an update whose `managedFields` are already set.
 ///
 /// # Errors
 /// Admission or validation rejects the update.
@@ -91,14 +125,19 @@ pub fn update_with_managed_fields(
     admission.admit(&mut new, Some(&old.object))?;
     strategy::prepare_update(ctx, &mut new, &old)?;
     admission.validate(Some(&new), Some(&old.object))?;
+    Ok(conclude(ctx, found, new))
+}
+
+/// Returns the change for an admitted and valid update.
+pub(super) fn conclude(ctx: &RequestContext, found: &Found, new: Value) -> Change {
     if strategy::is_released(&new) {
-        return Ok(Change::Delete);
+        return Change::Delete;
     }
     unenforced::warn(ctx, &new);
     // A write that does nothing does not count as one.
     let new = api::apply::keep_times(&found.object, new);
     if new == found.object {
-        return Ok(Change::Keep(new));
+        return Change::Keep(new);
     }
-    Ok(Change::Write(new))
+    Change::Write(new)
 }

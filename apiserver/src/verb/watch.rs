@@ -11,6 +11,7 @@ use futures::Stream;
 use tokio::sync::watch as signal;
 use tokio::time::Instant;
 
+use super::convert::{self, EventConverter};
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, TAKEN_BYTES};
@@ -79,6 +80,7 @@ pub trait Framer: Send + 'static {
 struct Watch<F> {
     cache: Arc<Cache>,
     selector: Selector,
+    converter: Option<EventConverter>,
     framer: F,
     cursor: Cursor,
     /// Initial objects that have not been sent yet.
@@ -122,10 +124,14 @@ pub async fn watch<F: Framer>(
     let cursor = if wants_initial {
         freshen(cache, options.version).await?;
         let snapshot = cache.snapshot(&ctx.endpoint.folder);
-        let meant = snapshot
-            .from(&selector.prefix, "")
-            .filter(|entry| selector.matches(entry));
-        initial.extend(meant.cloned());
+        let all = snapshot.from(&selector.prefix, "");
+        if let Some(converter) = convert::converter(ctx) {
+            let all = all.cloned().collect();
+            let meant = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
+            initial.extend(Box::pin(meant).await?);
+        } else {
+            initial.extend(all.filter(|entry| selector.matches(entry)).cloned());
+        }
         if options.initial == Some(true) && options.bookmarks {
             initial_end = Some(snapshot.revision);
         }
@@ -148,6 +154,7 @@ pub async fn watch<F: Framer>(
     let watch = Watch {
         cache: cache.clone(),
         selector,
+        converter: EventConverter::of(ctx),
         framer,
         cursor,
         initial,
@@ -181,7 +188,18 @@ impl<F: Framer> Watch<F> {
                     self.is_over = true;
                     return Some(self.expired(expired));
                 }
-                Ok(events) if !events.is_empty() => {
+                Ok(mut events) if !events.is_empty() => {
+                    if let Some(converter) = &self.converter {
+                        match converter.convert(&self.cache, &self.selector, events).await {
+                            Ok(converted) => events = converted,
+                            Err(fault) => {
+                                self.is_over = true;
+                                return Some(
+                                    self.framer.frame(Kind::Error, &Content::Fault(&fault)),
+                                );
+                            }
+                        }
+                    }
                     let frames = self.event_frames(&events);
                     if !frames.is_empty() {
                         return Some(frames);

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use rustls::sign::SingleCertAndKey;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
 use crate::files;
-use crate::keys::Keys;
+use crate::keys::{self, Keys};
 use crate::suites::{provider, versions};
 use crate::verify::Servers;
 use crate::{Error, Rejected, Settings};
@@ -35,6 +36,8 @@ pub struct Client {
     connector: TlsConnector,
     /// The same for HTTP/1.
     old_http: TlsConnector,
+    /// The same, offering both.
+    any_http: TlsConnector,
 }
 
 impl std::fmt::Debug for Client {
@@ -49,6 +52,22 @@ impl Client {
     /// # Errors
     /// A file cannot be read or does not hold what it should, or rustls refuses the settings.
     pub fn new(settings: &Settings, trust: Trust<'_>) -> Result<Self, Error> {
+        Self::configure(settings, trust).map(Self::of)
+    }
+
+    /// Creates a client whose certificate chain and key are given in PEM, as a kubeconfig embeds them.
+    ///
+    /// # Errors
+    /// They are malformed or do not belong together, or the CA bundle is malformed.
+    pub fn with_identity(cert: &[u8], key: &[u8], trust: Trust<'_>) -> Result<Self, Error> {
+        let settings = Settings::default();
+        let mut config = Self::configure(&settings, trust)?;
+        let identity = keys::of_pem(cert, key, &provider(&settings))?;
+        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(identity));
+        Ok(Self::of(config))
+    }
+
+    fn configure(settings: &Settings, trust: Trust<'_>) -> Result<ClientConfig, Error> {
         let provider = provider(settings);
         let servers = match trust {
             Trust::Those(pem) => Servers::new(files::authorities(pem)?, settings, &provider)?,
@@ -61,7 +80,7 @@ impl Client {
             .with_protocol_versions(&versions(settings))?
             .dangerous()
             .with_custom_certificate_verifier(servers);
-        let mut config = if settings.is_empty() {
+        Ok(if settings.is_empty() {
             builder.with_no_client_auth()
         } else {
             settings.check()?;
@@ -70,14 +89,20 @@ impl Client {
                 false => (&settings.client_cert, &settings.client_key),
             };
             builder.with_client_cert_resolver(Keys::open(cert, key, provider)?)
-        };
-        config.alpn_protocols = vec![b"h2".to_vec()];
-        let mut old_http = config.clone();
-        old_http.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self {
-            connector: TlsConnector::from(Arc::new(config)),
-            old_http: TlsConnector::from(Arc::new(old_http)),
         })
+    }
+
+    fn of(config: ClientConfig) -> Self {
+        let offering = |protocols: &[&str]| {
+            let mut config = config.clone();
+            config.alpn_protocols = protocols.iter().map(|it| it.as_bytes().to_vec()).collect();
+            TlsConnector::from(Arc::new(config))
+        };
+        Self {
+            connector: offering(&["h2"]),
+            old_http: offering(&["http/1.1"]),
+            any_http: offering(&["h2", "http/1.1"]),
+        }
     }
 
     /// Shakes hands with the server at `host`, a name or an address.
@@ -100,6 +125,17 @@ impl Client {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         shake(&self.old_http, host, socket).await
+    }
+
+    /// The same, offering HTTP/2 and HTTP/1.1. The stream's ALPN protocol is the server's choice.
+    ///
+    /// # Errors
+    /// [`Rejected::Handshake`].
+    pub async fn connect_http<S>(&self, host: &str, socket: S) -> Result<ClientStream<S>, Rejected>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        shake(&self.any_http, host, socket).await
     }
 }
 

@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
@@ -84,12 +86,37 @@ fn stamps(cert: &Path, key: &Path) -> Result<[Stamp; 2], Error> {
 }
 
 fn read(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, Error> {
-    let chain = files::chain(cert)?;
-    let key = provider.key_provider.load_private_key(files::key(key)?)?;
+    certified(files::chain(cert)?, files::key(key)?, provider).map(Arc::new)
+}
+
+/// Parses a certificate chain and its key.
+pub(crate) fn of_pem(
+    cert: &[u8],
+    key: &[u8],
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, Error> {
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(cert).flatten().collect();
+    if chain.is_empty() {
+        return Err(Error::NoCertificate {
+            instead: Vec::new(),
+        });
+    }
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| Error::NoKey {
+        instead: Vec::new(),
+    })?;
+    certified(chain, key, provider)
+}
+
+fn certified(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, Error> {
+    let key = provider.key_provider.load_private_key(key)?;
     // Not `CertifiedKey::from_der`, which cannot read a certificate of version 1.
     let certified = chain.first().map(signature::public_key).transpose()?;
     if key.public_key() != certified {
         return Err(Error::WrongKey);
     }
-    Ok(Arc::new(CertifiedKey::new(chain, key)))
+    Ok(CertifiedKey::new(chain, key))
 }

@@ -1,13 +1,54 @@
-//! Service resolver: the host and port at which an APIService's Service is reached (Kubernetes' `ResolveCluster` and
-//! `ResolveEndpoint`).
+//! Service resolver: the host and port at which the Service of an APIService or a webhook is reached (Kubernetes'
+//! `ResolveCluster` and `ResolveEndpoint`).
 
 use rand::seq::IteratorRandom as _;
 use serde_json::Value;
 
+use crate::cache::Cache;
 use crate::object;
 
+/// The storage key prefix of Services.
+pub(crate) const SERVICES: &str = "services/specs";
+/// The storage key prefix of EndpointSlices.
+pub(crate) const SLICES: &str = "endpointslices";
+/// The label by which they name their Service.
+pub(crate) const SERVICE: &str = "kubernetes.io/service-name";
+
 /// A resolved host and port.
-pub(super) type HostPort = (String, u16);
+pub(crate) type HostPort = (String, u16);
+
+/// Resolves a Service's port to one of its endpoints if `by_endpoint`, and otherwise to its ClusterIP.
+///
+/// # Errors
+/// The Service does not exist, or leads nowhere.
+pub(crate) fn resolve(
+    cache: &Cache,
+    (namespace, name): (&str, &str),
+    port: u16,
+    by_endpoint: bool,
+) -> Result<HostPort, String> {
+    let service = service(cache, namespace, name);
+    let service = service.ok_or_else(|| format!("service {name:?} not found"))?;
+    match by_endpoint {
+        true => of_endpoint(&service, &slices(cache, namespace, name), port),
+        false => of_service(&service, port),
+    }
+}
+
+/// Returns a cached Service.
+pub(crate) fn service(cache: &Cache, namespace: &str, name: &str) -> Option<Value> {
+    let entry = cache.bucket(SERVICES).get(&format!("{namespace}/{name}"))?;
+    entry.tree().ok()
+}
+
+/// Returns the cached EndpointSlices of a Service.
+pub(crate) fn slices(cache: &Cache, namespace: &str, name: &str) -> Vec<Value> {
+    let (all, prefix) = (cache.snapshot(SLICES), format!("{namespace}/"));
+    let own = all
+        .from(&prefix, "")
+        .filter(|slice| slice.label(SERVICE) == Some(name));
+    own.filter_map(|slice| slice.tree().ok()).collect()
+}
 
 fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[][..], Vec::as_slice)
@@ -34,7 +75,7 @@ fn port(service: &Value, port: u16) -> Result<&Value, String> {
 ///
 /// # Errors
 /// It has none, or no such port.
-pub(super) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String> {
+pub(crate) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String> {
     let spec = &service["spec"];
     let text = |key: &str| spec[key].as_str().unwrap_or_default();
     match text("type") {
@@ -54,7 +95,7 @@ pub(super) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String
 ///
 /// # Errors
 /// The Service has no usable endpoint for the port.
-pub(super) fn of_endpoint(
+pub(crate) fn of_endpoint(
     service: &Value,
     slices: &[Value],
     asked: u16,
@@ -78,7 +119,7 @@ pub(super) fn of_endpoint(
 }
 
 /// Whether any endpoint of these slices is ready, and any port of the same slice has this name.
-pub(super) fn has_endpoint(slices: &[Value], name: &str) -> bool {
+pub(crate) fn has_endpoint(slices: &[Value], name: &str) -> bool {
     let mut slices = slices.iter();
     slices.any(|slice| {
         port_named(slice, name).is_some() && items(&slice["endpoints"]).iter().any(is_ready)

@@ -1,0 +1,116 @@
+//! Metrics of admission and conversion webhooks, with kube-apiserver's names, labels and buckets.
+
+use std::time::Duration;
+
+use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
+
+const ADMISSION_SECONDS: [f64; 8] = [0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0];
+const CONVERSION_SECONDS: [f64; 15] = [
+    0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 45.0, 60.0,
+];
+/// Larger status codes are recorded as this, to bound the number of series.
+const CODE_MAX: u16 = 600;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Metrics {
+    admission_seconds: HistogramVec,
+    admissions: IntCounterVec,
+    rejections: IntCounterVec,
+    failed_open: IntCounterVec,
+    conversion_seconds: HistogramVec,
+    conversions: IntCounterVec,
+}
+
+/// How the call of an admission webhook ended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum AdmissionOutcome {
+    Allowed,
+    /// The call failed with this status code, and the failure policy is `Ignore`.
+    FailedOpen(u16),
+    /// The request is rejected, with this `error_type` and status code.
+    Rejected(&'static str, u16),
+}
+
+impl Metrics {
+    pub(crate) fn new(registry: &Registry) -> prometheus::Result<Self> {
+        let counters = |name: &str, help: &str, labels: &[&str]| {
+            let made = IntCounterVec::new(Opts::new(name, help), labels)?;
+            registry.register(Box::new(made.clone())).map(|()| made)
+        };
+        let histograms = |name: &str, help: &str, buckets: &[f64], labels: &[&str]| {
+            let options = HistogramOpts::new(name, help).buckets(buckets.to_vec());
+            let made = HistogramVec::new(options, labels)?;
+            registry.register(Box::new(made.clone())).map(|()| made)
+        };
+        Ok(Self {
+            admission_seconds: histograms(
+                "apiserver_admission_webhook_admission_duration_seconds",
+                "Duration of admission webhook calls.",
+                &ADMISSION_SECONDS,
+                &["name", "type", "operation", "rejected"],
+            )?,
+            admissions: counters(
+                "apiserver_admission_webhook_request_total",
+                "Admission webhook calls, by outcome.",
+                &["name", "type", "operation", "code", "rejected"],
+            )?,
+            rejections: counters(
+                "apiserver_admission_webhook_rejection_count",
+                "Requests rejected because an admission webhook denied them or failed.",
+                &["name", "type", "operation", "error_type", "rejection_code"],
+            )?,
+            failed_open: counters(
+                "apiserver_admission_webhook_fail_open_count",
+                "Failed admission webhook calls that the failure policy ignored.",
+                &["name", "type"],
+            )?,
+            conversion_seconds: histograms(
+                "apiserver_conversion_webhook_duration_seconds",
+                "Duration of conversion webhook calls.",
+                &CONVERSION_SECONDS,
+                &["result", "failure_type"],
+            )?,
+            conversions: counters(
+                "apiserver_conversion_webhook_request_total",
+                "Conversion webhook calls, by outcome.",
+                &["result", "failure_type"],
+            )?,
+        })
+    }
+
+    /// Records a call of an admission webhook, which is identified by its name, its type and the operation.
+    pub(crate) fn admission(&self, labels: [&str; 3], outcome: AdmissionOutcome, took: Duration) {
+        let [name, step, operation] = labels;
+        let (code, rejected) = match outcome {
+            AdmissionOutcome::Allowed => (200, "false"),
+            AdmissionOutcome::FailedOpen(code) => (code, "false"),
+            AdmissionOutcome::Rejected(_, code) => (code, "true"),
+        };
+        let code = code.min(CODE_MAX).to_string();
+        self.admission_seconds
+            .with_label_values(&[name, step, operation, rejected])
+            .observe(took.as_secs_f64());
+        self.admissions
+            .with_label_values(&[name, step, operation, &code, rejected])
+            .inc();
+        match outcome {
+            AdmissionOutcome::Allowed => {}
+            AdmissionOutcome::FailedOpen(_) => {
+                self.failed_open.with_label_values(&[name, step]).inc();
+            }
+            AdmissionOutcome::Rejected(error_type, _) => self
+                .rejections
+                .with_label_values(&[name, step, operation, error_type, &code])
+                .inc(),
+        }
+    }
+
+    /// Records a call of a conversion webhook, with its `failure_type` if it failed.
+    pub(crate) fn conversion(&self, failure: Option<&str>, took: Duration) {
+        let labels = failure.map_or(["success", ""], |failure| ["failure", failure]);
+        self.conversions.with_label_values(&labels).inc();
+        self.conversion_seconds
+            .with_label_values(&labels)
+            .observe(took.as_secs_f64());
+    }
+}
