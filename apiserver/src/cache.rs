@@ -12,6 +12,7 @@
 //! its watch with "too old resource version", never silently.
 
 mod bucket;
+pub(crate) mod custom_shapes;
 mod entry;
 mod fresh;
 mod reflector;

@@ -7,25 +7,18 @@
 //!                             └─▶ cleanup: deletes the objects of a terminating CRD
 //! ```
 //!
-//! The logic that needs no I/O is in `api::crd`.
+//! The controller is `controllers::crd`. The logic that needs no I/O is in `api::crd`.
 
 mod checks;
-mod cleanup;
-mod controller;
 mod conversion;
 mod scale;
-mod shapes;
 mod version;
 
+pub use crate::cache::custom_shapes::Shapes;
 pub use checks::{check, validate_crd};
-pub use cleanup::marked;
-pub use controller::run;
 pub(crate) use conversion::Converter;
 pub use scale::{scale_of, set_scale};
-pub use shapes::Shapes;
 pub use version::Custom;
-
-use crate::registry::ServedResource;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_custom::*;
@@ -36,9 +29,3 @@ pub const GROUP: &str = "apiextensions.k8s.io";
 pub const PLURAL: &str = "customresourcedefinitions";
 /// The storage key prefix of CRDs.
 pub const STORAGE_PREFIX: &str = "apiextensions.k8s.io/customresourcedefinitions";
-
-/// Whether an endpoint is that of the definitions.
-#[must_use]
-pub fn is_crd(endpoint: &ServedResource) -> bool {
-    (&*endpoint.group, &*endpoint.plural) == (GROUP, PLURAL)
-}

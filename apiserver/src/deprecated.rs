@@ -230,6 +230,27 @@ pub(crate) mod in_custom {
     pub fn check_definition(new: &Value, old: Option<&Value>) -> Vec<Error> {
         crate::custom::validate_crd(new, old)
     }
+
+    /// Whether an endpoint is that of the definitions.
+    #[deprecated(note = "the verbs use the strategy of the kind")]
+    #[must_use]
+    pub fn is_crd(endpoint: &ServedResource) -> bool {
+        (&*endpoint.group, &*endpoint.plural) == (crate::custom::GROUP, crate::custom::PLURAL)
+    }
+
+    #[deprecated(note = "moved to `controllers::crd`")]
+    pub use crate::controllers::crd::run;
+
+    /// Returns a CRD with the finalizer that holds it until its objects are deleted.
+    #[deprecated(note = "part of the CRD strategy")]
+    #[must_use]
+    pub fn marked(definition: &Value, now: jiff::Timestamp) -> Value {
+        let mut marked = definition.clone();
+        if !crate::object::is_deleting(definition) {
+            crate::kind::crd::begin_termination(&mut marked, now);
+        }
+        marked
+    }
 }
 
 pub(crate) mod in_kind {

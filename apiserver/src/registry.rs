@@ -1,6 +1,8 @@
 //! The resource registry: every served resource with its storage key prefix, schema and table printer, and the routes
 //! to them.
 
+pub(crate) mod documents;
+
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -14,11 +16,11 @@ use api::versions;
 use api::wire::DecodeError;
 use serde_json::Value;
 
+use self::documents::Documents;
 use crate::aggregate::Route;
 use crate::cache::ObjectShape;
 use crate::custom::Custom;
 use crate::object::set_kind;
-use crate::openapi::Documents;
 use crate::storage::keys;
 
 #[allow(deprecated, reason = "alias of a released name")]

@@ -12,11 +12,13 @@ pub mod decode;
 pub mod delete;
 pub mod deletion;
 mod disruption;
+mod eviction;
 pub mod frames;
 pub mod get;
 pub mod list;
 pub mod managed_fields;
 pub mod options;
+mod owner_references;
 pub mod patch;
 pub mod review;
 pub mod scale;
@@ -26,7 +28,6 @@ mod unenforced;
 pub mod update;
 pub mod watch;
 pub(crate) mod write_options;
-mod write_policy;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_verb::*;

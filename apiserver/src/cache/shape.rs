@@ -8,7 +8,7 @@ use api::selector::Selectable;
 use parking_lot::{RwLock, RwLockReadGuard};
 use serde_json::Value;
 
-use crate::custom::Shapes;
+use super::custom_shapes::Shapes;
 
 /// How the cache indexes and normalizes the objects of one resource.
 #[derive(Clone, Debug)]

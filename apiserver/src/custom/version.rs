@@ -108,7 +108,7 @@ impl Custom {
     pub fn convert(&self, object: &mut Value) {
         if !self.is_stored_form {
             // What cannot be read by this version's schema is shown as it is.
-            if let Ok(made) = super::shapes::pruned(&self.schema, self.id, object) {
+            if let Ok(made) = crate::cache::custom_shapes::pruned(&self.schema, self.id, object) {
                 *object = made;
             }
         }

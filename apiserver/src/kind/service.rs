@@ -38,8 +38,7 @@ pub(super) const SERVICE: Strategy = Strategy {
         reserve: |io, new, old| Box::pin(allocator::reserve(io, new, old)),
         release: |io, service, except| Box::pin(allocator::release(io, service, except)),
     }),
-    prepare_create: |_, new| prepare_create(new),
-    prepare_update: |_, new, old| prepare_update(new, old),
+    prepare_update: |_, new, old| prepare::drop_type_dependents(new, old),
     subresources: &[Subresource::STATUS],
     deletion: Deletion::RETURNS_OBJECT,
     ..Strategy::DEFAULT

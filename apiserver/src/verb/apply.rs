@@ -3,96 +3,104 @@
 use api::status::Reason;
 use bytes::Bytes;
 use http::Response;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::store::Attempts;
-use super::{create, managed_fields, update};
-use crate::admission::Operation;
+use super::managed_fields;
+use super::patch::go_errors;
+use super::update::{self, Edit};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::object;
-use crate::request_context::RequestContext;
-use crate::response;
+use crate::request_context::{FieldValidation, RequestContext};
 use crate::serve::Body;
 
 /// The content type of a server-side apply patch.
 pub const YAML: &str = "application/apply-patch+yaml";
 
-/// How many times an apply is tried when the object is created and deleted concurrently.
-const TRIES: usize = 8;
+const CONVERTING: &str = "error converting YAML to JSON";
 
 /// Applies a body to the addressed object, creating it if it does not exist.
 ///
 /// # Errors
 /// The apply conflicts with another field manager, or the object is rejected.
 pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let force = ctx.query.flag("force");
-    let read = api::wire::yaml::read_any(body);
-    let read =
-        read.map_err(|error| Status::bad_request(format!("error decoding YAML: {error}")))?;
-    let wanted = read.value;
-    if !wanted.is_object() {
-        return Err(Status::bad_request(
-            "error decoding YAML: the patch is not an object",
-        ));
+    update::respond(cache, ctx, &Edit::Apply(Configuration::parse(body)?)).await
+}
+
+/// A parsed apply configuration.
+pub(super) struct Configuration {
+    fields: Value,
+    /// The report of its duplicate keys, if it has any.
+    duplicates: Option<String>,
+}
+
+impl Configuration {
+    pub(super) fn parse(body: &[u8]) -> Result<Self> {
+        let read = api::wire::yaml::read_any(body).map_err(|error| {
+            Status::bad_request(match body.trim_ascii_start().starts_with(b"{") {
+                true => format!("error decoding patch: {CONVERTING}: {error}"),
+                false => format!("error encoding patch: {error}"),
+            })
+        })?;
+        let fields = match read.value {
+            Value::Null => Value::Object(Map::new()),
+            fields @ Value::Object(_) => fields,
+            other => {
+                return Err(Status::bad_request(format!(
+                    "error decoding patch: error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {} \
+                     into Go value of type map[string]interface {{}}",
+                    go_errors::json_type(&other)
+                )));
+            }
+        };
+        let duplicates = read.problems.into_iter().next();
+        Ok(Self { fields, duplicates })
     }
-    let expected = Expected {
-        kind: ctx.endpoint.gvk(),
-        schema: ctx.schema()?,
-    };
-    decode::apply_field_validation(ctx, &expected, read.problems)?;
-    let rest = ctx.rest();
-    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
-    for _ in 0..TRIES {
-        let mut attempts = Attempts::begin(cache, ctx, &rest, Some(&admission)).await?;
-        loop {
-            let change = async {
-                let found = attempts.found().ok_or_else(|| ctx.not_found())?;
-                let new = managed_fields::applied(ctx, Some(&found.object), &wanted, force)?;
-                let new = made(ctx, &expected, new)?;
-                update::replace_with_managed_fields(&admission, ctx, found, new).await
+
+    /// Returns the live object, or a new one, with these fields and its `managedFields`.
+    pub(super) fn apply(
+        &self,
+        ctx: &RequestContext,
+        live: Option<&Value>,
+        expected: &Expected<'_>,
+    ) -> Result<Value> {
+        let mut new = managed_fields::applied(ctx, live, &self.fields, ctx.query.flag("force"))?;
+        let (schema, id) = expected.schema;
+        api::wire::normalize(schema, id, &mut new)
+            .map_err(|error| self.unconvertible(expected, error.to_string()))?;
+        decode::default(ctx, expected, &mut new)?;
+        decode::name(&mut new, &expected.kind);
+        match (&self.duplicates, ctx.field_validation()?) {
+            (Some(report), FieldValidation::Strict) => {
+                let why = format!("error strict decoding patch: {CONVERTING}: {report}");
+                return Err(Status::bad_request(why));
             }
-            .await;
-            match attempts.commit(change).await {
-                Ok(None) => {}
-                Ok(Some(written)) => return response::object(ctx, 200, &written.object),
-                Err(status) if ctx.part.is_none() && attempts.is_absent(&status) => break,
-                Err(status) => return Err(status),
-            }
+            (Some(report), FieldValidation::Warn) => decode::warn(ctx, report),
+            _ => {}
         }
-        create::may_create(ctx)?;
-        let uid = object::text(&wanted, "uid");
-        if !uid.is_empty() {
+        let uid = object::text(&new, "uid");
+        if live.is_none() && !uid.is_empty() {
             let why = format!(
                 "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             );
-            let endpoint = &ctx.endpoint;
-            return Err(Status::conflict(
-                &endpoint.group,
-                &endpoint.plural,
-                &ctx.info.name,
-                why,
-            ));
+            let (group, plural) = (&ctx.endpoint.group, &ctx.endpoint.plural);
+            return Err(Status::conflict(group, plural, &ctx.info.name, why));
         }
-        let new = managed_fields::applied(ctx, None, &wanted, force)?;
-        let mut new = made(ctx, &expected, new)?;
-        super::strategy::match_name(ctx, &mut new)?;
-        match create::create_with_managed_fields(cache, ctx, new).await {
-            Err(status) if status.reason == Reason::AlreadyExists => {}
-            outcome => return response::object(ctx, 201, &outcome?),
-        }
+        Ok(new)
     }
-    Err(ctx.stale())
-}
 
-/// An object that was put together, as one that was read.
-fn made(ctx: &RequestContext, expected: &Expected<'_>, mut object: Value) -> Result<Value> {
-    let (schema, id) = expected.schema;
-    api::wire::normalize(schema, id, &mut object)
-        .map_err(|error| decode::refuse(expected, &error))?;
-    decode::default(ctx, expected, &mut object)?;
-    decode::name(&mut object, &expected.kind);
-    Ok(object)
+    /// The error for a value that has the right JSON type, but not the right format.
+    fn unconvertible(&self, expected: &Expected<'_>, error: String) -> Status {
+        let (schema, id) = expected.schema;
+        let why = go_errors::conversion(schema, id, &self.fields, error);
+        let (namespace, name) = (object::namespace(&self.fields), object::name(&self.fields));
+        let kind = &expected.kind;
+        let kind = format!("{}/{}, Kind={}", kind.group, kind.version, kind.kind);
+        let message = format!(
+            "failed to convert new object ({namespace}/{name}; {kind}) to proper version: unable to convert \
+             unstructured object to {kind}: {why}"
+        );
+        Status::failure(Reason::Unknown, message)
+    }
 }

@@ -39,8 +39,13 @@ pub(super) fn of<'a>(
 
 /// Gives the empty lists and maps of `new` the form that they have in the stored object.
 pub(super) fn align(ctx: &RequestContext, stored: &Found, new: &mut Value) -> Result<()> {
-    if ctx.endpoint.custom.is_none() {
-        semantic::align_empty(ctx.schema()?.1, new, &stored.object);
+    align_with(ctx, &stored.object, new)
+}
+
+/// Like [`align`], for an object of the kind of the request body.
+pub(super) fn align_with(ctx: &RequestContext, live: &Value, new: &mut Value) -> Result<()> {
+    if ctx.endpoint.custom.is_none() && ctx.info.subresource != "scale" {
+        semantic::align_empty(ctx.schema()?.1, new, live);
     }
     Ok(())
 }

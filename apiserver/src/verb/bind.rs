@@ -1,158 +1,126 @@
-//! The pod subresources `binding`, which assigns a pod to a node, and `eviction`, which deletes it if its
-//! PodDisruptionBudget allows.
+//! The pod subresource `binding` and the resource `bindings`, which assign a pod to a node.
 
-use api::schema::{Gvk, builtin};
+use api::schema::Gvk;
+use api::status::Reason;
+use api::status::field::{self, Error, Path};
+use api::validate::tree::{items, map, text};
 use bytes::Bytes;
 use http::Response;
 use serde_json::{Value, json};
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
+pub use super::eviction::evict;
 use super::store::{self, Change};
-use super::{delete, deletion, disruption, write_options};
+use super::{create, strategy};
 use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
-use crate::object;
+use crate::kind::condition;
 use crate::request_context::RequestContext;
-use crate::response;
 use crate::serve::Body;
-
-fn expected(kind: Gvk) -> Result<Expected<'static>> {
-    let id = builtin().kind(&kind).ok_or_else(Status::no_such_resource)?;
-    Ok(Expected {
-        kind,
-        schema: (builtin(), id),
-    })
-}
-
-/// Builds the success `Status`.
-fn done() -> Value {
-    json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201})
-}
+use crate::{object, response};
 
 /// Binds a pod to a node.
 ///
 /// # Errors
 /// The pod is already bound, is terminating, or does not exist.
 pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let mut binding = decode::object(ctx, body, &expected(Gvk::new("", "v1", "Binding"))?)?;
-    Admission::new(cache, ctx, Operation::Create)
-        .admit_part(&mut binding)
-        .await?;
-    let node = binding["target"]["name"]
-        .as_str()
-        .unwrap_or_default()
-        .to_owned();
-    let kind = binding["target"]["kind"].as_str().unwrap_or_default();
-    if !matches!(kind, "" | "Node") || node.is_empty() {
-        return Err(Status::bad_request(
-            "must specify a target.name of kind Node",
-        ));
-    }
-    let name = match ctx.info.name.as_str() {
-        "" => object::name(&binding).to_owned(),
-        name => name.to_owned(),
-    };
-    let rest = format!("{}/{name}", ctx.info.namespace);
-    let uid = object::text(&binding, "uid");
+    let expected = Expected::builtin(Gvk::new("", "v1", "Binding"))?;
+    let mut binding = decode::object(ctx, body, &expected)?;
+    create::match_namespace(ctx, &mut binding)?;
+    validate(ctx, &binding)?;
+    let name = object::name(&binding).to_owned();
+    let admission = Admission::begin(cache, ctx, Operation::Create).await?;
+    admission.admit_part(&mut binding).await?;
     // The request may be for the resource `bindings`, which stores nothing.
     let served = ctx.shared.served();
     let pods = served.find("", "v1", "pods");
     let pods = pods.ok_or_else(Status::no_such_resource)?.clone();
-    let ctx = &ctx.of_own(pods, &ctx.info.namespace, &name);
-    let written = store::update(cache, ctx, &rest, |found| {
-        let found = found.ok_or_else(|| Status::not_found("", "pods", &name))?;
-        let conflict = |why: String| Status::conflict("", "pods/binding", &name, why);
-        let mut pod = found.object.clone();
-        let known = object::text(&pod, "uid");
-        if !uid.is_empty() && uid != known {
-            let why = format!(
-                "Precondition failed: UID in precondition: {uid}, UID in object meta: {known}"
-            );
-            return Err(conflict(why));
+    let own = &ctx.of_own(pods, &ctx.info.namespace, &name);
+    let rest = own.rest();
+    let written = store::update(cache, own, &rest, |found| {
+        let stored = &found.ok_or_else(|| own.not_found())?.object;
+        for field in ["uid", "resourceVersion"] {
+            strategy::check_precondition(cache, own, field, &binding, stored)?;
         }
-        if object::is_deleting(&pod) {
-            return Err(conflict(format!(
-                "pod {name} is being deleted, cannot be assigned to a host"
-            )));
+        if let Some(why) = obstacle(stored) {
+            return Err(Status::conflict(
+                "",
+                "pods/binding",
+                &name,
+                format!("pod {name} {why}"),
+            ));
         }
-        let taken = pod["spec"]["nodeName"].as_str().unwrap_or_default();
-        if !taken.is_empty() {
-            return Err(conflict(format!(
-                "pod {name} is already assigned to node {taken:?}"
-            )));
-        }
-        if pod["spec"]["schedulingGates"]
-            .as_array()
-            .is_some_and(|gates| !gates.is_empty())
-        {
-            return Err(conflict(format!(
-                "pod {name} has non-empty .spec.schedulingGates"
-            )));
-        }
-        pod["spec"]["nodeName"] = node.as_str().into();
-        for (key, value) in binding["metadata"]["annotations"]
-            .as_object()
-            .into_iter()
-            .flatten()
-        {
-            pod["metadata"]["annotations"][key] = value.clone();
-        }
-        set_condition(&mut pod, ctx);
+        let mut pod = stored.clone();
+        assign(&mut pod, &binding, own);
         Ok(Change::Write(pod))
     });
     written.await?;
-    Ok(response::encoded(201, ctx.accepted.encoding, &done()))
+    Ok(created(ctx))
 }
 
-/// Sets the pod's `PodScheduled` condition.
-fn set_condition(pod: &mut Value, ctx: &RequestContext) {
-    let mut conditions = pod["status"]["conditions"]
-        .as_array()
-        .cloned()
-        .unwrap_or_default();
-    let scheduled = json!({
-        "type": "PodScheduled",
-        "status": "True",
-        "lastProbeTime": null,
-        "lastTransitionTime": deletion::time(ctx.now),
-    });
-    match conditions
-        .iter_mut()
-        .find(|condition| condition["type"] == "PodScheduled")
-    {
-        Some(known) if known["status"] == "True" => {}
-        Some(known) => *known = scheduled,
-        None => conditions.push(scheduled),
+/// The response to a create that stores no object of its own.
+pub(super) fn created(ctx: &RequestContext) -> Response<Body> {
+    let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
+    response::encoded(201, ctx.accepted.encoding, &status)
+}
+
+fn validate(ctx: &RequestContext, binding: &Value) -> Result<()> {
+    let name = object::name(binding);
+    if !ctx.info.name.is_empty() && name != ctx.info.name {
+        let why = "name in URL does not match name in Binding object";
+        return Err(Status::bad_request(why));
     }
-    pod["status"]["conditions"] = conditions.into();
-}
-
-/// Deletes a pod if its PodDisruptionBudget allows that.
-///
-/// # Errors
-/// The budget does not, or the pod does not exist.
-pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let expected = expected(Gvk::new("policy", "v1", "Eviction"))?;
-    let mut eviction = decode::object(ctx, body, &expected)?;
-    // Before anything else, because these options can make the request a dry run.
-    let options = write_options::read_delete(&eviction["deleteOptions"], ctx)?;
-    let named = object::name(&eviction);
-    if !named.is_empty() && named != ctx.info.name {
-        return Err(Status::bad_request(
-            "name in URL does not match name in Eviction object",
+    let (target, path) = (&binding["target"], Path::new("target"));
+    let mut errors = Vec::new();
+    let kind = text(&target["kind"]);
+    if !matches!(kind, "" | "Node") {
+        errors.push(Error::not_supported(
+            &path.child("kind"),
+            kind,
+            ["Node", "<empty>"],
         ));
     }
-    Admission::new(cache, ctx, Operation::Create)
-        .admit_part(&mut eviction)
-        .await?;
-    let rest = ctx.rest();
-    // The pod's state and the set of budgets decide, so neither may be stale.
-    cache.catch_up().await?;
-    let found = cache.bucket(&ctx.endpoint.folder).get(&rest);
-    disruption::charge(cache, ctx, &*found.ok_or_else(|| ctx.not_found())?).await?;
-    // The eviction was judged; its deletion is not judged once more.
-    delete::remove_judged(cache, ctx, &rest, &ctx.info.name, &options).await?;
-    Ok(response::encoded(201, ctx.accepted.encoding, &done()))
+    match text(&target["name"]) {
+        "" => errors.push(Error::required(&path.child("name"), "")),
+        node => {
+            let faults = api::validate::name::is_subdomain_name(node, false).into_iter();
+            errors.extend(faults.map(|why| Error::invalid(&path.child("name"), node, why)));
+        }
+    }
+    match field::aggregate(&errors) {
+        Some(message) => Err(Status::failure(Reason::Unknown, message)),
+        None if name.is_empty() => Err(Status::bad_request("Name parameter required.")),
+        None => Ok(()),
+    }
+}
+
+/// Returns why a pod cannot be bound.
+fn obstacle(pod: &Value) -> Option<String> {
+    let node = text(&pod["spec"]["nodeName"]);
+    if object::is_deleting(pod) {
+        Some("is being deleted, cannot be assigned to a host".to_owned())
+    } else if !node.is_empty() {
+        Some(format!("is already assigned to node {node:?}"))
+    } else if !items(&pod["spec"]["schedulingGates"]).is_empty() {
+        Some("has non-empty .spec.schedulingGates".to_owned())
+    } else {
+        None
+    }
+}
+
+/// Copies the node, the annotations and the labels of a binding to its pod. Admission adds the node's topology labels.
+fn assign(pod: &mut Value, binding: &Value, ctx: &RequestContext) {
+    pod["spec"]["nodeName"] = binding["target"]["name"].clone();
+    if let Some(status) = pod["status"].as_object_mut() {
+        status.remove("nominatedNodeName");
+    }
+    for field in ["annotations", "labels"] {
+        for (key, value) in map(&binding["metadata"][field]) {
+            pod["metadata"][field][key] = value.clone();
+        }
+    }
+    let scheduled = json!({"type": "PodScheduled", "status": "True", "lastProbeTime": null});
+    condition::set(pod, scheduled, ctx.now);
 }

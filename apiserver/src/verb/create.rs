@@ -3,19 +3,18 @@
 use api::status::Reason;
 use bytes::Bytes;
 use http::Response;
-use rand::Rng as _;
 use serde_json::Value;
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::deletion::time;
-use super::{managed_fields, store, strategy, unenforced};
+use super::{allocation, managed_fields, owner_references, store, strategy, unenforced};
 use crate::admission::Operation;
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::chain;
 use crate::fault::{Result, Status};
 use crate::object;
+pub use crate::object::generate_name as generate;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
@@ -25,16 +24,13 @@ pub use crate::deprecated::in_verb_create::*;
 
 /// How many names are tried for an object with `generateName`.
 const NAME_TRIES: usize = 8;
-/// Letters of made names: none that could spell a word (upstream's `utilrand`).
-const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
-/// How many are added, and how much of what is given is kept at most.
-const ADDED: usize = 5;
-const BASE_MAX: usize = 63 - ADDED;
-/// The metadata fields that no new object has.
-const CLEARED: [&str; 3] = [
-    "deletionTimestamp",
+/// The metadata fields that only the server sets.
+const SYSTEM_FIELDS: [&str; 5] = [
+    "creationTimestamp",
     "deletionGracePeriodSeconds",
+    "deletionTimestamp",
     "selfLink",
+    "uid",
 ];
 
 /// Creates the object of a body.
@@ -42,11 +38,7 @@ const CLEARED: [&str; 3] = [
 /// # Errors
 /// The body is invalid, or the object is rejected or already exists.
 pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let expected = Expected {
-        kind: ctx.endpoint.gvk(),
-        schema: ctx.schema()?,
-    };
-    let object = decode::object(ctx, body, &expected)?;
+    let object = decode::object(ctx, body, &Expected::of(ctx)?)?;
     let made = insert(cache, ctx, object).await?;
     response::object(ctx, 201, &made)
 }
@@ -56,12 +48,9 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
 /// # Errors
 /// The object is rejected or already exists.
 pub async fn insert(cache: &Cache, ctx: &RequestContext, mut object: Value) -> Result<Value> {
-    if !object::text(&object, "resourceVersion").is_empty() {
-        // Upstream's store says so, and nobody makes more of it.
-        let why = "resourceVersion should not be set on objects to be created";
-        return Err(Status::failure(Reason::Unknown, why));
-    }
+    clear_system_fields(&mut object);
     match_namespace(ctx, &mut object)?;
+    owner_references::deduplicate(ctx, &mut object);
     let object = managed_fields::written(ctx, None, object)?;
     create_with_managed_fields(cache, ctx, object).await
 }
@@ -75,99 +64,95 @@ pub async fn create_with_managed_fields(
     ctx: &RequestContext,
     mut object: Value,
 ) -> Result<Value> {
-    let endpoint = &ctx.endpoint;
     match_namespace(ctx, &mut object)?;
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    if admission.is_dynamic() {
-        // Webhooks must not take the client's values for the server's.
-        for field in ["uid", "creationTimestamp"].iter().chain(&CLEARED) {
-            object::set(&mut object, field, None);
-        }
-    }
     admission.mutate(&mut object, None).await?;
+    owner_references::deduplicate_admitted(ctx, &mut object);
     match_namespace(ctx, &mut object)?;
-    fill(ctx, &mut object);
-    let is_generated =
-        object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
-    for _ in 0..NAME_TRIES {
+    clear_system_fields(&mut object);
+    object::set(
+        &mut object,
+        "creationTimestamp",
+        Some(object::time(ctx.now).into()),
+    );
+    object::set(
+        &mut object,
+        "uid",
+        Some(uuid::Uuid::new_v4().to_string().into()),
+    );
+    let prefix = object::text(&object, "generateName");
+    if prefix.is_empty() || !object::name(&object).is_empty() {
+        return create_named(cache, ctx, &admission, object).await;
+    }
+    let mut tries = 1;
+    loop {
         let mut candidate = object.clone();
-        if is_generated {
-            let name = generate(object::text(&object, "generateName"));
-            object::set(&mut candidate, "name", Some(name.into()));
-        }
-        strategy::prepare_create(ctx, &mut candidate)?;
-        admission.check(&candidate, None).await?;
-        unenforced::warn(ctx, &candidate);
-        admission.charge(&candidate, None).await?;
-        let rest = endpoint.rest(object::namespace(&candidate), object::name(&candidate));
-        let lease = if ctx.is_dry()? {
-            0
-        } else {
-            cache.lease(&endpoint.folder).await?
-        };
-        match store::create(cache, ctx, &rest, candidate, lease).await {
-            Err(status) if is_generated && status.reason == Reason::AlreadyExists => {}
+        object::set(&mut candidate, "name", Some(generate(prefix).into()));
+        match create_named(cache, ctx, &admission, candidate).await {
+            Err(status) if status.reason == Reason::AlreadyExists && tries < NAME_TRIES => {
+                tries += 1
+            }
             outcome => return outcome,
         }
     }
-    let base = object::text(&object, "generateName");
-    Err(Status::generate_name_conflict(
-        &endpoint.group,
-        &endpoint.plural,
-        base,
-        1,
-    ))
 }
 
-/// Checks that the object's namespace matches that of the path.
+/// Gives an object the namespace of the path, which for a cluster-scoped resource is none.
 ///
 /// # Errors
-/// The namespaces differ.
+/// The object names another namespace.
 pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
-    let asked = if ctx.endpoint.namespaced {
-        ctx.info.namespace.as_str()
-    } else {
-        ""
+    let wanted = match ctx.endpoint.namespaced {
+        true => ctx.info.namespace.as_str(),
+        false => "",
     };
-    let found = object::namespace(object);
-    if found == asked {
-        return Ok(());
+    match object::namespace(object) {
+        found if found == wanted => {}
+        _ if wanted.is_empty() => object::set(object, "namespace", None),
+        "" => object::set(object, "namespace", Some(wanted.into())),
+        _ => {
+            let why = "the namespace of the provided object does not match the namespace sent on the request";
+            return Err(Status::bad_request(why));
+        }
     }
-    if !found.is_empty() {
-        let why = if asked.is_empty() {
-            "namespace may not be set on cluster-scoped resources".to_owned()
-        } else {
-            "the namespace of the provided object does not match the namespace sent on the request"
-                .to_owned()
-        };
-        return Err(Status::bad_request(why));
-    }
-    object::set(object, "namespace", Some(asked.into()));
     Ok(())
 }
 
-/// Sets the metadata fields that only the server may set.
-fn fill(ctx: &RequestContext, object: &mut Value) {
-    for field in CLEARED {
-        object::set(object, field, None);
+async fn create_named(
+    cache: &Cache,
+    ctx: &RequestContext,
+    admission: &Admission<'_>,
+    mut object: Value,
+) -> Result<Value> {
+    let reserved = allocation::reserve(cache, ctx, &mut object, &Value::Null).await?;
+    let outcome = async {
+        strategy::before_create(Some(cache), ctx, &mut object)?;
+        admission.check(&object, None).await?;
+        unenforced::warn(ctx, &object);
+        admission.charge(&object, None).await?;
+        let endpoint = &ctx.endpoint;
+        let rest = endpoint.rest(object::namespace(&object), object::name(&object));
+        let lease = if ctx.is_dry()? {
+            0
+        } else if strategy::resource_version(&object).is_ok_and(|version| version != 0) {
+            let why = "resourceVersion should not be set on objects to be created";
+            return Err(Status::failure(Reason::Unknown, why));
+        } else {
+            cache.lease(&endpoint.folder).await?
+        };
+        store::create(cache, ctx, &rest, object, lease).await
     }
-    object::set(object, "creationTimestamp", Some(time(ctx.now).into()));
-    object::set(object, "uid", Some(uuid::Uuid::new_v4().to_string().into()));
+    .await;
+    if outcome.is_err() {
+        allocation::release(cache, ctx, &reserved, &Value::Null).await;
+    }
+    outcome
 }
 
-/// Generates a name from a prefix and five random characters.
-#[must_use]
-pub fn generate(base: &str) -> String {
-    let mut end = base.len().min(BASE_MAX);
-    while !base.is_char_boundary(end) {
-        end -= 1;
+fn clear_system_fields(object: &mut Value) {
+    for field in SYSTEM_FIELDS {
+        object::set(object, field, None);
     }
-    let mut name = base[..end].to_owned();
-    let mut random = rand::rng();
-    for _ in 0..ADDED {
-        name.push(LETTERS[random.random_range(..LETTERS.len())].into());
-    }
-    name
 }
 
 /// Authorizes `create` for an update or an apply of an object that does not exist.

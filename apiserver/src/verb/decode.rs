@@ -1,11 +1,15 @@
 //! Decodes the object in a request body, and applies `fieldValidation` to unknown and duplicate fields.
 
+mod kind;
+
 use api::schema::{Gvk, Schema, TypeId, builtin};
 use api::wire::{self, DecodeError, Read, envelope};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
+pub(super) use self::kind::kind_mismatch;
+use self::kind::{check_kind, kind_of, unrecognized};
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 pub use crate::object::set_kind as name;
@@ -87,35 +91,9 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
 /// `fieldValidation` selects.
 pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let encoding = encoding(ctx)?;
-    let kind = kind_of(encoding, bytes).map_err(|error| refuse(expected, &error))?;
-    let version = kind.as_ref().map_or("", |(version, _)| version.as_str());
-    let own = expected.kind.api_version();
-    if let Some((version, name)) = &kind {
-        let is_same_kind = name.is_empty() || *name == *expected.kind.kind;
-        let is_same_group =
-            version.is_empty() || Gvk::parse(version, "").group == expected.kind.group;
-        if !is_same_kind || (!is_same_group && !name.is_empty()) {
-            let found = Gvk::parse(version, name);
-            let problem = format!(
-                "{} in version {:?} cannot be handled as a {}: converting ({}.{}) to ({}.{}): unknown conversion",
-                found.kind,
-                found.version,
-                expected.kind.kind,
-                found.version,
-                found.kind,
-                group_name(&expected.kind),
-                expected.kind.kind
-            );
-            if name != &*expected.kind.kind {
-                return Err(Status::bad_request(problem));
-            }
-        }
-    }
-    if !version.is_empty() && version != own {
-        return Err(Status::bad_request(format!(
-            "the API version in the data ({version}) does not match the expected API version ({own})"
-        )));
-    }
+    let (api_version, kind) = kind_of(encoding, bytes)
+        .map_err(|error| unrecognized(expected, &error.to_string(), bytes))?;
+    check_kind(ctx, expected, &api_version, &kind, bytes)?;
     let (schema, id) = expected.schema;
     let read = match encoding {
         Encoding::Json => wire::json::read(schema, id, bytes),
@@ -130,6 +108,18 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     default(ctx, expected, &mut value)?;
     name(&mut value, &expected.kind);
     Ok(value)
+}
+
+/// Returns the metadata of a text body that mentions `managedFields`, not made canonical; otherwise null.
+pub(super) fn metadata_as_sent(ctx: &RequestContext, bytes: &[u8]) -> Value {
+    let mentions = || std::str::from_utf8(bytes).is_ok_and(|text| text.contains("managedFields"));
+    let read = match encoding(ctx) {
+        Ok(Encoding::Json) if mentions() => wire::json::read_any(bytes).ok(),
+        Ok(Encoding::Yaml) if mentions() => wire::yaml::read_any(bytes).ok(),
+        _ => None,
+    };
+    read.map(|read| read.value["metadata"].clone())
+        .unwrap_or_default()
 }
 
 /// Fills in default values.
@@ -167,13 +157,6 @@ pub(super) fn default_for(
         .map_err(|error| refuse(expected, &error))
 }
 
-fn group_name(kind: &Gvk) -> &str {
-    if kind.group.is_empty() {
-        return "core";
-    }
-    kind.group.split('.').next().unwrap_or_default()
-}
-
 /// Rejects, warns of or ignores unknown and duplicate fields, as `fieldValidation` selects.
 ///
 /// # Errors
@@ -188,7 +171,7 @@ pub fn apply_field_validation(
     }
     match ctx.field_validation()? {
         FieldValidation::Ignore => {}
-        FieldValidation::Warn => problems.into_iter().for_each(|problem| ctx.warn(problem)),
+        FieldValidation::Warn => problems.iter().for_each(|problem| warn(ctx, problem)),
         FieldValidation::Strict => {
             let error =
                 DecodeError::Value(format!("strict decoding error: {}", problems.join(", ")));
@@ -198,6 +181,14 @@ pub fn apply_field_validation(
     Ok(())
 }
 
+/// Warns of an unknown or duplicate field. The YAML decoder reports all duplicates at once, one per line.
+pub(super) fn warn(ctx: &RequestContext, problem: &str) {
+    match problem.strip_prefix("yaml: unmarshal errors:\n") {
+        Some(lines) => lines.lines().for_each(|line| ctx.warn(line.trim())),
+        None => ctx.warn(problem),
+    }
+}
+
 /// Builds the error for a body that cannot be decoded as the expected kind.
 pub fn refuse(expected: &Expected<'_>, error: &DecodeError) -> Status {
     let kind = &expected.kind;
@@ -205,26 +196,6 @@ pub fn refuse(expected: &Expected<'_>, error: &DecodeError) -> Status {
         "{} in version {:?} cannot be handled as a {}: {error}",
         kind.kind, kind.version, kind.kind
     ))
-}
-
-/// What a body says that it is: `apiVersion` and `kind`.
-fn kind_of(
-    encoding: Encoding,
-    bytes: &[u8],
-) -> std::result::Result<Option<(String, String)>, DecodeError> {
-    Ok(match encoding {
-        // What is wrong with it is told when it is read.
-        Encoding::Json => wire::json::kind(bytes).ok(),
-        Encoding::Yaml => {
-            let tree = wire::yaml::read_any(bytes)?.value;
-            let text = |key: &str| tree[key].as_str().unwrap_or_default().to_owned();
-            Some((text("apiVersion"), text("kind")))
-        }
-        Encoding::Protobuf => {
-            let envelope = envelope::split(bytes)?;
-            Some((envelope.api_version.to_owned(), envelope.kind.to_owned()))
-        }
-    })
 }
 
 fn protobuf(schema: &Schema, id: TypeId, bytes: &[u8]) -> std::result::Result<Read, DecodeError> {

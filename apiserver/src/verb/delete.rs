@@ -5,52 +5,67 @@ use http::Response;
 use serde_json::Value;
 
 use super::admit::Admission;
-use super::deletion::{self, DeleteStrategy, Options, Propagation, Step};
+use super::deletion::{self, DeleteStrategy, FOREGROUND, ORPHAN, Options, Step, Unmet};
 use super::list::{self, Selector};
 use super::options::ListOptions;
-use super::store::{self, Attempts, Change, Written};
-use super::{write_options, write_policy};
+use super::store::{Attempts, Change, Written};
+use super::write_options;
+pub use super::write_options::read_delete as read_options;
 use crate::admission::Operation;
 use crate::cache::Cache;
-use crate::custom;
 use crate::fault::{Result, Status};
-use crate::object;
 use crate::request_context::RequestContext;
-use crate::response;
 use crate::serve::Body;
-
-pub use super::write_options::read_delete as read_options;
-
-/// The warning for a Job that is deleted without a propagation policy.
-const JOB_ORPHANS: &str = "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning";
+use crate::{kind, object, response};
 
 /// Deletes the object that the path names.
 ///
 /// # Errors
 /// The object does not exist, or a precondition fails.
 pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let options = write_options::delete(ctx, body)?;
-    let gone = remove(cache, ctx, &ctx.rest(), &ctx.info.name, &options).await?;
-    let Written {
-        object, is_deleted, ..
-    } = gone;
-    if is_deleted && !ctx.endpoint.shows_deleted() {
-        let uid = object::text(&object, "uid");
-        let status = Status::deleted(
-            &ctx.endpoint.group,
-            &ctx.endpoint.plural,
-            &ctx.info.name,
-            uid,
-        );
-        return Ok(response::encoded(
-            200,
-            ctx.accepted.encoding,
-            &status.to_value(),
-        ));
+    let options = options(ctx, body)?;
+    let (endpoint, name) = (&ctx.endpoint, &ctx.info.name);
+    let written = remove(cache, ctx, &ctx.rest(), name, &options).await?;
+    if written.is_deleted && !kind::of(endpoint).deletion.returns_object {
+        let uid = object::text(&written.object, "uid");
+        let status = Status::deleted(&endpoint.group, &endpoint.plural, name, uid).to_value();
+        return Ok(response::encoded(200, ctx.accepted.encoding, &status));
     }
     // Only clients that use the deprecated option get 202 for a deletion that has not finished.
-    let is_accepted = !is_deleted && options.orphans == Some(false);
-    response::object(ctx, if is_accepted { 202 } else { 200 }, &object)
+    let is_accepted = !written.is_deleted && options.orphans == Some(false);
+    response::object(ctx, if is_accepted { 202 } else { 200 }, &written.object)
+}
+
+/// Deletes the objects of a collection that match the selectors.
+///
+/// # Errors
+/// The options are invalid, or an object cannot be deleted.
+pub async fn delete_collection(
+    cache: &Cache,
+    ctx: &RequestContext,
+    body: &Bytes,
+) -> Result<Response<Body>> {
+    let listing = ListOptions::read(&ctx.query, false)?;
+    let selector = Selector::of(ctx, &listing)?;
+    let options = options(ctx, body)?;
+    let listed = list::list(cache, ctx, &listing, &selector).await?;
+    let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
+    for entry in &listed.items {
+        match remove_if(
+            cache,
+            ctx,
+            &entry.key,
+            entry.name(),
+            &options,
+            Some(&admission),
+        )
+        .await
+        {
+            Err(status) if status.code != 404 => return Err(status),
+            _ => {}
+        }
+    }
+    response::list(ctx, &listed)
 }
 
 /// Deletes one object, or marks it for deletion.
@@ -82,200 +97,158 @@ pub async fn remove_judged(
     remove_if(cache, ctx, rest, name, options, None).await
 }
 
+/// Checks the UID and the resource version that the options require.
+pub(super) fn check_preconditions(
+    ctx: &RequestContext,
+    name: &str,
+    stored: &Value,
+    options: &Options,
+) -> Result<()> {
+    let endpoint = &ctx.endpoint;
+    deletion::check(stored, options).map_err(|unmet| {
+        let Some(termination) = &kind::of(endpoint).deletion.termination else {
+            return Status::conflict(&endpoint.group, &endpoint.kind, name, unmet);
+        };
+        let (field, asked, found) = match unmet {
+            Unmet::Uid { asked, found } => ("UID", asked, found),
+            Unmet::Revision { asked, found } => ("ResourceVersion", asked, found),
+        };
+        let failed = termination.precondition_failed;
+        let why =
+            format!("{failed}: {field} in precondition: {asked}, {field} in object meta: {found}");
+        Status::conflict(&endpoint.group, &endpoint.plural, name, why)
+    })
+}
+
+fn options(ctx: &RequestContext, body: &Bytes) -> Result<Options> {
+    let options = write_options::delete(ctx, body)?;
+    if let Some(warning) = kind::of(&ctx.endpoint).deletion.default_propagation_warning
+        && options.propagation.is_none()
+        && options.orphans.is_none()
+    {
+        ctx.warn(warning);
+    }
+    Ok(options)
+}
+
 async fn remove_if(
     cache: &Cache,
     ctx: &RequestContext,
     rest: &str,
     name: &str,
     options: &Options,
-    mut admission: Option<&Admission<'_>>,
+    admission: Option<&Admission<'_>>,
 ) -> Result<Written> {
-    let endpoint = &ctx.endpoint;
     if options.is_dry {
         ctx.query.set_dry_run();
     }
-    let mut options = options.clone();
-    let mut marked: Option<Written> = None;
+    let (mut written, then_delete) = write_step(cache, ctx, rest, name, options, admission).await?;
+    if !then_delete {
+        return Ok(written);
+    }
+    // The grace period is zero: watchers have seen the mark, and the object goes. A dry run has not stored the mark.
+    if !ctx.query.is_dry_run() {
+        let mut options = options.clone();
+        options.uid = Some(object::text(&written.object, "uid").to_owned());
+        options.revision = None;
+        match Box::pin(write_step(cache, ctx, rest, name, &options, None)).await {
+            Ok((second, _)) => return Ok(second),
+            // A kubelet that saw the mark was faster, and another pod may have the name by now.
+            Err(status) if matches!(status.code, 404 | 409) => {}
+            Err(status) => return Err(status),
+        }
+    }
+    written.is_deleted = true;
+    Ok(written)
+}
+
+/// Takes one step of a deletion. Returns its result, and whether the removal follows at once.
+async fn write_step(
+    cache: &Cache,
+    ctx: &RequestContext,
+    rest: &str,
+    name: &str,
+    options: &Options,
+    admission: Option<&Admission<'_>>,
+) -> Result<(Written, bool)> {
+    let endpoint = &ctx.endpoint;
+    let mut attempts = Attempts::begin(cache, ctx, rest, admission).await?;
     loop {
-        let mut again = false;
-        let mut attempts = Attempts::begin(cache, ctx, rest, admission).await?;
-        let written = loop {
-            let change = async {
-                // What has taken the name of the marked one is not meant.
-                let uid = marked.as_ref().map(|it| object::text(&it.object, "uid"));
-                let found = attempts
-                    .found()
-                    .filter(|it| uid.is_none_or(|uid| uid == object::text(&it.object, "uid")))
-                    .ok_or_else(|| Status::not_found(&endpoint.group, &endpoint.plural, name))?;
-                deletion::check(&found.object, &options).map_err(|unmet| {
-                    Status::conflict(&endpoint.group, &endpoint.kind, name, unmet)
-                })?;
-                if let Some(admission) = admission {
-                    admission
-                        .check_delete(name, &found.object, &options)
-                        .await?;
+        let mut is_marked_only = false;
+        let change = async {
+            let not_found = || Status::not_found(&endpoint.group, &endpoint.plural, name);
+            let stored = &attempts.found().ok_or_else(not_found)?.object;
+            check_preconditions(ctx, name, stored, options)?;
+            let options = &with_grace_period(ctx, stored, options);
+            let change = match step(ctx, stored, options) {
+                Step::Pending => return Ok(Change::Keep(stored.clone())),
+                Step::Delete => Change::Delete,
+                Step::Mark {
+                    object,
+                    then_delete,
+                } => {
+                    is_marked_only = then_delete;
+                    Change::between(stored, object)
                 }
-                let change;
-                (change, again) = step(ctx, found, &options);
-                Ok(change)
+            };
+            if let Some(admission) = admission {
+                admission.check_delete(name, stored, options).await?;
             }
-            .await;
-            if let Some(outcome) = attempts.commit(change).await.transpose() {
-                break outcome;
-            }
-        };
-        let written = match (written, marked) {
-            // Who saw the mark was faster, a kubelet for one. Upstream counts that as a success, too.
-            (Err(status), Some(marked)) if status.code == 404 => Written {
-                is_deleted: true,
-                ..marked
-            },
-            (written, _) => written?,
-        };
-        // A dry run has not stored the mark that the second step would look for.
-        if !again || written.is_deleted || ctx.query.is_dry_run() {
-            return Ok(written);
+            Ok(change)
         }
-        // Its time is up: it has been marked, so that whoever watches sees it, and goes.
-        if options.revision.is_some() {
-            options.revision = Some(object::text(&written.object, "resourceVersion").to_owned());
+        .await;
+        if let Some(written) = attempts.commit(change).await? {
+            return Ok((written, is_marked_only));
         }
-        marked = Some(written);
-        admission = None;
     }
 }
 
-/// Returns the next change to an object that is to be deleted, and whether its removal follows at once.
-fn step(ctx: &RequestContext, found: &store::Found, options: &Options) -> (Change, bool) {
-    if is_namespace(ctx) {
-        return (namespace_step(found, ctx.now), false);
-    }
-    let cleaned = custom::is_crd(&ctx.endpoint).then(|| custom::marked(&found.object, ctx.now));
-    let object = cleaned.as_ref().unwrap_or(&found.object);
-    let options = effective(ctx, object, options);
-    match deletion::step(object, &options, delete_strategy(ctx, object), ctx.now) {
-        Step::Delete => (Change::Delete, false),
-        Step::Pending => (Change::Keep(found.object.clone()), false),
-        Step::Mark {
-            object,
-            then_delete,
-        } if object == found.object => (Change::Keep(object), then_delete),
-        Step::Mark {
-            object,
-            then_delete,
-        } => (Change::Write(object), then_delete),
-    }
-}
-
-fn is_namespace(ctx: &RequestContext) -> bool {
-    ctx.endpoint.group.is_empty() && &*ctx.endpoint.plural == "namespaces"
-}
-
-/// Decides the deletion step of a namespace: it is marked first, and removed once both of its finalizer lists are
-/// empty.
-fn namespace_step(found: &store::Found, now: jiff::Timestamp) -> Change {
-    let mut marked = found.object.clone();
-    if !object::is_deleting(&marked) {
-        object::set(
-            &mut marked,
-            "deletionTimestamp",
-            Some(deletion::time(now).into()),
-        );
-    }
-    marked["status"]["phase"] = "Terminating".into();
-    let is_held = marked["spec"]["finalizers"]
-        .as_array()
-        .is_some_and(|all| !all.is_empty());
-    if !is_held && object::finalizers(&marked).next().is_none() {
-        return Change::Delete;
-    }
-    if marked == found.object {
-        Change::Keep(marked)
-    } else {
-        Change::Write(marked)
-    }
-}
-
-/// Returns the deletion strategy for an object of this resource.
-fn delete_strategy(ctx: &RequestContext, object: &Value) -> DeleteStrategy {
-    let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
-    DeleteStrategy {
-        grace: (resource == ("", "pods")).then(|| pod_grace(object)),
-        is_collected: !matches!(resource, ("" | "events.k8s.io", "events")),
-    }
-}
-
-/// The options that apply to one object, after the defaults and overrides of its kind.
-fn effective(ctx: &RequestContext, object: &Value, asked: &Options) -> Options {
-    let mut options = asked.clone();
-    let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
-    if resource == ("", "pods") && !object::is_deleting(object) && !is_running(object) {
-        options.grace = Some(0);
-    }
-    if asked.propagation.is_some() || asked.orphans.is_some() {
-        return options;
-    }
-    if resource == ("batch", "jobs") {
-        ctx.warn(JOB_ORPHANS);
-    }
-    let is_foreground = object::finalizers(object).any(|name| name == deletion::FOREGROUND);
-    if write_policy::orphans_by_default(&ctx.endpoint) && !is_foreground {
-        options.propagation = Some(Propagation::Orphan);
+/// Returns the options with the grace period that the kind gives this object, which is also what admission sees.
+fn with_grace_period(ctx: &RequestContext, stored: &Value, requested: &Options) -> Options {
+    let mut options = requested.clone();
+    if let Some(period) = kind::of(&ctx.endpoint).deletion.grace_period
+        && !object::is_deleting(stored)
+    {
+        options.grace = Some(period(stored, requested.grace));
     }
     options
 }
 
-/// Whether a pod is bound to a node and has not terminated.
-fn is_running(pod: &Value) -> bool {
-    let is_bound = pod["spec"]["nodeName"]
-        .as_str()
-        .is_some_and(|node| !node.is_empty());
-    let has_ended = matches!(
-        pod["status"]["phase"].as_str(),
-        Some("Failed" | "Succeeded")
-    );
-    is_bound && !has_ended
-}
-
-/// The grace period that a pod asks for.
-fn pod_grace(pod: &Value) -> i64 {
-    let asked = pod["spec"]["terminationGracePeriodSeconds"]
-        .as_i64()
-        .unwrap_or(30);
-    if asked < 0 { 1 } else { asked }
-}
-
-/// Deletes the objects of a collection that match the selectors.
-///
-/// # Errors
-/// The options are invalid, or an object cannot be deleted.
-pub async fn delete_collection(
-    cache: &Cache,
-    ctx: &RequestContext,
-    body: &Bytes,
-) -> Result<Response<Body>> {
-    let options = write_options::delete(ctx, body)?;
-    let listing = ListOptions::read(&ctx.query, false)?;
-    let selector = Selector::of(ctx, &listing)?;
-    let listed = list::list(cache, ctx, &listing, &selector).await?;
-    let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
-    for entry in &listed.items {
-        match remove_if(
-            cache,
-            ctx,
-            &entry.key,
-            entry.name(),
-            &options,
-            Some(&admission),
-        )
-        .await
-        {
-            // Somebody else was faster.
-            Err(status) if status.code == 404 => {}
-            outcome => {
-                outcome?;
-            }
-        }
+/// Decides the next step by the options and the kind's strategy.
+fn step(ctx: &RequestContext, stored: &Value, requested: &Options) -> Step {
+    let strategy = &kind::of(&ctx.endpoint).deletion;
+    let is_deleting = object::is_deleting(stored);
+    if let Some(termination) = strategy.termination.as_ref().filter(|_| !is_deleting) {
+        let mut object = stored.clone();
+        (termination.begin)(&mut object, requested, ctx.now);
+        object::set(
+            &mut object,
+            "deletionTimestamp",
+            Some(object::time(ctx.now).into()),
+        );
+        return Step::Mark {
+            object,
+            then_delete: false,
+        };
     }
-    response::list(ctx, &listed)
+    if (strategy.is_held)(stored) {
+        return Step::Pending;
+    }
+    let mut options = requested.clone();
+    let grace = strategy
+        .grace_period
+        .map(|period| period(stored, requested.grace));
+    if object::finalizers(stored).all(|name| name != ORPHAN && name != FOREGROUND) {
+        options.propagation = options.propagation.or(strategy.default_propagation);
+    }
+    let is_collected = strategy.default_propagation.is_some();
+    deletion::step(
+        stored,
+        &options,
+        DeleteStrategy {
+            grace,
+            is_collected,
+        },
+        ctx.now,
+    )
 }

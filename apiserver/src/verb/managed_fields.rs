@@ -66,16 +66,12 @@ fn with<T>(
     reset: &FieldSet,
     then: impl FnOnce(&Request<'_>) -> T,
 ) -> Result<T> {
-    let expected = decode::Expected {
-        kind: ctx.endpoint.gvk(),
-        schema: ctx.schema()?,
-    };
+    let expected = decode::Expected::of(ctx)?;
     let agent = ctx.headers.get(http::header::USER_AGENT);
     let agent = agent.and_then(|agent| agent.to_str().ok());
-    let manager = match ctx.info.verb {
-        // The server's own writes have no verb.
-        "" => "kube-apiserver".into(),
-        _ => apply::manager_of_agent(ctx.query.text("fieldManager"), agent.unwrap_or_default()),
+    let manager = match ctx.is_loopback() {
+        true => "kube-apiserver".into(),
+        false => apply::manager_of_agent(ctx.query.text("fieldManager"), agent.unwrap_or_default()),
     };
     let (schema, id) = expected.schema;
     let api_version = expected.kind.api_version();
@@ -138,6 +134,17 @@ pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result
         Some(live) => apply::update(request, live, new),
         None => apply::update(request, &apply::empty(request), new),
     })
+}
+
+/// Carries a request to reset the `managedFields` of a built-in kind, an empty list, over to the decoded object, which
+/// has no empty lists.
+pub(super) fn keep_reset(ctx: &RequestContext, sent_metadata: &Value, decoded: &mut Value) {
+    let is_reset = sent_metadata["managedFields"]
+        .as_array()
+        .is_some_and(Vec::is_empty);
+    if is_reset && ctx.endpoint.custom.is_none() {
+        object::set(decoded, "managedFields", Some(serde_json::json!([{}])));
+    }
 }
 
 /// Merges an applied configuration into the live object.

@@ -1,144 +1,185 @@
 //! The `scale` subresource, shared by all kinds that have a replica count.
+//!
+//! Edits, field management and admission see a `Scale`. Its replicas, and their owners, then go back into the object.
 
-use api::schema::{Gvk, builtin};
-use api::selector::LabelSelector;
+use api::apply::Replicas;
+use api::crd::ScalePaths;
+use api::status::field::{Error, Path};
+use api::validate::tree::{int, items, text};
+use api::validate::{meta, name};
 use bytes::Bytes;
 use http::Response;
 use serde_json::{Value, json};
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::list::freshen;
-use super::options::Version;
-use super::store::{self, Attempts, Found};
-use super::{baseline, convert, managed_fields, patch, strategy, update};
-use crate::admission::Operation;
+use super::store::{self, Found};
+use super::update::{self, Edit};
+use super::{baseline, convert, patch, strategy};
 use crate::cache::Cache;
-use crate::custom;
 use crate::fault::{Result, Status};
-use crate::object;
 use crate::request_context::RequestContext;
-use crate::response;
 use crate::serve::Body;
-
-/// Returns the `Scale` kind, which all scalable resources share.
-fn expected() -> Result<Expected<'static>> {
-    let kind = Gvk::new("autoscaling", "v1", "Scale");
-    let id = builtin().kind(&kind).ok_or_else(Status::no_such_resource)?;
-    Ok(Expected {
-        kind,
-        schema: (builtin(), id),
-    })
-}
-
-/// Returns an object's `Scale`; `for_update` is set when it is about to be changed.
-fn scale_of(ctx: &RequestContext, whole: &Value, for_update: bool) -> Result<Value> {
-    if let Some(custom) = &ctx.endpoint.custom {
-        return custom::scale_of(custom, whole, for_update);
-    }
-    let metadata = &whole["metadata"];
-    let selector = &whole["spec"]["selector"];
-    let selector = match whole["kind"].as_str() {
-        Some("ReplicationController") => LabelSelector::from_map(selector),
-        _ => {
-            let read = LabelSelector::from_object(selector);
-            read.map_err(|error| Status::bad_request(error.to_string()))?
-        }
-    };
-    let mut scale = json!({
-        "metadata": {
-            "name": metadata["name"],
-            "namespace": metadata["namespace"],
-            "uid": metadata["uid"],
-            "resourceVersion": metadata["resourceVersion"],
-            "creationTimestamp": metadata["creationTimestamp"],
-        },
-        "spec": {"replicas": whole["spec"]["replicas"].as_i64().unwrap_or(0)},
-        "status": {
-            "replicas": whole["status"]["replicas"].as_i64().unwrap_or(0),
-            "selector": selector.to_string(),
-        },
-    });
-    let expected = expected()?;
-    let (schema, id) = expected.schema;
-    api::wire::normalize(schema, id, &mut scale).map_err(Status::internal)?;
-    decode::name(&mut scale, &expected.kind);
-    Ok(scale)
-}
+use crate::{custom, kind, object, response};
 
 /// Reads, replaces or patches a scale.
 ///
 /// # Errors
 /// The `Scale` is invalid or rejected, or the object does not exist.
 pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let rest = ctx.rest();
-    if ctx.info.verb == "get" {
-        freshen(cache, Version::Latest).await?;
-        let entry = cache.bucket(&ctx.endpoint.folder).get(&rest);
-        let entry = entry.ok_or_else(|| ctx.not_found())?;
-        let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;
-        return response::object(ctx, 200, &scale_of(ctx, &found.object, false)?);
-    }
-    let expected = expected()?;
-    let asked = match ctx.info.verb {
-        "update" => Some(decode::object(ctx, body, &expected)?),
-        _ => None,
-    };
-    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
-    let mut attempts = Attempts::begin(cache, ctx, &rest, Some(&admission)).await?;
-    loop {
-        let change = async {
-            let found = attempts.found().ok_or_else(|| ctx.not_found())?;
-            let old = scale_of(ctx, &found.object, true)?;
-            let mut scale = match &asked {
-                Some(asked) => asked.clone(),
-                None => patch::changed(ctx, &old, body, &expected)?,
-            };
-            let shown = scale_of(ctx, &found.object, false)?;
-            admission.mutate(&mut scale, Some(&shown)).await?;
-            let new = scaled(ctx, found, &old, &scale)?;
-            let mut new = managed_fields::written(ctx, Some(&found.object), new)?;
-            let baseline = baseline::of(ctx, found, &new)?;
-            strategy::prepare_update(ctx, &mut new, &baseline)?;
-            admission
-                .check(&scale_of(ctx, &new, false)?, Some(&shown))
-                .await?;
-            Ok(update::conclude(ctx, found, new))
-        }
-        .await;
-        if let Some(written) = attempts.commit(change).await? {
-            return response::object(ctx, 200, &scale_of(ctx, &written.object, false)?);
-        }
+    match ctx.info.verb {
+        "get" => get(cache, ctx).await,
+        "update" => Box::pin(update::update(cache, ctx, body)).await,
+        "patch" => Box::pin(patch::patch(cache, ctx, body)).await,
+        _ => Err(Status::method_not_allowed()),
     }
 }
 
-/// Returns the object with the replicas of a `Scale`.
-fn scaled(ctx: &RequestContext, found: &Found, old: &Value, scale: &Value) -> Result<Value> {
-    if object::name(scale) != object::name(old) {
-        let (named, name) = (object::name(scale), object::name(old));
-        return Err(Status::bad_request(format!(
-            "the name of the object ({named}) does not match the name on the URL ({name})"
-        )));
+/// Returns an object's `Scale`.
+pub(super) fn of(ctx: &RequestContext, whole: &Value) -> Result<Value> {
+    if let Some(custom) = &ctx.endpoint.custom {
+        return custom::scale_of(custom, whole, false);
     }
-    let replicas = scale["spec"]["replicas"].as_i64().unwrap_or(0);
+    let selector = kind::of(&ctx.endpoint).scale_selector;
+    let selector = selector.ok_or_else(Status::no_such_resource)?(&whole["spec"]["selector"])?;
+    let mut scale = json!({
+        "spec": {"replicas": int(&whole["spec"]["replicas"])},
+        "status": {"replicas": int(&whole["status"]["replicas"]), "selector": selector.to_string()},
+    });
+    for field in [
+        "name",
+        "namespace",
+        "uid",
+        "resourceVersion",
+        "creationTimestamp",
+    ] {
+        object::set(&mut scale, field, whole["metadata"].get(field).cloned());
+    }
+    let expected = Expected::of(ctx)?;
+    let (schema, id) = expected.schema;
+    api::wire::normalize(schema, id, &mut scale).map_err(Status::internal)?;
+    decode::name(&mut scale, &expected.kind);
+    Ok(scale)
+}
+
+/// Returns the object with its scale edited, admitted and valid.
+pub(super) async fn admit(
+    cache: &Cache,
+    ctx: &RequestContext,
+    admission: &Admission<'_>,
+    found: &Found,
+    edit: &Edit<'_>,
+) -> Result<Value> {
+    let stored = &found.object;
+    let shown = of(ctx, stored)?;
+    let mut live = match &ctx.endpoint.custom {
+        Some(custom) => custom::scale_of(custom, stored, true)?,
+        None => shown.clone(),
+    };
+    let owners = with_paths(ctx, |paths| api::apply::scale_of(managers(stored), paths))?;
+    object::set(&mut live, "managedFields", owners);
+    let mut scale = edit.update(cache, ctx, &live)?;
+    admission.mutate(&mut scale, Some(&live)).await?;
+    let mut new = stored.clone();
+    match &ctx.endpoint.custom {
+        Some(custom) => custom::set_scale(custom, &mut new, &scale)?,
+        None => set_replicas(&mut new, &scale)?,
+    }
+    let version = ctx.endpoint.api_version();
+    let owners = with_paths(ctx, |paths| {
+        api::apply::parent_of(managers(&scale), managers(stored), &version, paths)
+    })?;
+    object::set(&mut new, "managedFields", owners);
+    let old = baseline::of(ctx, found, &new)?;
+    strategy::check_replaces(ctx, &mut new, &old.object)?;
+    strategy::before_update(Some(cache), ctx, &mut new, &old.object)?;
+    admission.check(&of(ctx, &new)?, Some(&shown)).await?;
+    Ok(new)
+}
+
+async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
+    cache.catch_up().await?;
+    let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
+    let entry = entry.ok_or_else(|| ctx.not_found())?;
+    let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;
+    if let Some(paths) = ctx
+        .endpoint
+        .custom
+        .as_ref()
+        .and_then(|it| it.scale.as_ref())
+        && let Ok((_, false)) = paths.read(&found.object)
+    {
+        let path = paths.spec_replicas().join(".");
+        let why = format!("the spec replicas field \".{path}\" does not exist");
+        return Err(Status::internal(why));
+    }
+    response::object(ctx, 200, &of(ctx, &found.object)?)
+}
+
+/// Validates a `Scale`, and copies its replicas and its resource version to a built-in object.
+fn set_replicas(new: &mut Value, scale: &Value) -> Result<()> {
+    let (metadata, path) = (&scale["metadata"], Path::new("metadata"));
+    let mut errors = meta::create(metadata, true, name::is_subdomain_name, &path);
+    let replicas = int(&scale["spec"]["replicas"]);
     if replicas < 0 {
-        use api::status::field::{Error, Path};
         let why = "must be greater than or equal to 0";
-        let error = Error::invalid(&Path::new("spec.replicas"), replicas, why);
+        errors.push(Error::invalid(&Path::new("spec.replicas"), replicas, why));
+    }
+    if !errors.is_empty() {
         return Err(Status::invalid(
             "autoscaling",
             "Scale",
             object::name(scale),
-            &[error],
+            &errors,
         ));
     }
-    let mut new = found.object.clone();
-    if let Some(custom) = &ctx.endpoint.custom {
-        custom::set_scale(custom, &mut new, scale)?;
-        return Ok(new);
-    }
     new["spec"]["replicas"] = replicas.into();
-    let revision = object::text(scale, "resourceVersion");
-    object::set(&mut new, "resourceVersion", Some(revision.into()));
-    Ok(new)
+    object::set(
+        new,
+        "resourceVersion",
+        metadata.get("resourceVersion").cloned(),
+    );
+    Ok(())
+}
+
+fn managers(object: &Value) -> &[Value] {
+    items(&object["metadata"]["managedFields"])
+}
+
+/// Translates `managedFields` with the path of the replicas in each version of the resource.
+fn with_paths(
+    ctx: &RequestContext,
+    translate: impl FnOnce(Replicas<'_>) -> std::result::Result<Vec<Value>, String>,
+) -> Result<Option<Value>> {
+    let endpoint = &ctx.endpoint;
+    let declared = endpoint
+        .custom
+        .iter()
+        .flat_map(|it| items(&it.definition["spec"]["versions"]));
+    let declared: Vec<(String, Option<ScalePaths>)> = declared
+        .map(|it| {
+            (
+                format!("{}/{}", endpoint.group, text(&it["name"])),
+                ScalePaths::of_version(it),
+            )
+        })
+        .collect();
+    let own = endpoint.api_version();
+    let mut steps: Vec<(&str, Option<Vec<&str>>)> = Vec::new();
+    for (version, paths) in &declared {
+        let path = paths.as_ref().map(ScalePaths::spec_replicas);
+        steps.push((
+            version,
+            path.map(|it| it.iter().map(String::as_str).collect()),
+        ));
+    }
+    if steps.is_empty() {
+        steps.push((&own, Some(vec!["spec", "replicas"])));
+    }
+    let paths: Vec<_> = steps
+        .iter()
+        .map(|(version, path)| (*version, path.as_deref()))
+        .collect();
+    let owners = translate(&paths).map_err(Status::internal)?;
+    Ok((!owners.is_empty()).then(|| owners.into()))
 }

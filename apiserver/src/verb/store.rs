@@ -7,13 +7,14 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::admit::Admission;
-use super::convert;
+use super::patch::{self, PatchType};
+use super::{allocation, convert};
 use crate::admission::Operation;
 use crate::cache::{Cache, Entry, set_revision};
 use crate::fault::{Result, Status};
-use crate::kind::service;
+use crate::object;
 use crate::request_context::RequestContext;
-use crate::storage::{Current, Stored, encoding};
+use crate::storage::{Current, Outcome, StoreError, Stored, encoding};
 
 /// How many times a conflicting write is tried before the client gets a Conflict. Each conflict means that another
 /// writer made progress.
@@ -39,6 +40,17 @@ pub enum Change {
     Delete,
     /// Leave the object unchanged, and return this.
     Keep(Value),
+}
+
+impl Change {
+    /// Writes `new`, unless it equals the stored object: a write that changes nothing makes no revision.
+    pub(super) fn between(stored: &Value, new: Value) -> Self {
+        if new == *stored {
+            Self::Keep(new)
+        } else {
+            Self::Write(new)
+        }
+    }
 }
 
 /// The result of a write.
@@ -69,37 +81,52 @@ pub async fn create(
     lease: i64,
 ) -> Result<Value> {
     let key = key(cache, ctx, rest);
-    let claims = service::claim(cache, ctx, None, &mut object).await?;
-    let store = ctx.store(cache);
-    let outcome = match encode(cache, ctx, &mut object).await {
-        Ok(value) => {
-            let created = store.create(key.as_bytes(), value, lease).await;
-            created.map_err(Status::from)
-        }
-        Err(status) => Err(status),
-    };
-    match outcome {
-        Ok(Ok(revision)) => {
-            // A dry run assigns no revision.
-            if revision != 0 {
-                set_revision(&mut object, revision);
-            }
-            Ok(object)
-        }
-        Ok(Err(_)) => {
-            claims.undo(cache, ctx).await;
-            Err(exists(ctx, &object))
-        }
-        Err(status) => {
-            claims.undo(cache, ctx).await;
-            Err(status)
-        }
+    match put(cache, ctx, &key, None, &mut object, lease).await? {
+        // A dry run assigns no revision.
+        Ok(0) => {}
+        Ok(revision) => set_revision(&mut object, revision),
+        Err(Current { stored }) => return Err(exists(ctx, &object, stored.as_ref())),
     }
+    Ok(object)
 }
 
-fn exists(ctx: &RequestContext, object: &Value) -> Status {
-    let name = crate::object::name(object);
-    Status::already_exists(&ctx.endpoint.group, &ctx.endpoint.plural, name)
+fn exists(ctx: &RequestContext, new: &Value, stored: Option<&Stored>) -> Status {
+    let (endpoint, name) = (&ctx.endpoint, object::name(new));
+    let mut status = match object::text(new, "generateName") {
+        "" => Status::already_exists(&endpoint.group, &endpoint.plural, name),
+        _ => Status::generate_name_conflict(&endpoint.group, &endpoint.plural, name, 1),
+    };
+    let stored = stored.and_then(|it| encoding::decode_stored(&endpoint.folder, it).ok());
+    if stored.is_some_and(|it| object::is_deleting(&it)) {
+        status.message.insert_str(0, "object is being deleted: ");
+    }
+    status
+}
+
+/// Writes an object in place of a revision, or as a new one. If it is too large for the store, it is written without
+/// its `managedFields`, unless it is applied.
+async fn put(
+    cache: &Cache,
+    ctx: &RequestContext,
+    key: &str,
+    replaces: Option<i64>,
+    object: &mut Value,
+    lease: i64,
+) -> Result<Outcome> {
+    let store = ctx.store(cache);
+    loop {
+        let value = encode(cache, ctx, object).await?;
+        let outcome = match replaces {
+            Some(revision) => store.update(key.as_bytes(), revision, value, lease).await,
+            None => store.create(key.as_bytes(), value, lease).await,
+        };
+        let is_retried = matches!(outcome, Err(StoreError::TooLarge))
+            && patch::patch_type(ctx) != Ok(PatchType::Apply)
+            && object::metadata(object).remove("managedFields").is_some();
+        if !is_retried {
+            return Ok(outcome?);
+        }
+    }
 }
 
 /// Encodes an object in its storage version. After a conversion webhook, `object` becomes what a read will return.
@@ -270,26 +297,17 @@ impl<'a> Attempts<'a> {
                 }));
             }
             Change::Write(mut object) => {
-                let old = self.found.as_ref().map(|found| &found.object);
-                let claims = service::claim(cache, ctx, old, &mut object).await?;
-                let outcome = match encode(cache, ctx, &mut object).await {
-                    Ok(value) => {
-                        let written = store.update(self.key.as_bytes(), before, value, lease);
-                        written.await.map_err(Status::from)
-                    }
-                    Err(status) => Err(status),
-                };
-                match &outcome {
-                    Ok(Ok(_)) => claims.settle(cache, ctx).await,
-                    _ => claims.undo(cache, ctx).await,
+                let outcome = put(cache, ctx, &self.key, Some(before), &mut object, lease).await?;
+                if let (Ok(_), Some(old)) = (&outcome, &self.found) {
+                    allocation::release(cache, ctx, &old.object, &object).await;
                 }
-                (outcome?, object, false)
+                (outcome, object, false)
             }
             Change::Delete => {
                 let outcome = store.delete(self.key.as_bytes(), before).await?;
                 let last = self.found.take().map(|found| found.object);
                 if let (Ok(_), Some(last)) = (&outcome, &last) {
-                    service::release(cache, ctx, last).await;
+                    allocation::release(cache, ctx, last, &Value::Null).await;
                 }
                 (outcome, last.unwrap_or_default(), true)
             }

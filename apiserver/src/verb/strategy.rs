@@ -23,7 +23,6 @@ pub fn prepare_create(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 /// # Errors
 /// The object fails validation, or may not replace the stored one.
 pub fn prepare_update(ctx: &RequestContext, new: &mut Value, old: &Found) -> Result<()> {
-    check_uid(ctx, new, object::text(&old.object, "uid"))?;
     check_replaces(ctx, new, &old.object)?;
     before_update(None, ctx, new, &old.object)
 }
@@ -87,7 +86,9 @@ pub(super) fn before_create(
 ) -> Result<()> {
     let strategy = kind::of(&ctx.endpoint);
     (strategy.authorize)(ctx, new, None)?;
-    strategy.before_create(ctx, new);
+    in_storage_version(ctx, new, &Value::Null, |new, _| {
+        strategy.before_create(ctx, new)
+    })?;
     normalize(ctx, new)?;
     validate(cache, ctx, new, None)
 }
@@ -122,7 +123,9 @@ pub(super) fn before_update(
     let stored = |field: &str| old["metadata"].get(field).filter(|it| !it.is_null());
     object::set(new, "generation", stored("generation").cloned());
     object::set(new, "selfLink", None);
-    strategy.before_update(ctx, new, old);
+    in_storage_version(ctx, new, old, |new, old| {
+        strategy.before_update(ctx, new, old)
+    })?;
     // A client's changes of the timestamps are ignored. Those of the other two fail validation.
     for field in ["creationTimestamp", "deletionTimestamp"] {
         if let Some(value) = stored(field) {
@@ -135,7 +138,9 @@ pub(super) fn before_update(
         }
     }
     normalize(ctx, new)?;
-    strategy.count_generation(ctx, new, old);
+    in_storage_version(ctx, new, old, |new, old| {
+        strategy.count_generation(ctx, new, old)
+    })?;
     validate(cache, ctx, new, Some(old))
 }
 
@@ -190,19 +195,27 @@ pub(super) fn check_precondition(
     ))
 }
 
-pub(super) fn check_uid(ctx: &RequestContext, new: &Value, stored: &str) -> Result<()> {
-    let uid = object::text(new, "uid");
-    if uid.is_empty() || uid == stored {
+/// Runs a step of the strategy on the storage version: another version may keep spec or status in annotations.
+fn in_storage_version(
+    ctx: &RequestContext,
+    new: &mut Value,
+    old: &Value,
+    step: impl FnOnce(&mut Value, &Value),
+) -> Result<()> {
+    let endpoint = &ctx.endpoint;
+    let Some(stored) = endpoint.kept_as.filter(|_| kind::of(endpoint).has_status()) else {
+        step(new, old);
         return Ok(());
-    }
-    let why =
-        format!("Precondition failed: UID in precondition: {uid}, UID in object meta: {stored}");
-    Err(Status::conflict(
-        &ctx.endpoint.group,
-        &ctx.endpoint.plural,
-        &ctx.info.name,
-        why,
-    ))
+    };
+    let convert = |object: &mut Value, version: &str| match object {
+        Value::Null => Ok(()),
+        object => api::versions::convert(object, version).map_err(Status::internal),
+    };
+    let mut old = old.clone();
+    convert(&mut old, stored)?;
+    convert(new, stored)?;
+    step(new, &old);
+    convert(new, &endpoint.api_version())
 }
 
 fn validate(

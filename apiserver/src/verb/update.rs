@@ -1,4 +1,10 @@
-//! The UPDATE verb (PUT): replaces an object.
+//! The UPDATE verb (PUT), and the path that patches share with it.
+//!
+//! ```text
+//! stored object ─▶ edit ─▶ mutating admission ─▶ resourceVersion ─▶ allocation ─▶ strategy ─▶ validating admission
+//!       ▲                                                                                            │
+//!       └───────────────────────────────── conflict ◀── compare-and-swap ◀── quota ◀─────────────────┘
+//! ```
 
 use api::status::Reason;
 use bytes::Bytes;
@@ -6,15 +12,19 @@ use http::Response;
 use serde_json::Value;
 
 use super::admit::Admission;
+use super::apply::Configuration;
 use super::decode::{self, Expected};
+use super::patch::Document;
 use super::store::{Attempts, Change, Found};
-use super::{baseline, create, managed_fields, strategy, unenforced, write_policy};
+use super::{
+    allocation, baseline, create, managed_fields, owner_references, scale, strategy, unenforced,
+};
 use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::Result;
 use crate::request_context::RequestContext;
-use crate::response;
 use crate::serve::Body;
+use crate::{kind, response};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_verb_update::*;
@@ -22,76 +32,26 @@ pub use crate::deprecated::in_verb_update::*;
 /// Attempts to write an object that others create and delete at the same time.
 const TRIES: usize = 8;
 
+/// What a request does to an object.
+pub(super) enum Edit<'a> {
+    Replace(Value),
+    Patch(Document<'a>),
+    Apply(Configuration),
+}
+
 /// Replaces an object by that of the body. Some resources create it if it does not exist.
 ///
 /// # Errors
 /// The body is invalid, the update is rejected or conflicts, or the object does not exist.
 pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let expected = Expected {
-        kind: ctx.endpoint.gvk(),
-        schema: ctx.schema()?,
-    };
-    let mut object = decode::object(ctx, body, &expected)?;
-    strategy::match_name(ctx, &mut object)?;
+    let mut object = decode::object(ctx, body, &Expected::of(ctx)?)?;
+    if object["metadata"]["managedFields"].is_null() && ctx.part.is_none() {
+        managed_fields::keep_reset(ctx, &decode::metadata_as_sent(ctx, body), &mut object);
+    }
     create::match_namespace(ctx, &mut object)?;
-    let rest = ctx.rest();
-    let may_create = ctx.part.is_none() && write_policy::allows_create_on_update(&ctx.endpoint);
-    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
-    for _ in 0..TRIES {
-        let mut attempts = Attempts::begin(cache, ctx, &rest, Some(&admission)).await?;
-        loop {
-            let change = match attempts.found() {
-                Some(found) => replace(&admission, ctx, found, object.clone()).await,
-                None => Err(ctx.not_found()),
-            };
-            match attempts.commit(change).await {
-                Ok(None) => {}
-                Ok(Some(written)) => return response::object(ctx, 200, &written.object),
-                Err(status) if may_create && attempts.is_absent(&status) => break,
-                Err(status) => return Err(status),
-            }
-        }
-        strategy::check_uid(ctx, &object, "")?;
-        create::may_create(ctx)?;
-        let mut new = object.clone();
-        crate::object::set(&mut new, "resourceVersion", None);
-        match create::insert(cache, ctx, new).await {
-            Err(status) if status.reason == Reason::AlreadyExists => {}
-            outcome => return response::object(ctx, 201, &outcome?),
-        }
-    }
-    Err(ctx.stale())
-}
-
-/// Returns the change that a client's update makes to the stored object.
-pub(super) async fn replace(
-    admission: &Admission<'_>,
-    ctx: &RequestContext,
-    found: &Found,
-    mut new: Value,
-) -> Result<Change> {
-    baseline::align(ctx, found, &mut new)?;
-    new = managed_fields::written(ctx, Some(&found.object), new)?;
-    replace_with_managed_fields(admission, ctx, found, new).await
-}
-
-/// Admits and validates a client's update whose `managedFields` are already set.
-pub(super) async fn replace_with_managed_fields(
-    admission: &Admission<'_>,
-    ctx: &RequestContext,
-    found: &Found,
-    mut new: Value,
-) -> Result<Change> {
-    baseline::align(ctx, found, &mut new)?;
-    let mut old = baseline::of(ctx, found, &new)?;
-    admission.mutate(&mut new, Some(&old.object)).await?;
-    if admission.is_dynamic() {
-        baseline::align(ctx, found, &mut new)?;
-        old = baseline::of(ctx, found, &new)?;
-    }
-    strategy::prepare_update(ctx, &mut new, &old)?;
-    admission.check(&new, Some(&old.object)).await?;
-    Ok(conclude(ctx, found, new))
+    strategy::match_name(ctx, &mut object)?;
+    owner_references::deduplicate(ctx, &mut object);
+    respond(cache, ctx, &Edit::Replace(object)).await
 }
 
 /// Returns the change that an update by the server itself makes, which only the built-in admission plugins see.
@@ -120,24 +80,152 @@ pub fn update_with_managed_fields(
     mut new: Value,
 ) -> Result<Change> {
     let admission = Admission::new(cache, ctx, Operation::Update);
+    strategy::check_precondition(cache, ctx, "uid", &new, &found.object)?;
     baseline::align(ctx, found, &mut new)?;
     let old = baseline::of(ctx, found, &new)?;
     admission.admit(&mut new, Some(&old.object))?;
     strategy::prepare_update(ctx, &mut new, &old)?;
     admission.validate(Some(&new), Some(&old.object))?;
-    Ok(conclude(ctx, found, new))
+    Ok(conclude(ctx, found, new, &mut None))
 }
 
-/// Returns the change for an admitted and valid update.
-pub(super) fn conclude(ctx: &RequestContext, found: &Found, new: Value) -> Change {
+/// Edits the addressed object, or creates it if the edit and the kind allow that.
+pub(super) async fn respond(
+    cache: &Cache,
+    ctx: &RequestContext,
+    edit: &Edit<'_>,
+) -> Result<Response<Body>> {
+    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
+    let mut tries = 1;
+    loop {
+        if let Some(mut object) = write(cache, ctx, &admission, edit).await? {
+            if ctx.info.subresource == "scale" {
+                object = scale::of(ctx, &object)?;
+            }
+            return response::object(ctx, 200, &object);
+        }
+        let new = edit.create(cache, ctx)?;
+        create::may_create(ctx)?;
+        match Box::pin(create::create_with_managed_fields(cache, ctx, new)).await {
+            Err(status) if status.reason == Reason::AlreadyExists && tries < TRIES => tries += 1,
+            outcome => return response::object(ctx, 201, &outcome?),
+        }
+    }
+}
+
+impl Edit<'_> {
+    /// Returns the edited object, with its `managedFields`. `live` is of the kind of the request body.
+    pub(super) fn update(
+        &self,
+        cache: &Cache,
+        ctx: &RequestContext,
+        live: &Value,
+    ) -> Result<Value> {
+        let expected = Expected::of(ctx)?;
+        let mut new = match self {
+            Self::Replace(object) => {
+                strategy::check_precondition(cache, ctx, "uid", object, live)?;
+                object.clone()
+            }
+            Self::Patch(patch) => patch.apply(ctx, live, &expected)?,
+            Self::Apply(configuration) => configuration.apply(ctx, Some(live), &expected)?,
+        };
+        baseline::align_with(ctx, live, &mut new)?;
+        if !matches!(self, Self::Apply(_)) {
+            new = managed_fields::written(ctx, Some(live), new)?;
+        }
+        create::match_namespace(ctx, &mut new)?;
+        strategy::match_name(ctx, &mut new)?;
+        Ok(new)
+    }
+
+    /// Returns the object to create in place of a missing one, with its `managedFields`.
+    fn create(&self, cache: &Cache, ctx: &RequestContext) -> Result<Value> {
+        let mut new = match self {
+            _ if ctx.part.is_some() => return Err(ctx.not_found()),
+            Self::Replace(object) if kind::of(&ctx.endpoint).create_on_update => {
+                strategy::check_precondition(cache, ctx, "uid", object, &Value::Null)?;
+                managed_fields::written(ctx, None, object.clone())?
+            }
+            Self::Apply(configuration) => configuration.apply(ctx, None, &Expected::of(ctx)?)?,
+            Self::Replace(_) | Self::Patch(_) => return Err(ctx.not_found()),
+        };
+        create::match_namespace(ctx, &mut new)?;
+        strategy::match_name(ctx, &mut new)?;
+        strategy::resource_version(&new)?;
+        crate::object::set(&mut new, "resourceVersion", None);
+        Ok(new)
+    }
+}
+
+/// Writes the edited object, and returns it. `None` if there is no object.
+async fn write(
+    cache: &Cache,
+    ctx: &RequestContext,
+    admission: &Admission<'_>,
+    edit: &Edit<'_>,
+) -> Result<Option<Value>> {
+    let mut attempts = Attempts::begin(cache, ctx, &ctx.rest(), Some(admission)).await?;
+    loop {
+        let (mut reserved, mut released) = (Value::Null, None);
+        let change = async {
+            let found = attempts.found().ok_or_else(|| ctx.not_found())?;
+            let new = match ctx.info.subresource.as_str() {
+                "scale" => Box::pin(scale::admit(cache, ctx, admission, found, edit)).await?,
+                _ => admit(cache, ctx, admission, found, edit, &mut reserved).await?,
+            };
+            Ok(conclude(ctx, found, new, &mut released))
+        }
+        .await;
+        let outcome = attempts.commit(change).await;
+        if !matches!(&outcome, Ok(Some(written)) if !written.is_deleted) {
+            allocation::release(cache, ctx, &reserved, &Value::Null).await;
+        }
+        match outcome {
+            Ok(None) => {}
+            Ok(Some(written)) => return Ok(Some(released.unwrap_or(written.object))),
+            Err(status) if attempts.is_absent(&status) => return Ok(None),
+            Err(status) => return Err(status),
+        }
+    }
+}
+
+/// Returns the edited object, admitted and valid. `reserved` gets what was allocated for it, also on an error.
+async fn admit(
+    cache: &Cache,
+    ctx: &RequestContext,
+    admission: &Admission<'_>,
+    found: &Found,
+    edit: &Edit<'_>,
+    reserved: &mut Value,
+) -> Result<Value> {
+    let mut new = edit.update(cache, ctx, &found.object)?;
+    let mut old = baseline::of(ctx, found, &new)?;
+    admission.mutate(&mut new, Some(&old.object)).await?;
+    if admission.is_dynamic() {
+        baseline::align(ctx, found, &mut new)?;
+        old = baseline::of(ctx, found, &new)?;
+    }
+    owner_references::deduplicate_admitted(ctx, &mut new);
+    strategy::check_replaces(ctx, &mut new, &old.object)?;
+    *reserved = allocation::reserve(cache, ctx, &mut new, &old.object).await?;
+    strategy::before_update(Some(cache), ctx, &mut new, &old.object)?;
+    admission.check(&new, Some(&old.object)).await?;
+    Ok(new)
+}
+
+/// Returns the change for a valid update. One that removes the last finalizer deletes, and is left in `released`.
+fn conclude(
+    ctx: &RequestContext,
+    found: &Found,
+    new: Value,
+    released: &mut Option<Value>,
+) -> Change {
+    let new = api::apply::keep_times(&found.object, new);
     if strategy::is_released(&new) {
+        *released = Some(new);
         return Change::Delete;
     }
     unenforced::warn(ctx, &new);
-    // A write that does nothing does not count as one.
-    let new = api::apply::keep_times(&found.object, new);
-    if new == found.object {
-        return Change::Keep(new);
-    }
-    Change::Write(new)
+    Change::between(&found.object, new)
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::decode::{self, Expected};
 use super::deletion::{Options, Propagation};
-use super::{apply, patch};
+use super::patch;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
@@ -31,7 +31,7 @@ pub(crate) fn validate(ctx: &RequestContext) -> Result<()> {
     let mut errors = Vec::new();
     let (manager, path) = (query.text("fieldManager"), Path::new("fieldManager"));
     if ctx.info.verb == "patch" {
-        let is_apply = patch::media(ctx) == apply::YAML;
+        let is_apply = patch::patch_type(ctx)? == patch::PatchType::Apply;
         if is_apply && manager.is_empty() {
             errors.push(Error::required(&path, "is required for apply patch"));
         }

@@ -10,3 +10,4 @@ mod support;
 mod documents;
 mod health;
 mod websocket;
+mod writes;

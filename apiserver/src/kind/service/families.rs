@@ -34,6 +34,8 @@ pub(super) fn complete(ranges: &Ranges, new: &mut Value, old: &Value) -> Result<
         let default = if is_unbound { REQUIRE } else { SINGLE };
         spec[POLICY] = before[POLICY].as_str().unwrap_or(default).into();
     }
+    ensure_none(api::validate::service_cluster_ips(new, old))?;
+    let spec = &mut new["spec"];
     let mut errors = reconcile_policy(spec, before);
     let mut families: Vec<&'static str> = items(&spec["ipFamilies"])
         .iter()

@@ -8,30 +8,14 @@ use api::status::Reason;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{GROUP, PLURAL};
+use crate::custom::{GROUP, PLURAL};
 use crate::fault::Result;
 use crate::object;
+use crate::object::time;
 use crate::server::{Gvr, Server};
-use crate::verb::deletion::time;
 
 /// The delay before a retry, after a failed write or while objects remain.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Returns a CRD marked for deletion, with the finalizer that holds it until its objects are deleted.
-#[must_use]
-pub fn marked(definition: &Value, now: Timestamp) -> Value {
-    let mut marked = definition.clone();
-    if object::is_deleting(definition) {
-        return marked;
-    }
-    let mut finalizers: Vec<String> = object::finalizers(definition).map(str::to_owned).collect();
-    if finalizers.iter().all(|name| name != FINALIZER) {
-        finalizers.push(FINALIZER.to_owned());
-    }
-    object::set_finalizers(&mut marked, finalizers);
-    marked["status"] = crd::terminating(&definition["status"], Termination::Pending, &time(now));
-    marked
-}
 
 /// Returns whether a CRD's objects are due to be deleted.
 pub(super) fn is_due(definition: &Value) -> bool {

@@ -1,5 +1,7 @@
 //! CRD controller: serves the resources that CRDs define, and updates their accepted names and conditions.
 
+mod cleanup;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,13 +12,13 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{Custom, GROUP, PLURAL, STORAGE_PREFIX, Shapes, cleanup};
 use crate::cache::{Entry, ObjectShape};
+use crate::custom::{Custom, GROUP, PLURAL, STORAGE_PREFIX, Shapes};
 use crate::fault::Result;
 use crate::object;
+use crate::object::time;
 use crate::registry::{Served, ServedResource};
 use crate::server::{Gvr, Server};
-use crate::verb::deletion::time;
 
 /// The delay before retrying a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

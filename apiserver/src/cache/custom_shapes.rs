@@ -95,7 +95,7 @@ impl Shapes {
 ///
 /// # Errors
 /// A value is not of its field's type.
-pub(super) fn pruned(schema: &Schema, id: TypeId, object: &Value) -> Result<Value, DecodeError> {
+pub(crate) fn pruned(schema: &Schema, id: TypeId, object: &Value) -> Result<Value, DecodeError> {
     let mut made = object.clone();
     wire::normalize(schema, id, &mut made)?;
     Ok(made)

@@ -1,0 +1,92 @@
+//! The pod subresource `eviction`, which deletes a pod if its PodDisruptionBudget allows that.
+
+use api::schema::Gvk;
+use bytes::Bytes;
+use http::Response;
+use serde_json::json;
+
+use super::admit::Admission;
+use super::decode::{self, Expected};
+use super::deletion::Options;
+use super::store::{self, Change};
+use super::{bind, create, delete, disruption, write_options};
+use crate::admission::Operation;
+use crate::cache::Cache;
+use crate::fault::{Result, Status};
+use crate::kind::{condition, pod};
+use crate::object;
+use crate::request_context::RequestContext;
+use crate::serve::Body;
+
+/// How often the budget is consulted again because the pod changed after it was found not to need one.
+const TRIES: usize = 20;
+
+/// Deletes a pod if its PodDisruptionBudget allows that.
+///
+/// # Errors
+/// The budget does not, or the pod does not exist.
+pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let expected = Expected::builtin(Gvk::new("policy", "v1", "Eviction"))?;
+    let mut eviction = decode::object(ctx, body, &expected)?;
+    create::match_namespace(ctx, &mut eviction)?;
+    if object::name(&eviction) != ctx.info.name {
+        let why = "name in URL does not match name in Eviction object";
+        return Err(Status::bad_request(why));
+    }
+    // Before admission, because these options can make the request a dry run.
+    let sent = write_options::read_delete(&eviction["deleteOptions"], ctx);
+    let admission = Admission::begin(cache, ctx, Operation::Create).await?;
+    admission.admit_part(&mut eviction).await?;
+    let options = sent.and_then(|_| write_options::read_delete(&eviction["deleteOptions"], ctx));
+    let mut tries = 1;
+    loop {
+        // The pod's state and the set of budgets decide, so neither may be stale.
+        cache.catch_up().await?;
+        let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
+        let found = store::of_entry(ctx, &entry.ok_or_else(|| ctx.not_found())?)?;
+        let mut options = options.clone()?;
+        let is_gone = pod::is_terminal(&found.object) || object::is_deleting(&found.object);
+        let is_exempt = !is_gone
+            && disruption::charge(cache, ctx, &found.object).await? == disruption::Permit::Exempt;
+        // A pod that is exempt because it is not ready must still be the same when it is deleted.
+        let is_pinned = is_exempt && options.revision.is_none();
+        if is_pinned {
+            options.revision = Some(found.revision.to_string());
+        }
+        match disrupt(cache, ctx, options).await {
+            Err(status)
+                if status.code == 409 && is_pinned && tries < TRIES && is_stale(&status) =>
+            {
+                tries += 1;
+            }
+            outcome => return outcome.map(|()| bind::created(ctx)),
+        }
+    }
+}
+
+fn is_stale(status: &Status) -> bool {
+    status.message.ends_with("might have been modified")
+}
+
+/// Records the eviction in the pod's conditions, where Jobs look for it, and deletes the pod.
+async fn disrupt(cache: &Cache, ctx: &RequestContext, mut options: Options) -> Result<()> {
+    let (rest, name) = (ctx.rest(), &ctx.info.name);
+    let marked = store::update(cache, ctx, &rest, |found| {
+        let stored = &found.ok_or_else(|| ctx.not_found())?.object;
+        delete::check_preconditions(ctx, name, stored, &options)?;
+        let target = json!({
+            "type": "DisruptionTarget", "status": "True", "lastProbeTime": null,
+            "reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting",
+        });
+        let mut pod = stored.clone();
+        condition::set(&mut pod, target, ctx.now);
+        Ok(Change::between(stored, pod))
+    });
+    let marked = marked.await?.object;
+    if let Some(revision) = &mut options.revision {
+        object::text(&marked, "resourceVersion").clone_into(revision);
+    }
+    // The eviction has passed admission, which does not see the deletion.
+    delete::remove_judged(cache, ctx, &rest, name, &options).await?;
+    Ok(())
+}

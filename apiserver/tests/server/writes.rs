@@ -1,0 +1,55 @@
+//! The write verbs and the strategies of kinds. Each test runs the cases of one module on one server.
+
+mod deletion;
+mod generic;
+mod kinds;
+mod pods;
+mod scale;
+mod services;
+
+use serde_json::{Value, json};
+
+use crate::support::{ApiServer, Client};
+
+const CORE: &str = "/api/v1/namespaces/default";
+const APPS: &str = "/apis/apps/v1/namespaces/default";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn generic_verbs() {
+    let server = ApiServer::start(&[]).await;
+    let client = &server.client;
+    generic::create_ignores_what_the_server_sets(client).await;
+    generic::update_checks_identity(client).await;
+    generic::undecodable_patches_are_rejected(client).await;
+    deletion::the_last_finalizer_deletes(client).await;
+    deletion::namespaces_terminate_first(client).await;
+    deletion::custom_resources_go_before_their_crd(client).await;
+    scale::apply_owns_the_replicas(client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn strategies() {
+    let server = ApiServer::start(&[]).await;
+    let client = &server.client;
+    kinds::generations(client).await;
+    kinds::approval_is_separate_from_signing(client).await;
+    kinds::admin_access_needs_a_labelled_namespace(client).await;
+    pods::binding_and_eviction(client).await;
+    services::allocations_follow_the_service(client).await;
+    services::a_rejected_service_is_not_charged(client).await;
+}
+
+fn deployment(name: &str) -> Value {
+    json!({
+        "metadata": {"name": name},
+        "spec": {"replicas": 1, "selector": {"matchLabels": {"app": name}}, "template": template(name)},
+    })
+}
+
+fn template(app: &str) -> Value {
+    json!({"metadata": {"labels": {"app": app}}, "spec": {"containers": [{"name": "c", "image": "i"}]}})
+}
+
+async fn merge(client: &Client, path: &str, patch: Value) -> Value {
+    client.patch(path, "merge", &patch).await.ok()
+}
