@@ -4,6 +4,7 @@
 pub mod body;
 pub mod budget;
 pub(crate) mod delivery;
+pub(crate) mod indent;
 pub mod info;
 pub mod limit;
 pub mod media;

@@ -76,13 +76,14 @@ where
 {
     let Request { info, query, parts } = asked;
     let may = match &*info.subresource {
-        "log" => matches!(parts.method.as_str(), "GET" | "HEAD"),
+        "log" => parts.method == http::Method::GET,
         "proxy" => true,
         _ => matches!(parts.method.as_str(), "GET" | "POST"),
     };
     if !may {
         return Err(Status::method_not_allowed());
     }
+    query::check(query, &info.subresource, &info.name)?;
     cache.catch_up().await?;
     let place = Location::of(cache, kubelets, info, query)?;
     match (&*info.subresource, place) {

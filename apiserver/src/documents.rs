@@ -8,9 +8,10 @@ use http::request::Parts;
 use http::{HeaderValue, Response};
 use serde_json::{Value, json};
 
+use crate::chain::indent::indented;
 use crate::chain::info::Info;
 use crate::chain::joined;
-use crate::chain::media::Encoding;
+use crate::chain::media::{self, Encoding};
 use crate::chain::reply;
 use crate::fault::{Result, Status};
 use crate::registry::Served;
@@ -26,46 +27,118 @@ pub const VERSION: &str = "v1.37.2";
 pub fn answer(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Body>> {
     let path = info.path.trim_matches('/');
     let steps: Vec<&str> = path.split('/').collect();
-    let registry = &served.registry;
     let accept = joined(&parts.headers, ACCEPT);
-    let found = match steps.as_slice() {
-        ["version"] => Some(version()),
-        ["api"] => match aggregated(&accept) {
-            Some(form) => {
-                let make = || discovery::aggregated_core(registry, form);
-                return document_of(parts, served, "api", form, make);
-            }
-            None => Some(discovery::versions(registry, &address(parts))),
-        },
-        ["apis"] => match aggregated(&accept) {
-            Some(form) => {
-                let make = || discovery::aggregated_groups(registry, &served.extensions(), form);
-                return document_of(parts, served, "apis", form, make);
-            }
-            None => Some(discovery::groups(registry, &served.extensions())),
-        },
-        ["api", version] => discovery::resources(registry, "", version),
-        ["apis", group] => discovery::group(registry, &served.extensions(), group),
-        ["apis", group, version] => discovery::resources(registry, group, version),
-        ["openapi", "v3"] => return open_api(parts, served.documents.index(served)),
+    match steps.as_slice() {
+        ["version"] => {
+            check_route(parts, &accept, &[Encoding::Json.media_type()])?;
+            Ok(indented(reply::encoded(200, Encoding::Json, &version())))
+        }
+        ["api", _, "watch" | "proxy"] | ["apis", _, _, "watch" | "proxy"] => {
+            let path = &info.path;
+            let cause = format!(
+                "failed to create RequestInfo: unable to determine kind and namespace from url, {path}"
+            );
+            Ok(reply::error_text(
+                500,
+                format!("Internal Server Error: {path:?}: {cause}\n"),
+            ))
+        }
+        ["api" | "apis", ..] => discover(served, parts, &accept, &steps),
+        ["openapi", "v3"] => open_api(parts, served.documents.index(served)),
         ["openapi", "v3", "api", version] => {
-            return open_api(parts, served.documents.v3(served, "", version));
+            open_api(parts, served.documents.v3(served, "", version))
         }
         ["openapi", "v3", "apis", group, version] => {
-            return open_api(parts, served.documents.v3(served, group, version));
+            open_api(parts, served.documents.v3(served, group, version))
         }
         ["openapi", "v2"] if accept.contains("proto-openapi") => {
-            let document = served
-                .documents
-                .v2_protobuf(served)
-                .ok_or_else(Status::no_such_resource)?;
-            return Ok(reply::bytes(200, PROTOBUF, document));
+            let document = served.documents.v2_protobuf(served);
+            Ok(reply::bytes(
+                200,
+                PROTOBUF,
+                document.ok_or_else(Status::no_such_resource)?,
+            ))
         }
-        ["openapi", "v2"] => return open_api(parts, served.documents.v2(served)),
-        _ => None,
+        ["openapi", "v2"] => open_api(parts, served.documents.v2(served)),
+        _ => Ok(reply::page_not_found()),
+    }
+}
+
+/// The response to an API path that nothing serves: a `Status` within a built-in group, and text elsewhere.
+pub(crate) fn not_found(served: &Served, group: &str) -> Result<Response<Body>> {
+    match is_builtin(served, group) {
+        true => Err(Status::no_such_resource()),
+        false => Ok(reply::page_not_found()),
+    }
+}
+
+fn is_builtin(served: &Served, group: &str) -> bool {
+    let mut versions = served
+        .registry
+        .group(group)
+        .into_iter()
+        .flat_map(|group| &group.versions);
+    group.is_empty()
+        || versions.any(|version| version.resources.iter().any(|resource| !resource.custom))
+}
+
+/// Serves the discovery document of a path under `/api` or `/apis`.
+fn discover(
+    served: &Served,
+    parts: &Parts,
+    accept: &str,
+    steps: &[&str],
+) -> Result<Response<Body>> {
+    let registry = &served.registry;
+    if let ["api"] = steps {
+        check_route(parts, accept, &reply::MEDIA)?;
+    }
+    let (group, document) = match (steps, aggregated(accept)) {
+        (["api"], Some(form)) => {
+            return document_of(parts, served, "api", form, || {
+                discovery::aggregated_core(registry, form)
+            });
+        }
+        (["apis"], Some(form)) => {
+            let make = || discovery::aggregated_groups(registry, &served.extensions(), form);
+            return document_of(parts, served, "apis", form, make);
+        }
+        (["api"], None) => ("", Some(discovery::versions(registry, &address(parts)))),
+        (["apis"], None) => ("", Some(discovery::groups(registry, &served.extensions()))),
+        (["api", version], _) => ("", discovery::resources(registry, "", version)),
+        (["apis", group], _) => (
+            *group,
+            discovery::group(registry, &served.extensions(), group),
+        ),
+        (["apis", group, version], _) => (*group, discovery::resources(registry, group, version)),
+        _ => ("", None),
     };
-    let found = found.ok_or_else(Status::no_such_resource)?;
-    Ok(reply::encoded(200, Encoding::Json, &found))
+    let Some(document) = document else {
+        return not_found(served, group);
+    };
+    // Kubernetes' aggregator serves most groups' own documents, without a router.
+    let is_routed = document["kind"] == "APIResourceList" || group == "apiregistration.k8s.io";
+    if is_routed && is_builtin(served, group) {
+        check_route(parts, accept, &reply::MEDIA)?;
+    }
+    let accepted =
+        media::accept(accept, true, false).ok_or_else(|| Status::not_acceptable(&reply::MEDIA))?;
+    Ok(match accepted.encoding {
+        Encoding::Protobuf => {
+            let bytes = discovery::to_protobuf(&document)
+                .ok_or_else(|| Status::internal("failed to encode a discovery document"))?;
+            reply::bytes(200, Encoding::Protobuf.media_type(), bytes)
+        }
+        encoding => reply::encoded(200, encoding, &document),
+    })
+}
+
+/// Checks the method and `Accept` header of a document of a built-in group.
+fn check_route(parts: &Parts, accept: &str, types: &[&str]) -> Result<()> {
+    if parts.method != http::Method::GET {
+        return Err(Status::method_not_allowed());
+    }
+    media::check_route(accept, types, &[])
 }
 
 /// An OpenAPI document; one that is asked for by its hash stays the same for ever.
@@ -135,8 +208,11 @@ fn document_of(
     } else {
         reply::bytes(200, media, text)
     };
+    let headers = response.headers_mut();
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("public"));
+    headers.insert(http::header::VARY, HeaderValue::from_static("Accept"));
     if let Ok(etag) = HeaderValue::from_bytes(&etag) {
-        response.headers_mut().insert(ETAG, etag);
+        headers.insert(ETAG, etag);
     }
     Ok(response)
 }

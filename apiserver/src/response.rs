@@ -3,15 +3,18 @@
 mod items;
 mod layout;
 mod list;
+mod scale;
 
 use std::sync::Arc;
 
 use api::columns::{self, Include};
+use api::status::Reason;
 use http::Response;
 use serde_json::Value;
 
 use crate::cache::Entry;
-use crate::chain::media::{Accepted, Encoding, Form};
+use crate::chain::joined;
+use crate::chain::media::{self, Accepted, Encoding, Form};
 use crate::chain::reply::with;
 pub use crate::chain::reply::{MEDIA, bytes, encoded, partial, refusal};
 use crate::fault::{Result, Status};
@@ -51,7 +54,18 @@ pub fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Respons
     let Accepted { encoding, form, .. } = ctx.accepted;
     Ok(match form {
         Form::Plain => encoded(code, encoding, object),
-        Form::Metadata(version) => encoded(code, encoding, &partial(object, version)),
+        Form::Metadata(version) => {
+            check_metadata_kind(ctx, false)?;
+            encoded(code, encoding, &partial(object, version))
+        }
+        Form::Table(version) if ctx.info.subresource == "scale" => {
+            let options = table_options(ctx, version, true)?;
+            encoded(
+                code,
+                encoding,
+                &scale::table(object, ctx.endpoint.custom.is_some(), options),
+            )
+        }
         Form::Table(version) => {
             let table = table(
                 ctx,
@@ -110,7 +124,53 @@ pub(crate) fn check(ctx: &RequestContext, entry: &Entry) -> Result<()> {
 /// # Errors
 /// An object cannot be decoded, or has no such form.
 pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
+    if matches!(ctx.accepted.form, Form::Metadata(_)) {
+        check_metadata_kind(ctx, true)?;
+    }
     list::respond(ctx, listed)
+}
+
+/// Checks that a watch can be sent in the negotiated encoding and form.
+pub(crate) fn check_stream(ctx: &RequestContext) -> Result<()> {
+    if let Form::Table(version) = ctx.accepted.form {
+        table_options(ctx, version, true)?;
+    }
+    match ctx.accepted.encoding {
+        Encoding::Yaml => Err(Status::not_acceptable(&media::STREAMS)),
+        _ => Ok(()),
+    }
+}
+
+/// Checks that the client asked for `PartialObjectMetadataList` if the response is a list, and only then.
+fn check_metadata_kind(ctx: &RequestContext, is_list: bool) -> Result<()> {
+    if media::wants_metadata_list(&joined(&ctx.headers, http::header::ACCEPT)) == is_list {
+        return Ok(());
+    }
+    let (group, kind) = ctx
+        .part
+        .as_ref()
+        .map_or((&ctx.endpoint.group, &ctx.endpoint.kind), |part| {
+            (&part.group, &part.kind)
+        });
+    let name = match ctx.endpoint.custom.is_some() && ctx.info.subresource != "scale" {
+        true if is_list => "unstructured.Unstructured".to_owned(),
+        true => {
+            return Err(Status {
+                code: 500,
+                ..Status::failure(Reason::Unknown, "content is not a list")
+            });
+        }
+        false => format!("{}.{kind}", crate::go::package(group)),
+    };
+    let message = match is_list {
+        true => format!(
+            "you requested PartialObjectMetadata, but the requested object is a list (*{name}List)"
+        ),
+        false => format!(
+            "you requested PartialObjectMetadataList, but the requested object is not a list (*{name})"
+        ),
+    };
+    Err(Status::failure(Reason::NotAcceptable, message))
 }
 
 /// Converts objects to a `Table`.
@@ -132,7 +192,10 @@ fn table_options(ctx: &RequestContext, version: &str, headers: bool) -> Result<c
     let include = ctx.query.text("includeObject");
     Ok(columns::Options {
         include: Include::parse(include).ok_or_else(|| {
-            Status::bad_request(format!("unrecognized includeObject value: {include:?}"))
+            Status::bad_request(format!(
+                "Unable to convert to Table as requested: includeObject: Invalid value: {include:?}: must be 'Metadata', \
+                 'Object', 'None', or empty"
+            ))
         })?,
         headers,
         beta: version == "v1beta1",

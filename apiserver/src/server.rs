@@ -3,7 +3,9 @@
 pub mod health;
 mod index;
 mod own;
+mod presentation;
 mod request;
+mod route;
 mod swagger;
 
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use api::resources::Verb;
 use api::status::Reason;
 use bytes::Bytes;
 use futures::StreamExt as _;
-use http::header::{ACCEPT, AUTHORIZATION};
+use http::header::AUTHORIZATION;
 use http::request::Parts;
 use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
@@ -30,7 +32,6 @@ use crate::chain::budget::Budget;
 use crate::chain::delivery::Delivery;
 use crate::chain::info::Info;
 use crate::chain::limit;
-use crate::chain::media::{self, Accepted, Form};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::registry::{Served, ServedResource};
@@ -39,15 +40,14 @@ use crate::response;
 use crate::serve::{Body, Handler, Peer};
 use crate::shared::Shared;
 use crate::verb::frames::Frames;
-use crate::verb::list::Selector;
-use crate::verb::options::ListOptions;
 use crate::verb::{
     admit, bind, component_status, create, delete, get, list, patch, review, scale, update,
     watch as watching, write_options,
 };
 use crate::{aggregate, chain, connect, documents, metrics};
 pub use own::Gvr;
-use request::{error_encoding, info, is_apply, is_in_place, is_long};
+use presentation::Presentation;
+use request::{info, is_apply, is_long};
 
 /// The default request timeout (`--request-timeout`).
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -120,7 +120,6 @@ impl Server {
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
-        let encoding = error_encoding(&parts);
         let mut warnings = Vec::new();
         let query = Query::read(parts.uri.query().unwrap_or_default());
         let info = info(&parts, &query);
@@ -130,6 +129,7 @@ impl Server {
         let running = requests.begun(&parts.method);
         let longest = self.longest(&info, &query);
         let delivery = Delivery::of(&parts, &info, matches!(longest, Ok(None)));
+        let presentation = Presentation::of(&parts, &query, &info, matches!(longest, Ok(None)));
         let filtered = self.filtered(parts, query, info, &mut body, &mut warnings);
         let outcome = match longest {
             Err(status) => {
@@ -153,8 +153,7 @@ impl Server {
         requests.answered(&asked, code, since);
         // Whoever still sends would otherwise be hung up on before the answer is read.
         body::drain(&mut body).await;
-        let response = outcome.unwrap_or_else(|status| response::refusal(&status, encoding));
-        let mut response = delivery.apply(response).await;
+        let mut response = delivery.apply(presentation.apply(outcome)).await;
         let headers = response.headers_mut();
         for warning in warnings {
             if let Ok(value) = HeaderValue::from_str(&chain::warning(&warning)) {
@@ -263,12 +262,12 @@ impl Server {
             return documents::answer(&served, &parts, &info);
         }
         let endpoint = match served.find(&info.group, &info.version, &info.resource) {
-            Some(endpoint) => endpoint.clone(),
-            None if served.is_whole => return Err(Status::no_such_resource()),
+            Some(endpoint) if route::fits_scope(&info, endpoint) => endpoint.clone(),
             // It may be a custom one, which is not known yet.
-            None => return Err(Status::unavailable("apiserver is starting")),
+            None if !served.is_whole => return Err(Status::unavailable("apiserver is starting")),
+            _ => return documents::not_found(&served, &info.group),
         };
-        is_in_place(&info, &endpoint)?;
+        route::check(&info, &parts, &endpoint, warnings)?;
         let part = endpoint.subresource(&info.subresource);
         if part.is_some() && connect::is_elsewhere(&info.resource, &info.subresource) {
             if info.verb == "get" && connect::is_stream(&info.resource, &info.subresource) {
@@ -378,9 +377,6 @@ impl Server {
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
-        if !ctx.info.subresource.is_empty() && ctx.part.is_none() {
-            return Err(Status::no_such_resource());
-        }
         let verbs = ctx
             .part
             .as_ref()
@@ -426,8 +422,7 @@ impl Server {
             }
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
             "list" if has(Verb::List) => {
-                let options = ListOptions::read(&ctx.query, false)?;
-                let selector = Selector::of(ctx, &options)?;
+                let (options, selector) = list::options(ctx)?;
                 response::list(ctx, &list::list(cache, ctx, &options, &selector).await?)
             }
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
@@ -455,8 +450,8 @@ impl Server {
     }
 
     async fn watch(&self, ctx: &Arc<RequestContext>) -> Result<Response<Body>> {
-        let options = ListOptions::read(&ctx.query, true)?;
-        let selector = Selector::of(ctx, &options)?;
+        let (options, selector) = list::options(ctx)?;
+        response::check_stream(ctx)?;
         let lasts = match options.timeout {
             Some(seconds) if seconds > 0 => Duration::from_secs(seconds),
             // So that not all come again at once.
@@ -496,18 +491,7 @@ fn request_context(
     shared: Arc<Shared>,
 ) -> Result<RequestContext> {
     let part = endpoint.subresource(&info.subresource).cloned();
-    let header = chain::joined(&headers, ACCEPT);
-    let protobuf = endpoint.has_protobuf();
-    let accepted = media::accept(&header, protobuf, true);
-    let accepted = accepted.ok_or_else(|| Status::not_acceptable(&response::MEDIA))?;
-    let accepted = Accepted {
-        form: if part.is_some() {
-            Form::Plain
-        } else {
-            accepted.form
-        },
-        ..accepted
-    };
+    let accepted = route::negotiate(&info, &headers, &endpoint)?;
     Ok(RequestContext {
         info,
         query,

@@ -1,5 +1,13 @@
 //! Content negotiation: the `Content-Type` and `Accept` headers.
 
+use crate::fault::{Result, Status};
+
+/// The media types of watches.
+pub(crate) const STREAMS: [&str; 2] = [
+    "application/json;stream=watch",
+    "application/vnd.kubernetes.protobuf;stream=watch",
+];
+
 /// An encoding of objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
@@ -54,90 +62,167 @@ pub struct Accepted {
     pub form: Form,
 }
 
-/// One clause of `Accept`.
-struct Clause<'a> {
-    media: &'a str,
-    parameters: Vec<(&'a str, &'a str)>,
-    /// The `q` parameter, in thousandths.
-    quality: u32,
+/// The kind that a client wants a response converted to: the `as`, `g` and `v` parameters of `Accept`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Target<'a> {
+    pub(crate) group: &'a str,
+    pub(crate) version: &'a str,
+    pub(crate) kind: &'a str,
 }
 
-fn clauses(header: &str) -> Vec<Clause<'_>> {
-    let mut found: Vec<Clause<'_>> = header
-        .split(',')
-        .filter_map(|clause| {
-            let mut parts = clause.split(';').map(str::trim);
-            let media = parts.next().filter(|media| !media.is_empty())?;
-            let mut quality = 1000;
-            let mut parameters = Vec::new();
-            for part in parts {
-                let (key, value) = part.split_once('=').unwrap_or((part, ""));
-                let value = value.trim_matches('"');
-                if key == "q" {
-                    let parsed: f32 = value.parse().unwrap_or(1.0);
-                    quality = (parsed.clamp(0.0, 1.0) * 1000.0) as u32;
-                } else {
-                    parameters.push((key, value));
-                }
-            }
-            Some(Clause {
-                media,
-                parameters,
-                quality,
-            })
-        })
-        .collect();
-    // Stable: among equals the first counts.
-    found.sort_by_key(|clause| std::cmp::Reverse(clause.quality));
-    found
+/// The clause of `Accept` that a response follows.
+pub(crate) struct Choice<'a> {
+    pub(crate) encoding: Encoding,
+    pub(crate) target: Option<Target<'a>>,
+    /// `pretty=1`.
+    pub(crate) is_pretty: bool,
 }
 
 /// Negotiates an `Accept` header (several are joined by commas). Returns `None` if nothing is acceptable.
 ///
-/// `protobuf` is whether the kind has a protobuf encoding, and `tables` whether the response can be a Table.
+/// `protobuf` is whether the kind has a protobuf encoding, and `transforms` whether the response can be a Table or
+/// metadata.
 #[must_use]
 pub fn accept(header: &str, protobuf: bool, transforms: bool) -> Option<Accepted> {
+    accept_where(header, |accepted| {
+        (protobuf || accepted.encoding != Encoding::Protobuf)
+            && (transforms || accepted.form == Form::Plain)
+    })
+}
+
+/// The most preferred encoding and form that `allows` accepts.
+pub(crate) fn accept_where(header: &str, allows: impl Fn(Accepted) -> bool) -> Option<Accepted> {
+    let choice = negotiate(header, |encoding, target| {
+        accepted(encoding, target).is_some_and(&allows)
+    })?;
+    accepted(choice.encoding, choice.target)
+}
+
+/// Whether the preferred form of metadata is `PartialObjectMetadataList`.
+pub(crate) fn wants_metadata_list(header: &str) -> bool {
+    let is_metadata = |accepted: Accepted| matches!(accepted.form, Form::Metadata(_));
+    let choice = negotiate(header, |encoding, target| {
+        accepted(encoding, target).is_some_and(is_metadata)
+    });
+    choice
+        .and_then(|choice| choice.target)
+        .is_some_and(|target| target.kind.ends_with("List"))
+}
+
+/// The most preferred encoding and conversion that `allows` accepts. Among equal qualities, specific types come first.
+pub(crate) fn negotiate<'a>(
+    header: &'a str,
+    allows: impl Fn(Encoding, Option<Target<'a>>) -> bool,
+) -> Option<Choice<'a>> {
     let header = if header.trim().is_empty() {
         "*/*"
     } else {
         header
     };
-    for clause in clauses(header) {
-        let encoding = match clause.media {
-            "*/*" | "application/*" => Encoding::Json,
-            media => match Encoding::of(media) {
-                Some(encoding) => encoding,
-                None => continue,
-            },
+    let mut best: Option<((u32, usize), Choice<'a>)> = None;
+    for clause in header.split(',').map(Clause::parse) {
+        let rank = (
+            clause.quality,
+            2_usize.saturating_sub(clause.media.matches('*').count()),
+        );
+        let is_wildcard = matches!(clause.media, "*" | "*/*" | "application/*");
+        let fits = |encoding: &Encoding| {
+            (is_wildcard || encoding.media_type() == clause.media)
+                && (clause.stream.is_empty()
+                    || (clause.stream == "watch" && *encoding != Encoding::Yaml))
+                && allows(*encoding, clause.target)
         };
-        if encoding == Encoding::Protobuf && !protobuf {
-            continue;
+        if best.as_ref().is_none_or(|(best, _)| rank > *best)
+            && let Some(encoding) = [Encoding::Json, Encoding::Yaml, Encoding::Protobuf]
+                .into_iter()
+                .find(fits)
+        {
+            best = Some((
+                rank,
+                Choice {
+                    encoding,
+                    target: clause.target,
+                    is_pretty: clause.is_pretty,
+                },
+            ));
         }
-        let of = |name: &str| {
-            let mut found = clause.parameters.iter().filter(|(key, _)| *key == name);
-            found.next().map(|(_, value)| *value)
-        };
-        let form = match of("as") {
-            None => Form::Plain,
-            Some(kind) => {
-                let version = match (of("g"), of("v")) {
-                    (Some("meta.k8s.io"), Some("v1")) => "v1",
-                    (Some("meta.k8s.io"), Some("v1beta1")) => "v1beta1",
-                    _ => continue,
-                };
-                match kind {
-                    _ if !transforms => continue,
-                    "Table" if encoding != Encoding::Protobuf => Form::Table(version),
-                    "PartialObjectMetadata" | "PartialObjectMetadataList" => {
-                        Form::Metadata(version)
-                    }
-                    _ => continue,
-                }
-            }
-        };
-        return Some(Accepted { encoding, form });
     }
-    None
+    best.map(|(_, choice)| choice)
+}
+
+/// Whether a header names one of these media types, with any parameters.
+pub(crate) fn lists_any(header: &str, types: &[&str]) -> bool {
+    let mut listed = header
+        .split(',')
+        .filter_map(|clause| clause.split(';').next());
+    listed.any(|media| types.contains(&media.trim()))
+}
+
+/// The check of `Accept` by Kubernetes' router of built-in paths. It precedes negotiation, and knows only `*/*`.
+pub(crate) fn check_route(header: &str, types: &[&str], streams: &[&str]) -> Result<()> {
+    if header.is_empty() || lists_any(header, types) || lists_any(header, &["*/*"]) {
+        return Ok(());
+    }
+    let available = [types, streams].concat().join(", ");
+    let message = format!("406: Not Acceptable\n\nAvailable representations: {available}");
+    Err(Status::generic(406, "", "", "", "", &message, 0))
+}
+
+fn accepted(encoding: Encoding, target: Option<Target<'_>>) -> Option<Accepted> {
+    let form = match target {
+        None => Form::Plain,
+        Some(Target {
+            group: "meta.k8s.io",
+            version,
+            kind,
+        }) => {
+            let version = ["v1", "v1beta1"]
+                .into_iter()
+                .find(|known| *known == version)?;
+            match kind {
+                "Table" if encoding != Encoding::Protobuf => Form::Table(version),
+                "PartialObjectMetadata" | "PartialObjectMetadataList" => Form::Metadata(version),
+                _ => return None,
+            }
+        }
+        Some(_) => return None,
+    };
+    Some(Accepted { encoding, form })
+}
+
+/// One clause of `Accept`.
+#[derive(Default)]
+struct Clause<'a> {
+    media: &'a str,
+    /// The `q` parameter, in thousandths.
+    quality: u32,
+    target: Option<Target<'a>>,
+    stream: &'a str,
+    is_pretty: bool,
+}
+
+impl<'a> Clause<'a> {
+    fn parse(text: &'a str) -> Self {
+        let mut parts = text.split(';').map(str::trim);
+        let mut clause = Self {
+            media: parts.next().unwrap_or_default(),
+            quality: 1000,
+            ..Self::default()
+        };
+        for (key, value) in parts.filter_map(|part| part.split_once('=')) {
+            let value = value.trim().trim_matches('"');
+            match key.trim() {
+                "q" => clause.quality = (value.parse().unwrap_or(0.0_f32) * 1000.0) as u32,
+                "as" => clause.target.get_or_insert_default().kind = value,
+                "g" => clause.target.get_or_insert_default().group = value,
+                "v" => clause.target.get_or_insert_default().version = value,
+                "stream" => clause.stream = value,
+                "pretty" => clause.is_pretty = value == "1",
+                _ => {}
+            }
+        }
+        clause
+    }
 }
 
 #[cfg(test)]

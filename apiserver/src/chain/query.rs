@@ -73,12 +73,7 @@ impl Query {
     /// # Errors
     /// The value is not an integer. The message matches Go's.
     pub fn number(&self, name: &str) -> Result<Option<i64>, String> {
-        match self.get(name) {
-            None | Some("") => Ok(None),
-            Some(value) => value
-                .parse()
-                .map(Some)
-                .map_err(|_| format!("strconv.ParseInt: parsing {value:?}: invalid syntax")),
-        }
+        let parse = |text: &str| gocompat::strconv::parse_int(text.as_bytes(), 10);
+        Ok(self.get(name).map(parse).transpose()?)
     }
 }

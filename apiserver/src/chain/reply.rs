@@ -3,7 +3,7 @@
 use api::columns;
 use api::wire::yaml;
 use bytes::Bytes;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Response, StatusCode};
 use serde_json::Value;
 
@@ -34,6 +34,21 @@ pub(crate) fn with(code: u16, media: &'static str, body: Body) -> Response<Body>
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(media));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));
     response
+}
+
+/// Builds a plain-text error, as Go's `http.Error` does.
+pub(crate) fn error_text(code: u16, text: impl Into<Bytes>) -> Response<Body> {
+    let mut response = bytes(code, "text/plain; charset=utf-8", text);
+    let nosniff = HeaderValue::from_static("nosniff");
+    response
+        .headers_mut()
+        .insert(X_CONTENT_TYPE_OPTIONS, nosniff);
+    response
+}
+
+/// The response to a path outside the built-in API groups that nothing serves.
+pub(crate) fn page_not_found() -> Response<Body> {
+    error_text(404, "404 page not found\n")
 }
 
 /// Builds the error response for a `Status`.

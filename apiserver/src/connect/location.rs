@@ -262,13 +262,15 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
         })?;
         named = found["name"].as_str().unwrap_or_default().to_owned();
     }
+    find(cache, "services/specs", "services", &info.namespace, name)?;
     let endpoints = find(
         cache,
         "services/endpoints",
         "endpoints",
         &info.namespace,
         name,
-    )?;
+    );
+    let endpoints = endpoints.map_err(|_| none(name))?;
     let subsets = endpoints["subsets"].as_array();
     let subsets = subsets.map(Vec::as_slice).unwrap_or_default();
     if subsets.is_empty() {

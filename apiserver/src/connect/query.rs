@@ -6,6 +6,22 @@ use form_urlencoded::Serializer;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 
+/// Checks the options of a subresource, which Kubernetes does before it looks the pod up.
+pub(super) fn check(query: &Query, subresource: &str, pod: &str) -> Result<()> {
+    match subresource {
+        "log" => log(query, pod).map(drop),
+        "portforward" => {
+            let mut ports = query.all("ports").flat_map(|ports| ports.split(','));
+            let parsed = ports.try_for_each(|port| {
+                gocompat::strconv::parse_uint::<u16>(port.as_bytes(), 10).map(drop)
+            });
+            parsed
+                .map_err(|error| Status::bad_request(format!("cannot convert to []int32: {error}")))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The query for a log.
 ///
 /// # Errors
@@ -18,7 +34,17 @@ pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
         number("limitBytes")?,
     );
     let time = query.text("sinceTime");
+    if !time.is_empty() {
+        api::wire::check_time(time).map_err(Status::bad_request)?;
+    }
     let mut wrong = Vec::new();
+    // The feature gate PodLogsQuerySplitStreams is off.
+    if query.get("stream").is_some() {
+        wrong.push(Error::forbidden(
+            &Path::new("stream"),
+            "may not be specified",
+        ));
+    }
     if let Some(lines) = tail.filter(|lines| *lines < 0) {
         let why = "must be greater than or equal to 0";
         wrong.push(Error::invalid(&Path::new("tailLines"), lines, why));
@@ -57,9 +83,6 @@ pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
     }
     if !time.is_empty() {
         made.append_pair("sinceTime", time);
-    }
-    if let Some(stream) = query.get("stream") {
-        made.append_pair("stream", stream);
     }
     if let Some(lines) = tail {
         made.append_pair("tailLines", &lines.to_string());

@@ -47,7 +47,15 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
         .iter()
         .try_for_each(|entry| check(ctx, entry))?;
     let items = Items::new(ctx, listed)?;
-    let (empty, key) = items.empty_list(metadata(listed));
+    let mut metadata = metadata(listed);
+    if ctx.endpoint.custom.is_some() && ctx.accepted.form == Form::Plain {
+        metadata.entry("continue").or_insert("".into());
+    }
+    let (mut empty, key) = items.empty_list(metadata);
+    if listed.items.is_empty() && matches!(ctx.accepted.form, Form::Metadata(_)) {
+        empty[key] = Value::Null;
+        return Ok(super::encoded(200, ctx.accepted.encoding, &empty));
+    }
     let mut pieces = Pieces {
         items,
         format: Format::Json,

@@ -6,13 +6,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::status::text::quote;
-use http::header::X_CONTENT_TYPE_OPTIONS;
-use http::{HeaderValue, Response};
+use http::Response;
 
 use super::Server;
 use crate::chain::query::Query;
-use crate::fault::{Result, Status};
-use crate::response;
+use crate::chain::reply::{self, error_text as text};
+use crate::fault::Result;
 use crate::serve::Body;
 
 /// The timeout of the etcd health check.
@@ -80,7 +79,7 @@ pub(crate) fn paths() -> impl Iterator<Item = String> {
 /// Handles a health endpoint, or one of its checks.
 ///
 /// # Errors
-/// There is no such check.
+/// None: a failed or unknown check is a plain-text response.
 pub async fn answer(
     server: &Server,
     name: &str,
@@ -92,9 +91,11 @@ pub async fn answer(
         .filter(|(_, _, is_readiness)| name == "readyz" || !is_readiness);
     if !check.is_empty() {
         let mut own = own.filter(|(known, _, _)| *known == check);
-        let (_, check, _) = own.next().ok_or_else(Status::no_such_resource)?;
+        let Some((_, check, _)) = own.next() else {
+            return Ok(reply::page_not_found());
+        };
         return Ok(match holds(server, *check).await {
-            Ok(()) => text(200, "ok".to_owned()),
+            Ok(()) => reply::bytes(200, TEXT, "ok"),
             Err(why) => text(500, format!("internal server error: {why}\n")),
         });
     }
@@ -156,13 +157,4 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
         }
         Check::Stays => is(!server.is_stopping(), "process is shutting down"),
     }
-}
-
-fn text(code: u16, text: String) -> Response<Body> {
-    let mut response = response::bytes(code, TEXT, text);
-    let nosniff = HeaderValue::from_static("nosniff");
-    response
-        .headers_mut()
-        .insert(X_CONTENT_TYPE_OPTIONS, nosniff);
-    response
 }

@@ -3,10 +3,10 @@
 use http::Response;
 
 use super::convert;
-use super::list::freshen;
-use super::options::get_version;
+use super::list::{freshen, is_cached_upstream};
+use super::options::{get_version, stored_version};
 use crate::cache::Cache;
-use crate::fault::Result;
+use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
@@ -16,7 +16,17 @@ use crate::serve::Body;
 /// # Errors
 /// The object does not exist, or the store is unreachable.
 pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
-    freshen(cache, get_version(&ctx.query)?).await?;
+    if ctx.query.flag("export") {
+        return Err(Status::bad_request(
+            "the export parameter, deprecated since v1.14, is no longer supported",
+        ));
+    }
+    let version = if is_cached_upstream(ctx) {
+        get_version(&ctx.query)
+    } else {
+        stored_version(&ctx.query)
+    };
+    freshen(cache, version?).await?;
     let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
     let entry = entry.ok_or_else(|| ctx.not_found())?;
     let entry = convert::entry(cache, ctx, entry).await?;

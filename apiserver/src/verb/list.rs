@@ -1,13 +1,12 @@
 //! The LIST verb, with selectors and pagination: served from the watch cache, or from etcd for a past revision.
 
 mod past;
+mod token;
 
 use api::selector::{FieldSelector, LabelSelector};
-use base64::Engine as _;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use serde::{Deserialize, Serialize};
 
 use self::past::past;
+use self::token::Token;
 use super::convert;
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Entry, Snapshot};
@@ -35,6 +34,7 @@ impl Selector {
         let labels = LabelSelector::parse(&options.labels).map_err(bad)?;
         let mut fields =
             FieldSelector::parse(&options.fields, &ctx.endpoint.selectable).map_err(bad)?;
+        check_version_fields(ctx, &options.fields)?;
         if !ctx.info.name.is_empty() {
             // A watch of one object by its path; who may see it was decided by its name.
             if fields.is_empty() {
@@ -98,53 +98,46 @@ impl Selector {
     }
 }
 
-/// A continue token, in Kubernetes' format so that it works across API servers.
-#[derive(Debug, Serialize, Deserialize)]
-struct Token {
-    v: String,
-    /// The revision of the list; −1 for whatever is there now.
-    rv: i64,
-    /// The key that comes next, within the collection.
-    start: String,
+/// Parses the options and selectors of a list or watch, reporting errors in Kubernetes' order.
+pub(crate) fn options(ctx: &RequestContext) -> Result<(ListOptions, Selector)> {
+    // The options of a `/watch/` path are validated as those of a list.
+    let mut options = ListOptions::validate(&ctx.query, ctx.query.flag("watch"))?;
+    let selector = Selector::of(ctx, &options)?;
+    let is_watch = ctx.info.verb == "watch";
+    if !is_watch && selector.only(ctx.endpoint.namespaced).is_some() {
+        // One object needs no pages.
+        (options.limit, options.next) = (0, String::new());
+    }
+    options.version = options.parse_version(&ctx.query, is_watch)?;
+    // Kubernetes' watch cache returns the whole list for resourceVersion=0.
+    if options.version == Version::Any && is_cached_upstream(ctx) {
+        options.limit = 0;
+    }
+    Ok((options, selector))
 }
 
-impl Token {
-    fn write(revision: i64, start: &str) -> String {
-        let token = Self {
-            v: "meta.k8s.io/v1".to_owned(),
-            rv: revision,
-            start: start.to_owned(),
-        };
-        let json = serde_json::to_vec(&token).expect("a continue token always serializes");
-        BASE64_URL_SAFE_NO_PAD.encode(json)
-    }
+/// Whether Kubernetes reads this resource from its watch cache, which behaves slightly differently from its storage.
+pub(super) fn is_cached_upstream(ctx: &RequestContext) -> bool {
+    ctx.endpoint.folder != "events"
+}
 
-    fn read(text: &str) -> Result<Self> {
-        let refused = |why: &str| Status::bad_request(format!("continue key is not valid: {why}"));
-        let bytes = BASE64_URL_SAFE_NO_PAD
-            .decode(text.trim_end_matches('='))
-            .map_err(|error| refused(&error.to_string()))?;
-        let token: Self =
-            serde_json::from_slice(&bytes).map_err(|error| refused(&error.to_string()))?;
-        if token.v != "meta.k8s.io/v1" {
-            return Err(refused(&format!(
-                "server does not recognize this encoded version {:?}",
-                token.v
+/// Checks that a custom resource's selectable fields are those of the requested version. The cache indexes all versions'.
+fn check_version_fields(ctx: &RequestContext, selector: &str) -> Result<()> {
+    let Some(custom) = &ctx.endpoint.custom else {
+        return Ok(());
+    };
+    let declared = custom.declared["selectableFields"]
+        .as_array()
+        .map_or(&[][..], Vec::as_slice);
+    for (field, ..) in api::selector::requirements(selector).unwrap_or_default() {
+        let path = format!(".{field}");
+        if !field.starts_with("metadata.") && !declared.iter().any(|it| it["jsonPath"] == path) {
+            return Err(Status::bad_request(format!(
+                "field label not supported: {field}"
             )));
         }
-        if token.rv == 0 {
-            return Err(refused(
-                "incorrect encoded start resourceVersion (version meta.k8s.io/v1)",
-            ));
-        }
-        if token.start.is_empty() || token.start.contains("..") {
-            return Err(refused(&format!(
-                "encoded start key must be beneath the list: {:?}",
-                token.start
-            )));
-        }
-        Ok(token)
     }
+    Ok(())
 }
 
 /// Waits until the cache is as fresh as a version asks for.
@@ -308,14 +301,15 @@ fn pick(
         if !is_everything && !selector.matches(entry) {
             continue;
         }
+        listed.items.push(entry.clone());
         if listed.items.len() == limit {
-            listed.next = Token::write(snapshot.revision, &entry.key[selector.prefix.len()..]);
             break;
         }
-        listed.items.push(entry.clone());
     }
-    if is_everything && !listed.next.is_empty() {
-        listed.remaining = Some(1 + entries.count());
+    // As in Kubernetes, the next page may turn out to be empty: finding out could take a scan of all keys.
+    if let (Some(last), Some(_)) = (listed.items.last(), entries.next()) {
+        listed.next = Token::after(snapshot.revision, &last.key[selector.prefix.len()..]);
+        listed.remaining = is_everything.then(|| 1 + entries.count());
     }
     listed
 }

@@ -1,5 +1,7 @@
 //! Parsing and validation of `ListOptions` and `GetOptions`.
 
+use api::selector::{LabelSelector, SelectorError, requirements};
+use api::status::Reason;
 use api::status::field::{Error, Path};
 
 use crate::chain::query::Query;
@@ -45,71 +47,102 @@ impl ListOptions {
     /// # Errors
     /// A value is invalid, or two conflict. The messages match Kubernetes.
     pub fn read(query: &Query, is_watch: bool) -> Result<Self> {
-        let bad = |why: String| Status::bad_request(why);
-        let revision = revision(query)?;
-        let matching = query.text("resourceVersionMatch");
-        let limit = query.number("limit").map_err(bad)?.unwrap_or(0);
-        let timeout = query.number("timeoutSeconds").map_err(bad)?;
-        let initial = query
+        let mut options = Self::validate(query, is_watch)?;
+        options.version = options.parse_version(query, is_watch)?;
+        Ok(options)
+    }
+
+    /// Everything but the resource version, whose errors Kubernetes reports last.
+    pub(super) fn validate(query: &Query, is_watch: bool) -> Result<Self> {
+        let timeout = query
+            .number("timeoutSeconds")
+            .map_err(Status::bad_request)?;
+        let limit = query.number("limit").map_err(Status::bad_request)?;
+        let (labels, fields) = (query.text("labelSelector"), query.text("fieldSelector"));
+        let syntax = |error: SelectorError| Status::bad_request(error.to_string());
+        LabelSelector::parse(labels).map_err(syntax)?;
+        requirements(fields).map_err(syntax)?;
+        let (version, next) = (query.text("resourceVersion"), query.text("continue"));
+        let mut matching = query.text("resourceVersionMatch");
+        let mut initial = query
             .get("sendInitialEvents")
             .map(|_| query.flag("sendInitialEvents"));
-        let next = query.text("continue").to_owned();
-        let has_version = !query.text("resourceVersion").is_empty();
         let mut causes = Vec::new();
         if is_watch {
-            check_watch(matching, &next, initial, &mut causes);
+            if initial.is_none() && matching.is_empty() && matches!(version, "" | "0") {
+                (initial, matching) = (Some(true), "NotOlderThan");
+            }
+            check_watch(matching, next, initial, &mut causes);
         } else {
-            check_list(matching, &next, initial, revision, has_version, &mut causes);
+            check_list(matching, next, initial, version, &mut causes);
         }
         if !causes.is_empty() {
             return Err(Status::invalid("meta.k8s.io", "ListOptions", "", &causes));
         }
-        let limit = usize::try_from(limit).unwrap_or(0);
-        let version = match (revision, matching) {
-            _ if !has_version => Version::Latest,
-            (0, _) => Version::Any,
-            (revision, "Exact") => Version::Exact(revision),
-            // The rule from before there was a match: pages are of the very revision.
-            (revision, "") if limit > 0 && !is_watch => Version::Exact(revision),
-            (revision, _) => Version::NotOlder(revision),
-        };
         Ok(Self {
-            version,
-            limit,
-            next,
-            labels: query.text("labelSelector").to_owned(),
-            fields: query.text("fieldSelector").to_owned(),
+            version: Version::Latest,
+            limit: limit
+                .and_then(|limit| usize::try_from(limit).ok())
+                .unwrap_or(0),
+            next: next.to_owned(),
+            labels: labels.to_owned(),
+            fields: fields.to_owned(),
             bookmarks: query.flag("allowWatchBookmarks"),
             initial,
             timeout: timeout.and_then(|seconds| u64::try_from(seconds).ok()),
         })
+    }
+
+    pub(super) fn parse_version(&self, query: &Query, is_watch: bool) -> Result<Version> {
+        if is_watch {
+            return get_version(query);
+        }
+        // A continue token has its own version, and `list` rejects any other.
+        if !self.next.is_empty() && query.text("resourceVersion") != "0" {
+            return Ok(Version::Latest);
+        }
+        Ok(
+            match (stored_version(query)?, query.text("resourceVersionMatch")) {
+                (Version::NotOlder(revision), "Exact") => Version::Exact(revision),
+                // From before there was resourceVersionMatch: pages are of exactly that revision.
+                (Version::NotOlder(revision), "") if self.limit > 0 => Version::Exact(revision),
+                (version, _) => version,
+            },
+        )
     }
 }
 
 /// How fresh one object has to be.
 ///
 /// # Errors
-/// The resource version is invalid.
+/// The resource version is invalid. As in Kubernetes' watch cache, that is a 500 without a reason.
 pub fn get_version(query: &Query) -> Result<Version> {
-    Ok(match (query.text("resourceVersion"), revision(query)?) {
-        ("", _) => Version::Latest,
-        (_, 0) => Version::Any,
-        (_, revision) => Version::NotOlder(revision),
+    version(query).map_err(|error| Status {
+        code: 500,
+        ..Status::failure(Reason::Unknown, error.to_string())
     })
 }
 
-fn revision(query: &Query) -> Result<i64> {
+/// The same with the error of Kubernetes' storage layer.
+pub(super) fn stored_version(query: &Query) -> Result<Version> {
+    version(query)
+        .map_err(|error| Status::bad_request(format!("invalid resource version: {error}")))
+}
+
+fn version(query: &Query) -> std::result::Result<Version, Error> {
     let text = query.text("resourceVersion");
     if text.is_empty() {
-        return Ok(0);
+        return Ok(Version::Latest);
     }
-    let parsed: Option<u64> = text.parse().ok();
-    let parsed = parsed.and_then(|revision| i64::try_from(revision).ok());
-    parsed.ok_or_else(|| {
-        let why = format!("strconv.ParseUint: parsing {text:?}: invalid syntax");
-        let error = Error::invalid(&Path::new("resourceVersion"), text, why);
-        Status::bad_request(error.to_string())
-    })
+    match gocompat::strconv::parse_uint::<i64>(text.as_bytes(), 10) {
+        Ok(0) => Ok(Version::Any),
+        Ok(revision) => Ok(Version::NotOlder(revision)),
+        Err(error) => Err(Error::invalid(
+            &Path::new("resourceVersion"),
+            text,
+            error.to_string(),
+        )),
+    }
 }
 
 const MATCH: Path<'static> = Path::new("resourceVersionMatch");
@@ -118,12 +151,11 @@ fn check_list(
     matching: &str,
     next: &str,
     initial: Option<bool>,
-    revision: i64,
-    has_version: bool,
+    version: &str,
     causes: &mut Vec<Error>,
 ) {
     if !matching.is_empty() {
-        if !has_version {
+        if version.is_empty() {
             let why = "resourceVersionMatch is forbidden unless resourceVersion is provided";
             causes.push(Error::forbidden(&MATCH, why));
         }
@@ -138,7 +170,7 @@ fn check_list(
                 ["Exact", "NotOlderThan", ""],
             ));
         }
-        if matching == "Exact" && has_version && revision == 0 {
+        if matching == "Exact" && version == "0" {
             let why = "resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\"";
             causes.push(Error::forbidden(&MATCH, why));
         }

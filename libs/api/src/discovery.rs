@@ -5,10 +5,12 @@
 //! among the others ([`Extension`]).
 
 mod extension;
+mod protobuf;
 
 use std::fmt::Write as _;
 
 pub use extension::Extension;
+pub use protobuf::to_protobuf;
 
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha512};

@@ -38,6 +38,15 @@ pub use normal::normalize;
 /// 10,000; no kind comes near this one, and a thread's stack holds it.
 pub const MOST_NESTING: usize = 256;
 
+/// Checks that a text is a time that Kubernetes reads.
+///
+/// # Errors
+///
+/// With Go's message.
+pub fn check_time(text: &str) -> Result<(), String> {
+    time::parse(text).map(drop)
+}
+
 /// An object that was read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Read {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Listed, Selector, Token};
+use super::token::Token;
+use super::{Listed, Selector};
 use crate::cache::{Cache, Entry};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
@@ -69,15 +70,17 @@ pub(super) async fn past(
                     Arc::new(changed.charge(entry)?)
                 }
             };
-            if options.limit != 0 && listed.items.len() == options.limit {
-                listed.next = Token::write(revision, &entry.key[selector.prefix.len()..]);
-                if selector.is_everything() {
-                    let total = usize::try_from(page.total).ok();
-                    listed.remaining = total.and_then(|total| total.checked_sub(at));
+            listed.items.push(entry);
+            if listed.items.len() == options.limit {
+                let remaining = usize::try_from(page.total)
+                    .unwrap_or(0)
+                    .saturating_sub(at + 1);
+                if remaining > 0 {
+                    listed.next = Token::after(revision, &rest[selector.prefix.len()..]);
+                    listed.remaining = selector.is_everything().then_some(remaining);
                 }
                 return Ok(listed);
             }
-            listed.items.push(entry);
         }
         match page.items.last() {
             Some(last) if page.items.len() == KEYS as usize => {

@@ -113,7 +113,10 @@ pub(super) fn mismatch(path: &[Step<'_, '_>], found: &str, wanted: &str) -> Stri
     let mut holder = None;
     let mut fields = Vec::new();
     for step in path {
-        if let Step::Field(of, field) = step {
+        // Kubernetes decodes the metadata of a custom resource on its own.
+        if let Step::Field(of, field) = step
+            && !of.loose
+        {
             fields.extend_from_slice(inlined(of, field));
             fields.push(&field.json);
             holder = Some(of);
