@@ -6,8 +6,8 @@
 //! | the resourceVersion of a list or bookmark, in a message, or in a continue token | `<rv>` |
 //! | the current time, and ages in tables | `<now>`, `<age>` |
 //! | generated names, ClusterIPs, node ports, tokens, the server's port, Go pointers | a placeholder |
-//! | the order of causes and warnings (Go's map order), and of managedFields (by the second) | sorted |
-//! | periodic bookmarks | dropped |
+//! | the order of causes, warnings and custom resources in discovery (Go's map order), and of managedFields (by the second) | sorted |
+//! | periodic bookmarks; the leading slash of a continue key | dropped |
 //! | the objects of other episodes in discovery | dropped |
 //! | `Date`, `ETag`, and the framing of the body | dropped |
 
@@ -123,6 +123,13 @@ impl Masker {
                 }
                 match key {
                     "causes" | "warning" => items.sort_by_cached_key(Value::to_string),
+                    "resources"
+                        if items
+                            .iter()
+                            .any(|resource| resource.to_string().contains("gadgets")) =>
+                    {
+                        items.sort_by_cached_key(Value::to_string);
+                    }
                     "managedFields" => items.sort_by_cached_key(|entry| {
                         ["operation", "manager", "apiVersion", "subresource"]
                             .map(|key| text(&entry[key]).to_owned())
@@ -222,6 +229,10 @@ fn decode_continue(token: &mut Value) {
         fields
             .entry("rv")
             .and_modify(|version| *version = "<rv>".into());
+        // The key has a leading slash if the page came from the watch cache.
+        fields
+            .entry("start")
+            .and_modify(|key| *key = text(key).trim_start_matches('/').into());
         *token = fields.into();
     }
 }

@@ -125,6 +125,10 @@ pub(super) fn resource(b: &mut Builder) {
                 ..step
             },
             6..9 => odd_body(b, step),
+            9 if b.one_in(4) => step.header(
+                "user-agent",
+                b.word(&["curl/8.0", "a b/c", "Mozilla/5.0 (a)"]),
+            ),
             9 if b.one_in(2) => {
                 let guest = format!("Bearer {GUEST}");
                 step.header("authorization", b.word(&["", "Bearer wrong", &guest]))
@@ -202,10 +206,10 @@ fn plain(b: &mut Builder, object: &Value, with_body: bool) -> Step {
         6 | 7 => Step::new("apply", "PATCH", &path)
             .param("fieldManager=one")
             .body(APPLY_PATCH, Body::Value(object.clone())),
-        // A body replaces the options in the query, so this one may delete; it aims at an object that does not exist.
-        8 => Step::new("delete", "DELETE", &format!("{path}-none"))
+        // Kubernetes ignores `dryRun` in the query of a delete with a body, so the object must not exist.
+        8 if with_body => Step::new("delete", "DELETE", &format!("{path}-none"))
             .json(json!({"apiVersion": "v1", "kind": "DeleteOptions"})),
-        9 => Step::new("delete", "DELETE", &path),
+        8 | 9 => Step::new("delete", "DELETE", &path),
         10 => return b.select("list", "GET", ""),
         _ => return Step::new("get", "GET", &path).about(&path),
     };
@@ -219,7 +223,7 @@ fn odd_body(b: &mut Builder, step: Step) -> Step {
     };
     let is_patch = step.method == "PATCH";
     let json = value.to_string();
-    let yaml = api::wire::yaml::write(value);
+    let yaml = api::wire::yaml::write(value).replace("$rv", "'$rv'");
     let as_yaml = |step: Step, text: String| match is_patch {
         true => Step {
             body: Body::Text(text),

@@ -87,6 +87,7 @@ const WATCH_STARTS: &[&str] = &[
     "sendInitialEvents=true&resourceVersionMatch=Exact",
     "limit=1",
     "continue=a",
+    "allowWatchBookmarks=true",
 ];
 
 /// Creates a few objects with a short history, then reads them in many ways.
