@@ -251,22 +251,24 @@ fn aggregate<'a, P: PodView>(
         }
         list
     };
-    let mut running = ResourceList::new();
-    for container in pod.containers(field) {
-        add(&mut running, &resources(&container));
+    // Each phase is a set of containers that run at the same time.
+    let sidecars = |before: usize| {
+        pod.init_containers(field)
+            .take(before)
+            .filter(|it| it.restarts_always)
+    };
+    let usage = |phase: &mut dyn Iterator<Item = ContainerSpec<'a, P::List>>| {
+        let mut sum = ResourceList::new();
+        phase.for_each(|container| add(&mut sum, &resources(&container)));
+        sum
+    };
+    let mut peak = usage(&mut pod.containers(field).chain(sidecars(usize::MAX)));
+    let steps = pod.init_containers(field).enumerate();
+    for (index, step) in steps.filter(|(_, it)| !it.restarts_always) {
+        max(
+            &mut peak,
+            &usage(&mut std::iter::once(step).chain(sidecars(index))),
+        );
     }
-    let (mut sidecars, mut init_peak) = (ResourceList::new(), ResourceList::new());
-    for container in pod.init_containers(field) {
-        let mut own = resources(&container);
-        if container.restarts_always {
-            add(&mut running, &own);
-            add(&mut sidecars, &own);
-            max(&mut init_peak, &sidecars);
-        } else {
-            add(&mut own, &sidecars);
-            max(&mut init_peak, &own);
-        }
-    }
-    max(&mut running, &init_peak);
-    running
+    peak
 }

@@ -10,12 +10,37 @@ const MONTHS: [&str; 12] = [
 ];
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// The values that a field accepts.
-struct Bounds {
+/// The values that one of the five columns accepts.
+struct Column {
     min: u64,
     max: u64,
     /// Names for the values from `min` on.
     names: &'static [&'static str],
+}
+
+const MINUTE: Column = Column::new(0, 59, &[]);
+const HOUR: Column = Column::new(0, 23, &[]);
+const DAY: Column = Column::new(1, 31, &[]);
+const MONTH: Column = Column::new(1, 12, &MONTHS);
+const WEEKDAY: Column = Column::new(0, 6, &WEEKDAYS);
+
+/// An item of a column without its step.
+#[derive(Clone, Copy, PartialEq)]
+enum Span {
+    /// `*` or `?`.
+    Any,
+    /// `5`. With a step, it stands for the values from 5 on.
+    One(u64),
+    /// `5-7`.
+    Between(u64, u64),
+}
+
+/// The values that a column selects.
+#[derive(Default)]
+struct Selection {
+    bits: u64,
+    /// Whether an item is `*` or `?`. With a step above 1, as in `*/2`, it counts as a restriction.
+    has_wildcard: bool,
 }
 
 /// Parses a schedule, and its `TZ=` or `CRON_TZ=` prefix if it has one.
@@ -73,93 +98,91 @@ fn times(text: &str) -> Result<Times, String> {
             all.join(" ")
         ));
     };
-    let has_wildcard = |field: &str| field.split(',').any(is_wildcard);
+    let (minutes, hours) = (MINUTE.parse(minutes)?, HOUR.parse(hours)?);
+    let (days, months, weekdays) = (
+        DAY.parse(days)?,
+        MONTH.parse(months)?,
+        WEEKDAY.parse(weekdays)?,
+    );
     Ok(Times::At(Fields {
-        minutes: field(minutes, 0, 59, &[])?,
-        hours: field(hours, 0, 23, &[])?,
-        days: field(days, 1, 31, &[])?,
-        months: field(months, 1, 12, &MONTHS)?,
-        weekdays: field(weekdays, 0, 6, &WEEKDAYS)?,
-        needs_both: has_wildcard(days) || has_wildcard(weekdays),
+        minutes: minutes.bits,
+        hours: hours.bits,
+        days: days.bits,
+        months: months.bits,
+        weekdays: weekdays.bits,
+        needs_both: days.has_wildcard || weekdays.has_wildcard,
     }))
 }
 
-/// Whether an item of a field is `*` or `?`. With a step above 1, as in `*/2`, it counts as a restriction.
-fn is_wildcard(part: &str) -> bool {
-    let (span, step) = part.split_once('/').unwrap_or((part, "1"));
-    span.starts_with(['*', '?']) && number(step) == Ok(1)
-}
-
-/// Parses a field such as `1,5-7,*/10` into a bit set.
-fn field(text: &str, min: u64, max: u64, names: &'static [&'static str]) -> Result<u64, String> {
-    let bounds = Bounds { min, max, names };
-    text.split(',')
-        .filter(|part| !part.is_empty())
-        .try_fold(0, |set, part| Ok(set | range(part, &bounds)?))
-}
-
-/// Parses one item of a field, such as `5-7` or `*/10`, into a bit set.
-fn range(part: &str, bounds: &Bounds) -> Result<u64, String> {
-    let mut slashes = part.split('/');
-    let span = slashes.next().unwrap_or_default();
-    let (step, more) = (slashes.next(), slashes.next());
-    let mut hyphens = span.split('-');
-    let first = hyphens.next().unwrap_or_default();
-    let (last, rest) = (hyphens.next(), hyphens.next());
-    let (start, mut end) = if matches!(first, "*" | "?") {
-        (bounds.min, bounds.max)
-    } else {
-        let start = number_or_name(first, bounds)?;
-        let end = match (last, rest) {
-            (None, _) => start,
-            (Some(last), None) => number_or_name(last, bounds)?,
-            (Some(_), Some(_)) => return Err(format!("too many hyphens: {part}")),
-        };
-        (start, end)
-    };
-    if more.is_some() {
-        return Err(format!("too many slashes: {part}"));
+impl Column {
+    const fn new(min: u64, max: u64, names: &'static [&'static str]) -> Self {
+        Self { min, max, names }
     }
-    let step = match step {
-        None => 1,
-        Some(step) => {
-            let step = number(step)?;
-            if last.is_none() {
-                end = bounds.max;
-            }
-            step
+
+    /// Parses a list of items such as `1,5-7,*/10`.
+    fn parse(&self, text: &str) -> Result<Selection, String> {
+        let mut selection = Selection::default();
+        for item in text.split(',').filter(|item| !item.is_empty()) {
+            let (span, step) = self.syntax(item)?;
+            selection.bits |= self
+                .bits(span, step)
+                .map_err(|fault| format!("{fault}: {item}"))?;
+            selection.has_wildcard |= span == Span::Any && matches!(step, None | Some(1));
         }
-    };
-    let (min, max) = (bounds.min, bounds.max);
-    if start < min {
-        return Err(format!(
-            "beginning of range ({start}) below minimum ({min}): {part}"
-        ));
+        Ok(selection)
     }
-    if end > max {
-        return Err(format!(
-            "end of range ({end}) above maximum ({max}): {part}"
-        ));
-    }
-    if start > end {
-        return Err(format!(
-            "beginning of range ({start}) beyond end of range ({end}): {part}"
-        ));
-    }
-    if step == 0 {
-        return Err(format!("step of range should be a positive number: {part}"));
-    }
-    let step = usize::try_from(step).unwrap_or(usize::MAX);
-    Ok((start..=end)
-        .step_by(step)
-        .fold(0, |set, number| set | 1 << number))
-}
 
-fn number_or_name(text: &str, bounds: &Bounds) -> Result<u64, String> {
-    let lower = text.to_lowercase();
-    match bounds.names.iter().position(|name| *name == lower) {
-        Some(at) => Ok(bounds.min + at as u64),
-        None => number(text),
+    /// Splits an item into its span and its step.
+    fn syntax(&self, item: &str) -> Result<(Span, Option<u64>), String> {
+        let (span, step) = item
+            .split_once('/')
+            .map_or((item, None), |(span, step)| (span, Some(step)));
+        let span = match Vec::from_iter(span.split('-'))[..] {
+            ["*" | "?", ..] => Span::Any,
+            [only] => Span::One(self.value(only)?),
+            [first, last] => Span::Between(self.value(first)?, self.value(last)?),
+            _ => {
+                self.value(span.split('-').next().unwrap_or_default())?;
+                return Err(format!("too many hyphens: {item}"));
+            }
+        };
+        match step {
+            Some(step) if step.contains('/') => Err(format!("too many slashes: {item}")),
+            _ => Ok((span, step.map(number).transpose()?)),
+        }
+    }
+
+    /// Returns the set of the values that an item selects.
+    fn bits(&self, span: Span, step: Option<u64>) -> Result<u64, String> {
+        let Self { min, max, .. } = *self;
+        let (start, end) = match (span, step) {
+            (Span::Any, _) => (min, max),
+            (Span::One(only), None) => (only, only),
+            (Span::One(start), Some(_)) => (start, max),
+            (Span::Between(start, end), _) => (start, end),
+        };
+        match step.unwrap_or(1) {
+            _ if start < min => Err(format!(
+                "beginning of range ({start}) below minimum ({min})"
+            )),
+            _ if end > max => Err(format!("end of range ({end}) above maximum ({max})")),
+            _ if start > end => Err(format!(
+                "beginning of range ({start}) beyond end of range ({end})"
+            )),
+            0 => Err("step of range should be a positive number".to_owned()),
+            step => Ok((start..=end)
+                .filter(|value| (value - start) % step == 0)
+                .map(|value| 1 << value)
+                .sum()),
+        }
+    }
+
+    fn value(&self, text: &str) -> Result<u64, String> {
+        let lower = text.to_lowercase();
+        let named = (self.min..)
+            .zip(self.names)
+            .find(|(_, name)| **name == lower);
+        named.map_or_else(|| number(text), |(value, _)| Ok(value))
     }
 }
 
