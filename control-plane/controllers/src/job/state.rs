@@ -102,7 +102,9 @@ impl<'a> JobState<'a> {
             .filter(|it| pod::is_tracked(it) && self.is_valid(it));
         let tracked: Vec<_> = tracked.cloned().collect();
         for pod in &tracked {
-            if let Some(index) = pod::index(pod).filter(|_| pods::phase(pod) == "Succeeded") {
+            // The API server rejects a status in which an index has both succeeded and failed.
+            let index = pod::index(pod).filter(|index| !self.failed.contains(*index));
+            if let Some(index) = index.filter(|_| pods::phase(pod) == "Succeeded") {
                 self.succeeded.insert(index);
             }
         }
@@ -119,7 +121,7 @@ impl<'a> JobState<'a> {
                 Failure::Ignored => false,
                 Failure::Counts | Failure::FailsJob(_) => pod::failures(pod).0 >= limit,
             };
-            if is_last {
+            if is_last && !self.succeeded.contains(*index) {
                 self.failed.insert(*index);
             }
         }
