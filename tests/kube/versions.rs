@@ -52,13 +52,17 @@ fn one_event_in_both_groups() {
         assert_eq!(items.len(), 1, "{path} {field}: {found}");
         assert_eq!(items[0]["metadata"]["name"], name);
     }
+    // Only the core group lets the text change.
     let patch = json!({"note": "changed"});
     assert_eq!(
         admin.json("PATCH", &format!("{EVENTS}/old"), &patch).code,
+        422
+    );
+    let patch = json!({"message": "changed"});
+    assert_eq!(
+        admin.json("PATCH", &format!("{CORE}/old"), &patch).code,
         200
     );
-    let old = tree(&admin.get(&format!("{CORE}/old")).body);
-    assert_eq!(old["message"], "changed");
     let watch = admin.get(&format!(
         "{EVENTS}?watch=1&resourceVersion=0&timeoutSeconds=1"
     ));

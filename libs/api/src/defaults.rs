@@ -7,6 +7,7 @@ mod apps;
 mod autoscaling;
 mod core;
 mod devices;
+mod image;
 mod rbac;
 mod services;
 
@@ -15,7 +16,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use crate::schema::{Schema, Shape, Slot, TypeId, builtin};
+use crate::quantity::Quantity;
+use crate::schema::{Field, Schema, Shape, Slot, Type, TypeId, builtin};
 
 /// How deep objects are walked; no kind is deeper that has defaults.
 const DEPTH_MAX: usize = 64;
@@ -33,7 +35,7 @@ type Rule = fn(&mut Fields);
 #[derive(Default)]
 struct Rules {
     /// Fields and what they hold if they hold nothing.
-    fields: Vec<(&'static str, Value)>,
+    fields: Vec<(&'static Field, Value)>,
     /// What depends on other fields; before the table's.
     rule: Option<Rule>,
 }
@@ -54,6 +56,10 @@ static RULES: LazyLock<HashMap<TypeId, Rules>> = LazyLock::new(|| {
                 let (field, value) = line.split_once(' ').expect("a field has a value");
                 let value = serde_json::from_str(value).expect("the table's values are JSON");
                 let id = current.expect("a type is named before its fields");
+                let field = builtin()
+                    .get(id)
+                    .field(field)
+                    .expect("the table names fields that are there");
                 rules.entry(id).or_default().fields.push((field, value));
             }
         }
@@ -86,14 +92,17 @@ fn object_of(schema: &Schema, id: TypeId, object: &mut Value, depth: usize) {
             rule(fields);
         }
         for (field, value) in &rules.fields {
-            set(fields, field, || value.clone());
+            set_default(fields, field, value);
         }
     }
     for field in &of.fields {
         if let Some(default) = &field.slot.default {
-            set(fields, &field.json, || default.clone());
+            set_default(fields, field, default);
         }
         if let Some(value) = fields.get_mut(&*field.json) {
+            if is_resource_list(of, field) {
+                round_to_milli(value);
+            }
             within(schema, &field.slot, value, depth);
         }
     }
@@ -113,6 +122,34 @@ fn within(schema: &Schema, slot: &Slot, value: &mut Value, depth: usize) {
             }
         }
         _ => {}
+    }
+}
+
+/// Sets a field that is unset. Unless it is a pointer in Go, an empty string or 0 is unset too.
+fn set_default(fields: &mut Fields, field: &Field, default: &Value) {
+    let is_unset =
+        |value: &Value| value.is_null() || (!field.pointer && (value == "" || value == 0));
+    if fields.get(&*field.json).is_none_or(is_unset) {
+        fields.insert(field.json.to_string(), default.clone());
+    }
+}
+
+fn is_resource_list(of: &Type, field: &Field) -> bool {
+    matches!(&field.slot.shape, Shape::Map(map) if matches!(map.value.shape, Shape::Quantity))
+        && of.name.starts_with("io.k8s.api.core.")
+}
+
+/// Rounds the quantities of a `ResourceList` up to thousandths.
+fn round_to_milli(list: &mut Value) {
+    for value in list.as_object_mut().into_iter().flat_map(Map::values_mut) {
+        let finer = value
+            .as_str()
+            .filter(|text| text.ends_with(['u', 'n']) || text.contains("e-"));
+        if let Some(amount) = finer.and_then(|text| Quantity::parse(text).ok()) {
+            *value = Quantity::milli(amount.milli_value(), amount.format())
+                .to_string()
+                .into();
+        }
     }
 }
 

@@ -212,7 +212,7 @@ fn subresource_updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Valu
     let run = |check: &dyn Fn(&Field<'_>)| collect(new, old, check);
     match (of.group, of.kind, of.part) {
         ("", "Namespace", "status") => namespace::status(new),
-        ("", "Namespace", "finalize") => namespace::check(new),
+        ("", "Namespace", "finalize") => namespace::finalize(new),
         ("", "PersistentVolumeClaim", "status") => claim::status(new),
         ("", "Node", "status") => run(&node::status),
         ("", "Service", "status") => run(&service::load_balancer::status),
@@ -238,9 +238,7 @@ fn subresource_updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Valu
         }
         ("flowcontrol.apiserver.k8s.io", _, "status") => run(&flow_control::status),
         ("resource.k8s.io", "DeviceTaintRule", "status") => run(&device::taint_rule_status),
-        ("resource.k8s.io", "ResourceClaim", "status") => {
-            run(&|claim| device::claim_status::check(claim, host))
-        }
+        ("resource.k8s.io", "ResourceClaim", "status") => run(&device::claim_status::check),
         ("storagemigration.k8s.io", "StorageVersionMigration", "status") => run(&migration::status),
         ("admissionregistration.k8s.io", ..) => admission::without_expressions(of, new, old),
         (_, _, "status") => Vec::new(),
@@ -275,10 +273,10 @@ fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Er
         ("batch", "Job") => job::update(new, old),
         ("discovery.k8s.io", "EndpointSlice") => endpoints::slice_update(new, old),
         ("coordination.k8s.io", "Lease") => lease::check(new),
-        ("networking.k8s.io", "Ingress") => ingress::check(new),
+        ("networking.k8s.io", "Ingress") => ingress::update(new, old),
         ("networking.k8s.io", "IngressClass") => ingress::class_update(new, old),
         ("networking.k8s.io", "NetworkPolicy") => network_policy::update(new, old),
-        ("node.k8s.io", "RuntimeClass") => runtime_class::update(new, old),
+        ("node.k8s.io", "RuntimeClass") => runtime_class::check(new),
         ("policy", "PodDisruptionBudget") => budget::update(new, old),
         ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => rbac::role(new, of.namespaced),
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {

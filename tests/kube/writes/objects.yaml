@@ -228,7 +228,8 @@ spec:
 ---
 apiVersion: certificates.k8s.io/v1
 kind: PodCertificateRequest
-spec: {signerName: example.test/signer, podName: sample, podUID: a, serviceAccountName: default, serviceAccountUID: b, nodeName: sample, nodeUID: c}
+spec: {signerName: example.test/signer, podName: sample, podUID: a, serviceAccountName: default, serviceAccountUID: b, nodeName: sample, nodeUID: c,
+  stubPKCS10Request: MH8wMwIBADAAMCowBQYDK2VwAyEAiojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1ygADAFBgMrZXADQQDcKJulFGTHGoQSsC+ZWsM50yNV89YZa00mvgXdcTdjgbAHEs0W4P2szz4ZQHmtPtoRNG/TCFEfR0JbQIc3YR4L}
 ---
 apiVersion: coordination.k8s.io/v1
 kind: Lease

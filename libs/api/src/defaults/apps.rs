@@ -17,12 +17,14 @@ fn rolling(fields: &mut Fields, strategy: &str, bounds: &[(&str, Value)]) {
         return;
     };
     set(strategy, "type", || "RollingUpdate".into());
-    if text(strategy, "type") != "RollingUpdate" {
-        return;
-    }
-    if let Some(rolling) = inner(strategy, "rollingUpdate") {
+    let is_rolling = text(strategy, "type") == "RollingUpdate";
+    // Bounds that do not belong to the strategy are invalid; the error shows the missing one as zero.
+    if (is_rolling || strategy.contains_key("rollingUpdate"))
+        && let Some(rolling) = inner(strategy, "rollingUpdate")
+    {
         for (bound, value) in bounds {
-            set(rolling, bound, || value.clone());
+            let default = if is_rolling { value.clone() } else { 0.into() };
+            rolling.entry(*bound).or_insert(default);
         }
     }
 }

@@ -4,13 +4,17 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
+use super::image::pull_policy;
 use super::{Fields, Rule, inner, is_unset, set, text};
 
 pub(super) const RULES: &[(&str, Rule)] = &[
     ("api.core.v1.Container", container),
     ("api.core.v1.EphemeralContainer", container),
     ("api.core.v1.LimitRangeItem", limits),
+    ("api.core.v1.Namespace", namespace),
+    ("api.core.v1.NodeSpec", node_spec),
     ("api.core.v1.NodeStatus", node),
+    ("api.core.v1.PersistentVolume", persistent_volume),
     ("api.core.v1.Pod", pod),
     ("api.core.v1.PodSpec", pod_spec),
     ("api.core.v1.PodStatus", pod_status),
@@ -19,20 +23,6 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("api.core.v1.Volume", volume),
     ("api.core.v1.ImageVolumeSource", image),
 ];
-
-/// When an image is pulled: always, if its name says no version or the newest.
-fn pull_policy(image: &str) -> &'static str {
-    let name = image.rsplit_once('/').map_or(image, |(_, name)| name);
-    let (name, has_digest) = match name.split_once('@') {
-        Some((name, _)) => (name, true),
-        None => (name, false),
-    };
-    match name.split_once(':') {
-        Some((_, "latest")) => "Always",
-        None if !has_digest => "Always",
-        _ => "IfNotPresent",
-    }
-}
 
 fn container(fields: &mut Fields) {
     let policy = pull_policy(text(fields, "image"));
@@ -144,6 +134,43 @@ fn pod_status(fields: &mut Fields) {
         fields.insert("podIPs".to_owned(), json!([{"ip": address}]));
     } else if address.is_empty() && !first.is_empty() {
         fields.insert("podIP".to_owned(), first.into());
+    }
+}
+
+/// The label by which selectors find a namespace by name.
+fn namespace(fields: &mut Fields) {
+    let Some(metadata) = inner(fields, "metadata") else {
+        return;
+    };
+    let name = text(metadata, "name").to_owned();
+    if !name.is_empty()
+        && let Some(labels) = inner(metadata, "labels")
+    {
+        labels.insert("kubernetes.io/metadata.name".to_owned(), name.into());
+    }
+}
+
+/// `podCIDR` is the first of `podCIDRs`, and replaces them if they disagree.
+fn node_spec(fields: &mut Fields) {
+    let single = text(fields, "podCIDR").to_owned();
+    let first = fields
+        .get("podCIDRs")
+        .and_then(|all| all[0].as_str())
+        .unwrap_or_default()
+        .to_owned();
+    if single.is_empty() && !first.is_empty() {
+        fields.insert("podCIDR".to_owned(), first.into());
+    } else if single != first {
+        fields.insert("podCIDRs".to_owned(), json!([single]));
+    }
+}
+
+/// The inline spec of a VolumeAttachment does not get these.
+fn persistent_volume(fields: &mut Fields) {
+    if let Some(spec) = inner(fields, "spec") {
+        set(spec, "persistentVolumeReclaimPolicy", || "Retain".into());
+        spec.entry("volumeMode")
+            .or_insert_with(|| "Filesystem".into());
     }
 }
 

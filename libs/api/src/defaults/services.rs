@@ -8,9 +8,29 @@ use super::{Fields, Rule, set, text};
 const AFFINITY_SECONDS: i64 = 10_800;
 
 pub(super) const RULES: &[(&str, Rule)] = &[
+    ("api.core.v1.Service", ip_modes),
     ("api.core.v1.ServicePort", port),
     ("api.core.v1.ServiceSpec", spec),
 ];
+
+fn ip_modes(fields: &mut Fields) {
+    if fields
+        .get("spec")
+        .is_none_or(|spec| spec["type"] != "LoadBalancer")
+    {
+        return;
+    }
+    let ingress = fields
+        .get_mut("status")
+        .and_then(|status| status.pointer_mut("/loadBalancer/ingress"));
+    let points = ingress.and_then(Value::as_array_mut).into_iter().flatten();
+    for point in points
+        .filter_map(Value::as_object_mut)
+        .filter(|point| point.contains_key("ip"))
+    {
+        point.entry("ipMode").or_insert_with(|| "VIP".into());
+    }
+}
 
 fn port(fields: &mut Fields) {
     let target = fields.get("targetPort");

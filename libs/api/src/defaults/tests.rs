@@ -14,13 +14,8 @@ fn defaulted(kind: (&str, &str, &str), mut object: Value) -> Value {
 
 #[test]
 fn the_table_and_the_rules_are_of_types_that_are_there() {
+    // Building the rules panics on a name that the schema lacks.
     assert!(RULES.len() > 50);
-    for (id, rules) in &*RULES {
-        for (field, _) in &rules.fields {
-            let of = builtin().get(*id);
-            assert!(of.field(field).is_some(), "{} has no {field}", of.name);
-        }
-    }
 }
 
 #[test]

@@ -113,7 +113,9 @@ fn time_zone(zone: &str, errors: &mut Vec<Error>) {
             "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones";
         wrong(detail.to_owned());
     }
-    if let Err(why) = cron::time_zone(zone) {
+    if zone.contains("..") {
+        wrong("invalid location name".to_owned());
+    } else if let Err(why) = cron::time_zone(zone) {
         wrong(why);
     }
 }

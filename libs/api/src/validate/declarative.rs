@@ -9,7 +9,7 @@ mod rules;
 use serde_json::Value;
 
 use super::field::{Field, IMMUTABLE, collect};
-use super::shown::versioned;
+use super::shown::shown;
 use super::tree::{is_set, items, text};
 use crate::status::field::{Error, Kind};
 
@@ -19,6 +19,8 @@ struct Rule(&'static str, &'static [Check], &'static [Rule]);
 enum Check {
     Required,
     Immutable,
+    /// An alpha tag, which is not enforced but ends the validation of a changed field.
+    AlphaImmutable,
     /// The value may be set and cleared, but not changed.
     NoModify,
     MaxItems(usize),
@@ -38,7 +40,9 @@ pub(super) fn extend(group: &str, kind: &str, new: &Value, old: &Value, errors: 
     let found = collect(new, old, |root| walk(rules::of(group, kind), root));
     let replaces = |new: &Error, old: &Error| {
         (new.kind, &new.path) == (old.kind, &old.path)
-            && (new.kind != Kind::Invalid || new.detail == old.detail)
+            && (new.kind != Kind::Invalid
+                || new.detail.trim_end_matches("bytes")
+                    == old.detail.trim_end_matches("characters"))
     };
     if !found.is_empty() {
         // Sorted by path, so that an object with many errors takes no quadratic time.
@@ -59,7 +63,7 @@ fn walk(rules: &[Rule], parent: &Field<'_>) {
     let is_update = is_set(parent.old);
     for Rule(name, checks, nested) in rules {
         let field = parent.get(name);
-        if is_update && !field.is_changed() {
+        if is_update && (!field.is_changed() || matches!(checks, [Check::AlphaImmutable])) {
             continue;
         }
         let before = field.error_count();
@@ -104,7 +108,7 @@ fn inspect(check: &Check, field: &Field<'_>) {
         Check::Set => field.each_repeated(text, |item| item.duplicate(item.text())),
         Check::Keys(of, keys) => field.each_repeated(
             |item| Vec::from_iter(keys.iter().map(|key| text(&item[*key]))),
-            |item| item.duplicate_shown(versioned(of, item.value), ""),
+            |item| item.duplicate_shown(shown(of, item.value), ""),
         ),
         Check::Custom(check) => check(field),
         _ => {}

@@ -3,6 +3,9 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashSet;
+
+use gocompat::net::parse_ip_sloppy;
 use serde_json::Value;
 
 use super::ip;
@@ -65,7 +68,7 @@ fn address(address: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             node,
         ));
     }
-    match found {
+    match found.or_else(|| parse_ip_sloppy(own).map(|ip| ip.to_canonical())) {
         Some(found) => ip::reachable(found, own, &at, errors),
         None => errors.push(Error::invalid(&at, own, "must be a valid IP address")),
     }
@@ -86,7 +89,7 @@ fn port(port: &Value, has_name: bool, path: &Path<'_>, errors: &mut Vec<Error>) 
 
 fn protocol(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (protocol, at) = (text(&port["protocol"]), path.child("protocol"));
-    if protocol.is_empty() {
+    if port["protocol"].is_null() {
         errors.push(Error::required(&at, ""));
     } else if !PROTOCOLS.contains(&protocol) {
         errors.push(Error::not_supported(&at, protocol, PROTOCOLS));
@@ -128,17 +131,15 @@ fn slice_frame(object: &Value) -> Vec<Error> {
         errors.push(Error::too_many(&path, Some(ports.len()), 20_000));
         return errors;
     }
-    let mut seen = Vec::new();
+    let mut seen = HashSet::new();
     for (at, one) in ports.iter().enumerate() {
         let path = path.index(at);
         let (own, at) = (text(&one["name"]), path.child("name"));
         if !own.is_empty() {
             errors.extend(invalid_each(name::label(own), &at, own));
         }
-        if seen.contains(&own) {
+        if !seen.insert(own) {
             errors.push(Error::duplicate(&at, own));
-        } else {
-            seen.push(own);
         }
         protocol(one, &path, &mut errors);
     }

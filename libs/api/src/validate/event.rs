@@ -62,8 +62,6 @@ fn common(event: &Field<'_>, controller_path: &str) {
         }
         max_length(&event.get("message"), MESSAGE_BYTES_MAX);
     }
-    let namespace = event.get("metadata.namespace");
-    namespace.at(Path::new("namespace")).format(name::subdomain);
 }
 
 fn create(event: &Field<'_>) {

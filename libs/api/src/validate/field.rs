@@ -6,6 +6,7 @@ use std::hash::Hash;
 
 use serde_json::Value;
 
+use super::diff::same;
 use super::meta::{invalid_each, not_negative};
 use super::shown::shown;
 use super::tree::{int, items, map, text};
@@ -142,7 +143,9 @@ impl<'a> Field<'a> {
     }
 
     pub(super) fn is_changed(&self) -> bool {
-        self.value != self.old && !(self.is_empty() && is_empty(self.old))
+        self.value != self.old
+            && !(self.is_empty() && is_empty(self.old))
+            && !same(self.value, self.old)
     }
 
     /// Returns whether this list has the string.

@@ -13,11 +13,6 @@ pub trait Host {
     fn check_device_selector(&self, _expression: &str, _path: &Path<'_>) -> Option<Error> {
         None
     }
-
-    /// Returns whether a namespace is labelled to allow admin access to devices.
-    fn allows_admin_access(&self, _namespace: &str) -> bool {
-        true
-    }
 }
 
 impl Host for () {}

@@ -7,9 +7,10 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
+use super::field::collect;
 use super::ip;
 use super::job::domain_path;
-use super::meta::{immutable, invalid_each};
+use super::meta::invalid_each;
 use super::name;
 use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
@@ -33,7 +34,33 @@ pub(super) fn create(object: &Value) -> Vec<Error> {
     errors
 }
 
-pub(super) fn check(object: &Value) -> Vec<Error> {
+/// Old versions checked neither the paths of wildcard hosts nor the names of Secrets. An Ingress that has such an error
+/// may keep any of its kind.
+pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
+    let in_wildcard_rule = |ingress: &Value, error: &Error| {
+        let rule = error
+            .path
+            .strip_prefix("spec.rules[")
+            .and_then(|rest| rest.split_once("].http"));
+        let index = rule.and_then(|(index, _)| index.parse::<usize>().ok());
+        index.is_some_and(|index| text(&ingress["spec"]["rules"][index]["host"]).contains('*'))
+    };
+    let in_secret_name = |_: &Value, error: &Error| error.path.ends_with(".secretName");
+    let mut errors = check(new);
+    let stored = if errors.is_empty() {
+        Vec::new()
+    } else {
+        check(old)
+    };
+    for is_legacy in [in_wildcard_rule, in_secret_name] {
+        if stored.iter().any(|error| is_legacy(old, error)) {
+            errors.retain(|error| !is_legacy(new, error));
+        }
+    }
+    errors
+}
+
+fn check(object: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
     let rules = items(&spec["rules"]);
@@ -268,10 +295,9 @@ pub(super) fn class(object: &Value) -> Vec<Error> {
 }
 
 pub(super) fn class_update(new: &Value, old: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let of = |object: &Value| object["spec"]["controller"].clone();
-    let path = SPEC.child("controller");
-    immutable(&of(new), &of(old), &path, &mut errors);
+    let mut errors = collect(new, old, |class| {
+        class.get("spec.controller").immutable_text()
+    });
     errors.extend(class(new));
     errors
 }

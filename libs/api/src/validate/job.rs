@@ -200,7 +200,11 @@ fn generated(job: &Value) -> Vec<Error> {
     if LabelSelector::from_object(&spec["selector"]).is_ok_and(|selector| !selector.matches(of)) {
         let detail = "`selector` not auto-generated";
         let path = SPEC.child("selector");
-        errors.push(Error::invalid(&path, spec["selector"].clone(), detail));
+        errors.push(Error::invalid_shown(
+            &path,
+            shown("LabelSelector", &spec["selector"]),
+            detail,
+        ));
     }
     errors
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::certificate::bundle;
 use super::field::collect;
 use super::name::{self, Rule};
+use super::tree::text;
 use super::{Subject, ip, meta};
 use crate::status::field::{Error, Path};
 
@@ -48,7 +49,14 @@ pub(super) fn create(of: Subject<'_>, object: &Value) -> Vec<Error> {
 
 /// Validates what holds for all kinds, if [`create`] has not. Kubernetes does so only if it has found no other error.
 pub(super) fn fallback(of: Subject<'_>, object: &Value) -> Vec<Error> {
-    if checks_name_elsewhere(of.kind) || matches!(of.kind, "Event" | "PodDisruptionBudget") {
+    let is_needed = match of.kind {
+        // A malformed name counts as an error already, although its rule is declarative.
+        "DeviceClass" | "ReplicationController" => {
+            name::subdomain(text(&object["metadata"]["name"])).is_empty()
+        }
+        kind => checks_name_elsewhere(kind) || matches!(kind, "Event" | "PodDisruptionBudget"),
+    };
+    if is_needed {
         return meta::create(
             &object["metadata"],
             of.namespaced,
@@ -93,8 +101,10 @@ fn repeats_create(of: Subject<'_>) -> bool {
         | "EndpointSlice"
         | "FlowSchema"
         | "IPAddress"
+        | "Ingress"
         | "IngressClass"
         | "LimitRange"
+        | "Namespace"
         | "Node"
         | "PersistentVolume"
         | "PersistentVolumeClaim"
@@ -107,9 +117,7 @@ fn repeats_create(of: Subject<'_>) -> bool {
         | "StorageClass"
         | "StorageVersionMigration"
         | "VolumeAttributesClass"
-        | "ControllerRevision"
-        | "Lease"
-        | "NetworkPolicy" => of.part.is_empty(),
+        | "ControllerRevision" => of.part.is_empty(),
         "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" | "VolumeAttachment" => {
             true
         }

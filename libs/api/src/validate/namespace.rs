@@ -7,17 +7,19 @@ use super::name;
 use super::tree::{items, text};
 use crate::status::field::{Error, Path};
 
+const FINALIZERS: Path<'static> = Path::new("spec.finalizers");
+
 pub(super) fn check(object: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let path = Path::new("spec.finalizers");
-    for name in items(&object["spec"]["finalizers"]).iter().map(text) {
-        let wrong = invalid_each(name::qualified(name), &path, name);
-        if wrong.is_empty() {
-            errors.extend(standard_finalizer(name, &path));
-        }
-        errors.extend(wrong);
-    }
-    errors
+    finalizers(object)
+        .flat_map(|name| finalizer(name, &FINALIZERS))
+        .collect()
+}
+
+/// Validates an update through the `finalize` subresource, whose errors have an index.
+pub(super) fn finalize(object: &Value) -> Vec<Error> {
+    let all = finalizers(object).enumerate();
+    all.flat_map(|(index, name)| finalizer(name, &FINALIZERS.index(index)))
+        .collect()
 }
 
 /// The phase says whether it is being deleted.
@@ -30,4 +32,14 @@ pub(super) fn status(object: &Value) -> Vec<Error> {
         (false, _) => "may only be 'Terminating' if `deletionTimestamp` is not empty",
     };
     vec![Error::invalid(&path, phase, detail)]
+}
+
+fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
+    items(&object["spec"]["finalizers"]).iter().map(text)
+}
+
+fn finalizer(name: &str, path: &Path<'_>) -> Vec<Error> {
+    let mut errors = invalid_each(name::qualified(name), path, name);
+    errors.extend(standard_finalizer(name, path));
+    errors
 }

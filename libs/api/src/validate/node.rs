@@ -138,7 +138,7 @@ fn pod_cidrs(cidrs: &Field<'_>) {
     let families: Result<Vec<bool>, &str> = cidrs.items().iter().map(is_ipv4).collect();
     if let Err(malformed) = families {
         let why = format!(
-            "invalid PodCIDRs. failed to check with dual stack with error:invalid CIDR[{}]: invalid CIDR address: {malformed}",
+            "invalid PodCIDRs. failed to check with dual stack with error:invalid CIDR[{}]: <nil> (invalid CIDR address: {malformed})",
             cidrs
                 .items()
                 .iter()

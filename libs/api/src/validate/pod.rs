@@ -165,6 +165,18 @@ pub(super) fn template_annotations(
     );
 }
 
+/// Validates the fixed overhead of a RuntimeClass, as if it were the limits of a container.
+pub(super) fn overhead(limits: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    let pod = Pod {
+        spec: &Value::Null,
+        old: &Value::Null,
+        meta: None,
+        volumes: HashMap::new(),
+        claims: BTreeSet::new(),
+    };
+    resources::of_container(&pod, &serde_json::json!({"limits": limits}), path, errors);
+}
+
 /// Whether a container may do all that the host's root may.
 fn is_privileged(container: &Value) -> bool {
     is_true(&container["securityContext"]["privileged"])

@@ -5,7 +5,8 @@ mod tests;
 
 use serde_json::Value;
 
-use super::meta::{immutable, invalid_each, selector};
+use super::field::collect;
+use super::meta::{invalid_each, selector};
 use super::name;
 use super::tree::{items, text};
 use crate::selector::LabelSelector;
@@ -137,7 +138,8 @@ fn subject(subject: &Value, namespaced: bool, path: &Path<'_>, errors: &mut Vec<
 
 pub(super) fn binding_update(new: &Value, old: &Value, namespaced: bool) -> Vec<Error> {
     let mut errors = binding(new, namespaced);
-    let path = Path::new("roleRef");
-    immutable(&new["roleRef"], &old["roleRef"], &path, &mut errors);
+    errors.extend(collect(new, old, |binding| {
+        binding.get("roleRef").immutable("RoleRef")
+    }));
     errors
 }

@@ -5,30 +5,29 @@ mod tests;
 
 use serde_json::Value;
 
-use super::meta::{immutable, invalid_each, labels};
+use super::field::collect;
+use super::meta::labels;
+use super::shown::shown;
 use super::tree::text;
 use super::{name, pod};
-use crate::status::field::{Error, Path};
+use crate::status::field::Error;
 
+/// Validates a RuntimeClass. That its handler is immutable is a declarative rule.
 pub(super) fn check(object: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let (handler, path) = (text(&object["handler"]), Path::new("handler"));
-    if handler.is_empty() {
-        errors.push(Error::required(&path, ""));
-    } else {
-        errors.extend(invalid_each(name::label(handler), &path, handler));
-    }
-    let path = Path::new("scheduling.nodeSelector");
-    errors.extend(labels(&object["scheduling"]["nodeSelector"], &path));
-    let path = Path::new("scheduling.tolerations");
-    let tolerations = &object["scheduling"]["tolerations"];
-    pod::tolerations(tolerations, &Value::Null, &path, &mut errors);
-    errors
-}
-
-pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
-    let mut errors = Vec::new();
-    let path = Path::new("handler");
-    immutable(&new["handler"], &old["handler"], &path, &mut errors);
-    errors
+    collect(object, &Value::Null, |class| {
+        class.get("handler").required_format(name::label);
+        class
+            .get("overhead")
+            .apply(|overhead, path, errors| pod::overhead(&overhead["podFixed"], path, errors));
+        let (selector, tolerations) = (
+            class.get("scheduling.nodeSelector"),
+            class.get("scheduling.tolerations"),
+        );
+        selector.report(labels(selector.value, &selector.path));
+        tolerations.apply(|list, path, errors| pod::tolerations(list, &Value::Null, path, errors));
+        tolerations.each_repeated(
+            |one| ["key", "operator", "value", "effect"].map(|name| text(&one[name])),
+            |one| one.duplicate_shown(shown("Toleration", one.value), ""),
+        );
+    })
 }

@@ -42,11 +42,14 @@ pub(super) fn update(object: &Field<'_>) {
     }
 }
 
-/// Validates a new IPAddress. That its parent is required and immutable is a declarative rule.
+/// Validates an IPAddress. That its parent is required and immutable is a declarative rule.
 pub(super) fn address(object: &Field<'_>) {
     let parent = object.get("spec.parentRef");
     parent.get("group").optional_format(name::subdomain);
     for name in ["resource", "name", "namespace"] {
+        if parent.is_set() && name != "namespace" {
+            parent.get(name).require("");
+        }
         parent
             .get(name)
             .format(|value| name::path_segment(value, false));

@@ -1,9 +1,9 @@
 //! Formatting of struct values in validation errors, as in Kubernetes. Its internal structs show all fields, with Go's
-//! names and order; versioned structs use the JSON names and omit most empty fields.
+//! names and order; versioned structs (`v1.Name`) use the JSON names and omit most empty fields.
 //!
 //! `shown.txt` has one type per line, as printed by `tests/interop/go/validation types`. Each field has its displayed
 //! name, its name in the API (a path if it is nested there), what is displayed if it is absent (empty: `null`; `-`:
-//! omitted), and the type of the objects in it.
+//! omitted), and the type of the objects in it (after `{}` in a map).
 
 #[cfg(test)]
 mod tests;
@@ -14,7 +14,6 @@ use std::sync::LazyLock;
 use serde_json::Value;
 
 use super::tree::map;
-use crate::schema::{Shape, builtin};
 use crate::status::text::json;
 
 static TYPES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
@@ -43,42 +42,8 @@ pub(super) fn lines(of: &str, value: &Value) -> String {
     out
 }
 
-/// The text of an object of a versioned type such as `resource.v1.CounterSet`: its JSON, in the order of the struct.
-pub(super) fn versioned(of: &str, value: &Value) -> String {
-    let shape = builtin()
-        .named(&format!("io.k8s.api.{of}"))
-        .map_or(Shape::Any, Shape::Object);
-    let mut out = String::new();
-    write(&in_order(&shape, value), None, &mut out);
-    out
-}
-
-fn in_order(shape: &Shape, value: &Value) -> Shown {
-    let field = |name: &str, shape, value| (json(&name.into()), in_order(shape, value));
-    match (shape, value) {
-        (Shape::Object(id), Value::Object(fields)) => {
-            let known = builtin().get(*id).fields.iter();
-            let present = known
-                .filter_map(|one| Some(field(&one.json, &one.slot.shape, fields.get(&*one.json)?)));
-            Shown::Fields(present.collect())
-        }
-        (Shape::Map(of), Value::Object(entries)) => Shown::Fields(
-            entries
-                .iter()
-                .map(|(key, value)| field(key, &of.value.shape, value))
-                .collect(),
-        ),
-        (Shape::List(of), Value::Array(items)) => Shown::List(
-            items
-                .iter()
-                .map(|item| in_order(&of.item.shape, item))
-                .collect(),
-        ),
-        _ => make("", value),
-    }
-}
-
 fn make(of: &str, value: &Value) -> Shown {
+    let values_of = of.strip_prefix("{}").unwrap_or_default();
     match (value, TYPES.get(of)) {
         (Value::Array(items), _) => Shown::List(items.iter().map(|item| make(of, item)).collect()),
         (Value::Object(_), Some(fields)) => {
@@ -89,7 +54,7 @@ fn make(of: &str, value: &Value) -> Shown {
         }
         (Value::Object(_), None) => {
             let fields =
-                map(value).map(|(key, value)| (json(&Value::from(&**key)), make("", value)));
+                map(value).map(|(key, value)| (json(&Value::from(&**key)), make(values_of, value)));
             Shown::Fields(fields.collect())
         }
         (value, _) => Shown::Leaf(json(value)),

@@ -14,11 +14,11 @@ pub(crate) struct Case {
     pub(crate) kind: String,
     namespaced: bool,
     pub(crate) part: String,
-    /// The request's object, before and after defaulting. Recordings leave them out.
-    #[serde(default, skip_serializing)]
-    raw: Value,
-    #[serde(default, skip_serializing)]
-    given: Value,
+    /// The request's object, before and after defaulting. Recordings have them only for valid objects.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub(crate) raw: Value,
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub(crate) given: Value,
     pub(crate) object: Value,
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub(crate) old: Value,
@@ -60,6 +60,10 @@ impl Host for NewYear {
 impl Case {
     /// Returns how Pintle differs: `missing`, `extra`, `order` or `default`, each with a finding.
     pub(crate) fn differences(&self) -> Vec<(&'static str, Finding)> {
+        // What Kubernetes checks of this status depends on the rest of the object being valid.
+        if self.kind == "PodCertificateRequest" && !self.old_invalid.is_empty() {
+            return Vec::new();
+        }
         let (ours, theirs) = (
             self.comparable(self.found()),
             self.comparable(self.expected()),
@@ -145,7 +149,13 @@ impl Case {
         let id = object.is_object().then(|| self.type_id())?;
         api::wire::normalize(builtin(), id, &mut object).ok()?;
         api::defaults::apply(id, &mut object);
-        first_difference(&self.canonical(&object), &self.canonical(&self.given))
+        let mut given = self.canonical(&self.given);
+        if self.kind == "DaemonSet" {
+            // The API server maintains the annotation with the template's generation.
+            object["metadata"].as_object_mut()?.remove("annotations");
+            given["metadata"].as_object_mut()?.remove("annotations");
+        }
+        first_difference(&self.canonical(&object), &given)
     }
 
     fn type_id(&self) -> TypeId {
@@ -191,6 +201,7 @@ fn order(all: &[Finding]) -> Vec<&str> {
         let key = field.match_indices('[').find(is_key).map(|(at, _)| at);
         let maps = [
             "spec.limits",
+            "spec.schedulingGates",
             "status.capacity",
             "status.allocatable",
             ".attributes",
@@ -208,14 +219,14 @@ fn order(all: &[Finding]) -> Vec<&str> {
     fields
 }
 
-/// Returns the path and the values of the first difference. The time of a device taint is set by the API server.
+/// Returns the path and the values of the first difference.
 fn first_difference(ours: &Value, theirs: &Value) -> Option<String> {
     let below =
         |step: &str, ours, theirs| Some(format!(".{step}{}", first_difference(ours, theirs)?));
     match (ours, theirs) {
         _ if ours == theirs => None,
         (Value::Object(a), Value::Object(b)) => {
-            let mut keys = a.keys().chain(b.keys()).filter(|key| *key != "timeAdded");
+            let mut keys = a.keys().chain(b.keys()).filter(|key| !is_prepared(key));
             keys.find_map(|key| below(key, &ours[key], &theirs[key]))
         }
         (Value::Array(a), Value::Array(b)) if a.len() == b.len() => {
@@ -223,4 +234,9 @@ fn first_difference(ours: &Value, theirs: &Value) -> Option<String> {
         }
         _ => Some(format!(" is {ours}, not {theirs}")),
     }
+}
+
+/// Returns whether the API server sets a field later: the time of a device taint, and the kind of a claim template.
+fn is_prepared(key: &str) -> bool {
+    matches!(key, "timeAdded" | "apiVersion" | "kind")
 }

@@ -61,7 +61,7 @@ fn the_same_is_wrong() {
         cases.len()
     );
     if std::env::var_os("PINTLE_VALIDATION_RECORD").is_some() {
-        record(&cases);
+        record(cases);
     }
 }
 
@@ -86,14 +86,24 @@ fn pattern(finding: &Finding) -> String {
 }
 
 /// Writes the shortest case for each message of a top-level field.
-fn record(cases: &[Case]) {
+fn record(mut cases: Vec<Case>) {
+    for case in cases
+        .iter_mut()
+        .filter(|case| !case.old.is_null() || !case.expected().is_empty())
+    {
+        (case.raw, case.given) = Default::default();
+    }
     let comparable = cases.iter().filter(|case| case.old_invalid.is_empty());
-    let mut lines =
-        Vec::from_iter(comparable.map(|case| (serde_json::to_string(case).unwrap(), case)));
+    let mut lines = Vec::from_iter(comparable.map(|case| {
+        (
+            serde_json::to_string(case).expect("the recording can be written"),
+            case,
+        )
+    }));
     lines.sort_by_key(|(line, _)| line.len());
     let mut seen = HashSet::new();
     let mut kept = String::new();
-    for (line, case) in lines.iter().filter(|(line, _)| line.len() < 2000) {
+    for (line, case) in lines.iter().filter(|(line, _)| line.len() < 1400) {
         let keys = case.expected().into_iter().map(|one| {
             let top = one
                 .field
@@ -119,5 +129,5 @@ fn record(cases: &[Case]) {
         env!("CARGO_MANIFEST_DIR"),
         "/tests/validation/recorded.jsonl"
     );
-    std::fs::write(path, kept).unwrap();
+    std::fs::write(path, kept).expect("the recording can be written");
 }

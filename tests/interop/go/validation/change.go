@@ -55,7 +55,7 @@ var oddTexts = []string{
 	"ü", "0", "1", "-1", "1.5", "100m", "0.5", "1Gi", "1.5Gi", "3Mi", "1.1.1.1", "01.1.1.1", "::ffff:1.1.1.1", "fd00::1", "x\ny",
 	"abcdefghijklmnopqrstuvwxyz-abcdefghijklmnopqrstuvwxyz-abcdefghijklmnop", "kubernetes.io/a", "example.com/a", "1%", "150%",
 	"Always", "Never", "None", "All", "cpu", "memory", "hugepages-2Mi", "Exists", "In", "Gt",
-	"*", "a//b", "/*a", "FD00::0:1", "127.0.0.1", "169.254.0.1", "10.0.0.1/8", "10.1.0.0/16", "fd00::/64", "FD00:0::/64", "010.0.0.0/8",
+	"0.0001", "a:latest", "A.b:1/a", "*", "a//b", "/*a", "FD00::0:1", "127.0.0.1", "169.254.0.1", "10.0.0.1/8", "10.1.0.0/16", "fd00::/64", "FD00:0::/64", "010.0.0.0/8",
 }
 
 var oddNumbers = []int64{-1, 0, 1, 2, 3, 80, 100, 101, 255, 256, 511, 512, 3600, 65535, 65536, 1 << 31, 1<<31 - 1, 1 << 32}

@@ -68,12 +68,17 @@ var shown = [][2]reflect.Type{
 	{reflect.TypeFor[certificates.CertificateSigningRequestCondition](), reflect.TypeFor[certificatesv1.CertificateSigningRequestCondition]()},
 	{reflect.TypeFor[devices.ResourceClaimTemplateSpec](), reflect.TypeFor[devicesv1.ResourceClaimTemplateSpec]()},
 	{reflect.TypeFor[storagemigration.StorageVersionMigrationSpec](), reflect.TypeFor[storagemigrationv1.StorageVersionMigrationSpec]()},
+	{reflect.TypeFor[devicesv1.DeviceRequest](), reflect.TypeFor[devicesv1.DeviceRequest]()},
+	{reflect.TypeFor[devicesv1.ResourceClaimConsumerReference](), reflect.TypeFor[devicesv1.ResourceClaimConsumerReference]()},
+	{reflect.TypeFor[devicesv1.AllocatedDeviceStatus](), reflect.TypeFor[devicesv1.AllocatedDeviceStatus]()},
+	{reflect.TypeFor[devicesv1.DeviceCounterConsumption](), reflect.TypeFor[devicesv1.DeviceCounterConsumption]()},
+	{reflect.TypeFor[devicesv1.CounterSet](), reflect.TypeFor[devicesv1.CounterSet]()},
 	{reflect.TypeFor[metav1.Condition](), reflect.TypeFor[metav1.Condition]()},
 }
 
 // Prints a type a line: its name, then its fields in the order of the struct. Of a field: the name that is shown,
 // the name in the API, what is shown if it is not there (nothing: `null`; `-`: it is left out), and the type of
-// the objects in it. The name in the API is a path if the field lies deeper there.
+// the objects in it (after `{}` in a map). The name in the API is a path if the field lies deeper there.
 func printTypes(out io.Writer) {
 	lines := map[string]string{}
 	for _, pair := range shown {
@@ -89,12 +94,20 @@ func printTypes(out io.Writer) {
 	}
 }
 
+// Versioned types have the prefix `v1.`.
+func typeName(of reflect.Type) string {
+	if strings.HasPrefix(of.PkgPath(), "k8s.io/api/") {
+		return "v1." + of.Name()
+	}
+	return of.Name()
+}
+
 func describe(own, api reflect.Type, lines map[string]string) {
-	if _, known := lines[own.Name()]; known {
+	if _, known := lines[typeName(own)]; known {
 		return
 	}
-	lines[own.Name()] = ""
-	lines[own.Name()] = fields(own, api, "", lines)
+	lines[typeName(own)] = ""
+	lines[typeName(own)] = fields(own, api, "", lines)
 }
 
 func fields(own, api reflect.Type, under string, lines map[string]string) string {
@@ -153,7 +166,10 @@ func fields(own, api reflect.Type, under string, lines map[string]string) string
 		leaf := inner == reflect.TypeFor[resource.Quantity]() || inner == reflect.TypeFor[intstr.IntOrString]() || inner == reflect.TypeFor[metav1.Time]() ||
 			inner == reflect.TypeFor[runtime.RawExtension]()
 		if inner.Kind() == reflect.Struct && !leaf {
-			kind = inner.Name()
+			kind = typeName(inner)
+			if field.Type.Kind() == reflect.Map {
+				kind = "{}" + kind
+			}
 			describe(inner, innerAPI, lines)
 		}
 		line += fmt.Sprintf(" %s,%s,%s,%s", name, under+key, zero, kind)

@@ -204,14 +204,26 @@ fn url(address: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let path_of = rest
         .strip_prefix("//")
         .map_or(rest, |rest| rest.find('/').map_or("", |at| &rest[at..]));
-    if let Some(escape) = wrong_escape(path_of) {
+    let has_colon = found.is_none()
+        && address
+            .split('/')
+            .next()
+            .is_some_and(|first| first.contains(':'));
+    let malformed = if address.starts_with(':') {
+        Some("missing protocol scheme".to_owned())
+    } else if has_colon {
+        Some("first path segment in URL cannot contain colon".to_owned())
+    } else {
+        wrong_escape(path_of).map(|escape| format!("invalid URL escape {}", quote(escape)))
+    };
+    if let Some(why) = malformed {
         let whole = quote(
             whole
                 .strip_suffix(fragment)
                 .unwrap_or(whole)
                 .trim_end_matches('#'),
         );
-        let why = format!("parse {whole}: invalid URL escape {}", quote(escape));
+        let why = format!("parse {whole}: {why}");
         errors.push(Error::required(
             path,
             format!("url must be a valid URL: {why}{FORM}"),

@@ -13,16 +13,22 @@ const OMITTED: &str = "<value omitted>";
 
 /// Checks that the name starts with that of the signer, if there is one.
 pub(in crate::validate) fn name(bundle: &Field<'_>) {
-    let (name, signer) = (
-        bundle.get("metadata.name"),
-        text(&bundle.value["spec"]["signerName"]),
-    );
-    if !name.is_empty() {
-        name.report(invalid_each(
-            signer::bundle_of(signer, name.text()),
-            &name.path,
-            name.text(),
-        ));
+    let signer = text(&bundle.value["spec"]["signerName"]);
+    for (path, is_prefix) in [("metadata.generateName", true), ("metadata.name", false)] {
+        let name = bundle.get(path);
+        if !name.is_empty() {
+            // A prefix may end with a dash.
+            let masked = name
+                .text()
+                .strip_suffix('-')
+                .filter(|rest| is_prefix && !rest.is_empty());
+            let whole = masked.map_or_else(|| name.text().to_owned(), |rest| format!("{rest}a"));
+            name.report(invalid_each(
+                signer::bundle_of(signer, &whole),
+                &name.path,
+                name.text(),
+            ));
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use super::{issued, pem};
 use crate::status::field::{Error, Path};
 use crate::validate::field::Field;
 use crate::validate::tree::{map, text};
-use crate::validate::{Host, condition, name, signer};
+use crate::validate::{Host, condition, meta, name, signer};
 
 const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
 const UID_BYTES_MAX: usize = 128;
@@ -54,7 +54,10 @@ pub(in crate::validate) fn update(request: &Field<'_>) {
 }
 
 pub(in crate::validate) fn status(request: &Field<'_>, host: &dyn Host) {
-    let status = request.get("status");
+    let (metadata, status) = (request.get("metadata"), request.get("status"));
+    if !meta::update(metadata.value, metadata.old, &metadata.path).is_empty() {
+        return;
+    }
     let conditions = status.get("conditions");
     outcomes(&conditions);
     condition::list(&conditions);

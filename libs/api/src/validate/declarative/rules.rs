@@ -1,8 +1,8 @@
 //! The declarative rules of each kind, in the order of the fields of its types.
 
 use super::Check::{
-    Custom, Enum, Immutable, Keys, MaxBytes, MaxCharacters, MaxItems, Minimum, NoModify, Required,
-    Set,
+    AlphaImmutable, Custom, Enum, Immutable, Keys, MaxBytes, MaxCharacters, MaxItems, Minimum,
+    NoModify, Required, Set,
 };
 use super::{Check, Rule, formats};
 
@@ -40,6 +40,7 @@ const fn required(name: &'static str) -> Rule {
 
 const NAME: Rule = leaf("metadata.name", &[Custom(formats::long_name)]);
 const DRIVER: &[Check] = &[Required, Custom(formats::caseless_name), MaxCharacters(63)];
+const ATTRIBUTE: &[Check] = &[Custom(formats::fully_qualified_name)];
 const SHORT_NAME: &[Check] = &[Required, Custom(formats::short_name)];
 
 const REPLICATION_CONTROLLER: &[Rule] = &[
@@ -101,7 +102,7 @@ const RUNTIME_CLASS: &[Rule] = &[leaf(
 const ROLE: &[Rule] = &[Rule("rules", &[], &[required("verbs")])];
 const ROLE_BINDING: &[Rule] = &[
     Rule("subjects", &[], &[required("name")]),
-    required("roleRef.name"),
+    Rule("roleRef", &[AlphaImmutable], &[required("name")]),
 ];
 
 const STORAGE_CLASS: &[Rule] = &[
@@ -147,7 +148,7 @@ const REQUEST: &[Rule] = &[
     Rule("exactly", &[], &[SELECTORS, ALLOCATION_MODE, TOLERATIONS]),
     Rule(
         "firstAvailable",
-        &[MaxItems(8), Keys("resource.v1.DeviceSubRequest", &["name"])],
+        &[MaxItems(8), Keys("v1.DeviceSubRequest", &["name"])],
         &[
             leaf("deviceClassName", &[Required, Custom(formats::long_name)]),
             SELECTORS,
@@ -160,7 +161,7 @@ const REQUEST: &[Rule] = &[
 const CLAIM_SPEC: &[Rule] = &[
     Rule(
         "devices.requests",
-        &[MaxItems(32), Keys("resource.v1.DeviceRequest", &["name"])],
+        &[MaxItems(32), Keys("v1.DeviceRequest", &["name"])],
         REQUEST,
     ),
     Rule(
@@ -168,7 +169,8 @@ const CLAIM_SPEC: &[Rule] = &[
         &[MaxItems(32)],
         &[
             REQUEST_NAMES,
-            leaf("matchAttribute", &[Custom(formats::fully_qualified_name)]),
+            leaf("matchAttribute", ATTRIBUTE),
+            leaf("distinctAttribute", ATTRIBUTE),
         ],
     ),
     Rule("devices.config", &[MaxItems(32)], &[REQUEST_NAMES, OPAQUE]),
@@ -205,13 +207,13 @@ const CLAIM: &[Rule] = &[
         "status.reservedFor",
         &[
             MaxItems(256),
-            Keys("resource.v1.ResourceClaimConsumerReference", &["uid"]),
+            Keys("v1.ResourceClaimConsumerReference", &["uid"]),
         ],
     ),
     Rule(
         "status.devices",
         &[Keys(
-            "resource.v1.AllocatedDeviceStatus",
+            "v1.AllocatedDeviceStatus",
             &["driver", "device", "pool", "shareID"],
         )],
         &[
@@ -229,7 +231,7 @@ const DEVICE: &[Rule] = &[
         "consumesCounters",
         &[
             MaxItems(2),
-            Keys("resource.v1.DeviceCounterConsumption", &["counterSet"]),
+            Keys("v1.DeviceCounterConsumption", &["counterSet"]),
         ],
         &[leaf("counterSet", SHORT_NAME), COUNTERS],
     ),
@@ -242,7 +244,7 @@ const SLICE: &[Rule] = &[
     Rule("spec.devices", &[], DEVICE),
     Rule(
         "spec.sharedCounters",
-        &[MaxItems(8), Keys("resource.v1.CounterSet", &["name"])],
+        &[MaxItems(8), Keys("v1.CounterSet", &["name"])],
         &[leaf("name", SHORT_NAME), COUNTERS],
     ),
 ];

@@ -1,6 +1,10 @@
 //! Validation of a device's capacity, and of the policy for requesting a share of it.
+//!
+//! Duplicates and steps are computed on values rounded up to integers, as `DRAFractionalCapacityRange` is off.
 
-use crate::quantity::{Format, Quantity};
+use serde_json::Value;
+
+use crate::quantity::Quantity;
 use crate::validate::amounts::amount;
 use crate::validate::field::Field;
 
@@ -42,10 +46,8 @@ fn valid_values(values: &Field<'_>, default: &Quantity, total: &Quantity) {
                 .item(index)
                 .invalid(format!("option is larger than capacity value: {total}"));
         }
-        for index in (1..amounts.len()).filter(|index| amounts[..*index].contains(&amounts[*index]))
-        {
-            values.item(index).duplicate(decimal(&amounts[index]));
-        }
+        let key = |value: &Value| amount(value).value().to_string();
+        values.each_repeated(key, |value| value.duplicate(key(value.value)));
     }
     if !fits || !amounts.contains(default) {
         values.invalid_as(
@@ -104,30 +106,7 @@ fn valid_range(range: &Field<'_>, default: &Quantity, total: &Quantity) {
             );
         }
     }
-    let bounds = [
-        ("default", Some(default)),
-        ("min", Some(&min)),
-        ("max", max.as_ref()),
-        ("step", step.as_ref()),
-    ];
-    let bounds = Vec::from_iter(
-        bounds
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value?))),
-    );
-    let is_fractional = bounds.iter().any(|(_, value)| !is_whole(value));
-    let before = range.error_count();
-    for (name, value) in bounds
-        .iter()
-        .filter(|(_, value)| is_fractional && !is_milli(value))
-    {
-        reject(
-            name,
-            value,
-            "value cannot be represented as a milli value".to_owned(),
-        );
-    }
-    let Some(step) = step.as_ref().filter(|_| range.error_count() == before) else {
+    let Some(step) = &step else {
         return;
     };
     if step.sign().is_le() {
@@ -142,13 +121,7 @@ fn valid_range(range: &Field<'_>, default: &Quantity, total: &Quantity) {
             format!("one step {first} is larger than capacity value: {total}"),
         );
     }
-    let units = |value: &Quantity| {
-        i128::from(if is_fractional {
-            value.milli_value()
-        } else {
-            value.value()
-        })
-    };
+    let units = |value: &Quantity| i128::from(value.value());
     for value in [Some(default), max.as_ref()].into_iter().flatten() {
         if (units(value) - units(&min)) % units(step) != 0 {
             reject(
@@ -157,22 +130,5 @@ fn valid_range(range: &Field<'_>, default: &Quantity, total: &Quantity) {
                 format!("value is not a multiple of a given step ({step}) from ({min})"),
             );
         }
-    }
-}
-
-fn is_whole(value: &Quantity) -> bool {
-    *value == Quantity::new(value.value(), Format::DecimalSi)
-}
-
-fn is_milli(value: &Quantity) -> bool {
-    *value == Quantity::milli(value.milli_value(), Format::DecimalSi)
-}
-
-/// Formats a quantity without a suffix.
-fn decimal(value: &Quantity) -> String {
-    if is_whole(value) {
-        value.value().to_string()
-    } else {
-        format!("{:.3}", value.milli_value() as f64 / 1000.0)
     }
 }

@@ -5,9 +5,8 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::{ITEMS_MAX, each_within};
-use crate::status::field::Path;
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, is_true, items, text};
+use crate::validate::tree::{is_set, items, text};
 use crate::validate::{Host, meta, name};
 
 const SUBREQUESTS_MAX: usize = 8;
@@ -48,9 +47,7 @@ impl RequestNames {
 
 /// Validates a new ResourceClaim. That its spec is immutable is a declarative rule.
 pub(in crate::validate) fn create(claim: &Field<'_>, host: &dyn Host) {
-    let devices = claim.get("spec.devices");
-    requested_admin_access(claim, &devices, host);
-    self::devices(&devices, host);
+    devices(&claim.get("spec.devices"), host);
 }
 
 pub(in crate::validate) fn template(template: &Field<'_>, host: &dyn Host) {
@@ -58,33 +55,11 @@ pub(in crate::validate) fn template(template: &Field<'_>, host: &dyn Host) {
     if !spec.is_changed() {
         return;
     }
-    if !is_set(template.old) {
-        requested_admin_access(template, &devices, host);
-    }
     template_metadata(&spec.get("metadata"));
     self::devices(&devices, host);
     if is_set(template.old) {
         spec.immutable("ResourceClaimTemplateSpec");
     }
-}
-
-/// Rejects admin access at `list[index]`, unless the namespace of `object` allows it.
-pub(super) fn admin_access(object: &Field<'_>, list: &str, index: Option<usize>, host: &dyn Host) {
-    if let Some(index) = index
-        && !host.allows_admin_access(text(&object.value["metadata"]["namespace"]))
-    {
-        let list = object.at(Path::new(list));
-        list.item(index).get("adminAccess").forbidden(
-            "admin access to devices requires the `resource.kubernetes.io/admin-access: true` label on the \
-             containing namespace",
-        );
-    }
-}
-
-fn requested_admin_access(object: &Field<'_>, devices: &Field<'_>, host: &dyn Host) {
-    let mut requests = items(&devices.value["requests"]).iter();
-    let index = requests.position(|request| is_true(&request["exactly"]["adminAccess"]));
-    admin_access(object, "spec.devices.requests", index, host);
 }
 
 /// A template's metadata has only labels and annotations.
@@ -167,17 +142,9 @@ fn constraint(constraint: &Field<'_>, names: &RequestNames) {
     each_within(&constraint.get("requests"), ITEMS_MAX, |name| {
         names.check(name)
     });
-    if constraint.get("matchAttribute").is_set() {
-        return;
-    }
-    let distinct = constraint.get("distinctAttribute");
-    if !distinct.is_set() {
-        return constraint.missing(
+    if !constraint.get("matchAttribute").is_set() && !constraint.get("distinctAttribute").is_set() {
+        constraint.missing(
             "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set",
         );
-    }
-    super::qualified_name(&distinct, distinct.text());
-    if !distinct.text().contains('/') {
-        distinct.invalid("a fully qualified name must be a domain and a name separated by a slash");
     }
 }

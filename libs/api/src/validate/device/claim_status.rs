@@ -4,37 +4,24 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::claim::{RequestNames, admin_access};
+use super::claim::RequestNames;
 use super::{ITEMS_MAX, each_within};
 use crate::status::field::Error;
 use crate::status::text::json;
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, is_true, items, text};
-use crate::validate::{Host, condition, ip, name, pod};
+use crate::validate::tree::{is_set, items, text};
+use crate::validate::{condition, ip, name, pod};
 
 const CONSUMERS_MAX: usize = 256;
 const CONDITIONS_MAX: usize = 8;
 const ADDRESSES_MAX: usize = 16;
 
-pub(in crate::validate) fn check(claim: &Field<'_>, host: &dyn Host) {
+pub(in crate::validate) fn check(claim: &Field<'_>) {
     let (allocation, consumers) = (
         claim.get("status.allocation"),
         claim.get("status.reservedFor"),
     );
     let results = allocation.get("devices.results");
-    let admin = |results: &Value| {
-        items(results)
-            .iter()
-            .position(|one| is_true(&one["adminAccess"]))
-    };
-    if admin(results.old).is_none() {
-        admin_access(
-            claim,
-            "status.allocation.devices.results",
-            admin(results.value),
-            host,
-        );
-    }
     each_within(&consumers, CONSUMERS_MAX, |consumer| {
         for name in ["resource", "name", "uid"] {
             consumer.get(name).require("");

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{ITEMS_MAX, capacity};
 use crate::status::field::Error;
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, is_true, map, text};
+use crate::validate::tree::{is_set, is_true, items, map, text};
 use crate::validate::{name, pod};
 
 const DEVICES_MAX: usize = 128;
@@ -37,7 +37,13 @@ pub(in crate::validate) fn check(slice: &Field<'_>) {
     } else {
         DEVICES_MAX
     }) {
-        devices.each(|one| device(one, is_true(&spec.value["perDeviceNodeSelection"])));
+        devices.each(|one| {
+            let old = items(devices.old)
+                .iter()
+                .find(|old| old["name"] == one.value["name"]);
+            let one = one.replacing(old.unwrap_or(&Value::Null));
+            device(&one, is_true(&spec.value["perDeviceNodeSelection"]));
+        });
         devices.each_repeated(
             |one| text(&one["name"]),
             |one| one.duplicate(text(&one.value["name"])),
@@ -142,7 +148,9 @@ fn device(device: &Field<'_>, selects_per_device: bool) {
     }
     each_named(&attributes, attribute);
     let is_shared = is_true(&device.value["allowMultipleAllocations"]);
-    each_named(&capacities, |one| capacity::check(one, is_shared));
+    if capacities.is_changed() {
+        each_named(&capacities, |one| capacity::check(one, is_shared));
+    }
     if device.get("taints").max_items(TAINTS_MAX) {
         device.get("taints").each(super::taint);
     }

@@ -347,7 +347,7 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
             .map(|file| (text(&file["path"]).to_owned(), from.to_owned()))
             .collect()
     };
-    let mut tell = |files: Vec<File>, known: &mut Vec<File>, what: &str| {
+    let tell = |files: Vec<File>, known: &mut Vec<File>, what: &str, all: &mut Vec<String>| {
         for (path, source) in files {
             let file = (path.trim_end_matches('/').to_owned(), source);
             let below = |a: &str, b: &str| format!("{a}/").starts_with(&format!("{b}/"));
@@ -374,10 +374,13 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
         ("downwardAPI", "DownwardAPI".to_owned()),
     ];
     for (field, what) in own {
-        tell(files(&volume[field], ""), &mut Vec::new(), &what);
+        tell(files(&volume[field], ""), &mut Vec::new(), &what, all);
     }
     let mut known = Vec::new();
     for source in items(&volume["projected"]["sources"]) {
+        if source.as_object().is_none_or(serde_json::Map::is_empty) {
+            all.push(format!("volume {name} (Projected) has no sources provided"));
+        }
         let (map, secret) = (&source["configMap"], &source["secret"]);
         let (token, bundle) = (
             &source["serviceAccountToken"],
@@ -416,7 +419,7 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
                 .filter(|(path, _)| !path.is_empty())
                 .collect()
         };
-        tell(found, &mut known, "Projected");
+        tell(found, &mut known, "Projected", all);
     }
 }
 

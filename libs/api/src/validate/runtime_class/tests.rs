@@ -10,9 +10,4 @@ fn handlers() {
         "handler: Invalid value: \"a.b\": must not contain dots"
     );
     assert_eq!(check(&json!({}))[0].to_string(), "handler: Required value");
-    let found = update(&json!({"handler": "a"}), &json!({"handler": "b"}));
-    assert_eq!(
-        found[0].to_string(),
-        "handler: Invalid value: \"a\": field is immutable"
-    );
 }

@@ -20,6 +20,7 @@ pub(super) fn service(service: &Value, all: &mut Vec<String>) {
         ));
     }
     each(spec, "spec", "clusterIPs[]", ip, all);
+    let is_alias = spec["type"] == "ExternalName";
     let has = |name: &str| is_set(&spec[name]);
     let mut warn = |applies: bool, warning: &str| all.extend(applies.then(|| warning.to_owned()));
     if is_headless(spec) {
@@ -37,14 +38,13 @@ pub(super) fn service(service: &Value, all: &mut Vec<String>) {
         );
     }
     warn(
-        has("externalIPs"),
+        has("externalIPs") && !is_alias && !is_headless(spec),
         "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
     );
     each(spec, "spec", "externalIPs[]", ip, all);
     each(spec, "spec", "loadBalancerIP", ip, all);
     each(spec, "spec", "loadBalancerSourceRanges[]", cidr, all);
     let mut warn = |applies: bool, warning: &str| all.extend(applies.then(|| warning.to_owned()));
-    let is_alias = spec["type"] == "ExternalName";
     warn(
         is_alias && has("externalIPs"),
         "spec.externalIPs is ignored when spec.type is \"ExternalName\"",
