@@ -143,6 +143,21 @@ impl Quantity {
         self.at_scale(-3)
     }
 
+    /// The number as a float, computed as Kubernetes does: the rounded digits times a rounded power of ten.
+    #[must_use]
+    pub fn approximate_f64(&self) -> f64 {
+        let Decimal { value, scale } = self.decimal();
+        let float = |text: String| text.parse().unwrap_or(f64::NAN);
+        let ten_to = |exponent: i32| float(format!("1e{exponent}"));
+        let (coarse, fine) = (ten_to(scale / 32 * 32), ten_to((scale % 32).abs()));
+        float(value.to_string())
+            * if scale < 0 {
+                coarse / fine
+            } else {
+                coarse * fine
+            }
+    }
+
     fn at_scale(&self, scale: i32) -> i64 {
         match &self.number {
             Number::Small(amount) => match amount.at_scale(scale) {

@@ -1,1 +1,51 @@
-//! The Common Expression Language (CEL) as Kubernetes configures it.
+//! The Common Expression Language (CEL) as Kubernetes 1.37 configures it: type checker, cost model and libraries.
+//!
+//! ```text
+//! source --syntax--> Expr --check--> typed Expr --plan--> Node --eval--> Value, actual cost
+//!                                        '--estimate--> static cost
+//! ```
+//!
+//! Error messages, estimated costs and actual costs equal those of cel-go in kube-apiserver, because they decide which
+//! CRDs and objects are accepted. No other Rust implementation has the type checker, the cost model and Kubernetes'
+//! libraries.
+//!
+//! ```
+//! let schema = cel::Schema::new(&serde_json::json!({"type": "array", "items": {"type": "integer"}}), false);
+//! let env = cel::Env::new().variable("self", schema.cel_type("Ports").unwrap());
+//! let program = env.compile("self.all(port, port < 1024)").unwrap();
+//!
+//! let ports = serde_json::json!([80, 443]);
+//! let mut activation = cel::Activation::new();
+//! activation.bind("self", schema.value(&ports));
+//! let evaluation = program.eval(&activation, cel::PER_CALL_LIMIT);
+//! assert_eq!(evaluation.result.unwrap().as_bool(), Some(true));
+//! ```
+
+mod access;
+mod activation;
+mod check;
+mod env;
+mod error;
+mod estimate;
+mod eval;
+mod formats;
+mod issues;
+mod library;
+mod plan;
+mod program;
+mod schema;
+mod syntax;
+mod types;
+mod value;
+
+pub use access::{AccessCheck, Authorizer, Decision};
+pub use activation::Activation;
+pub use env::Env;
+pub use error::{CompileError, Error};
+pub use estimate::CostEstimate;
+pub use eval::{Evaluation, PER_CALL_LIMIT};
+pub use formats::time::Timestamp;
+pub use program::Program;
+pub use schema::{Schema, escape, unescape};
+pub use types::{ObjectType, Type};
+pub use value::{List, Map, Opaque, Struct, Text, Value};

@@ -1,0 +1,56 @@
+//! Errors of compilation and evaluation.
+
+use std::sync::Arc;
+
+/// Why an expression does not compile.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CompileError {
+    /// Syntax and type errors, each with its position and source line.
+    #[error("{0}")]
+    Issues(String),
+    /// A constant part of the expression fails, such as `int('x')` or an invalid regular expression.
+    #[error("{0}")]
+    Instantiation(String),
+}
+
+/// Why an evaluation failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(transparent)]
+pub struct Error(Cause);
+
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+enum Cause {
+    #[error("operation cancelled: actual cost limit exceeded")]
+    CostLimit,
+    #[error("no such overload")]
+    NoSuchOverload,
+    #[error("{0}")]
+    Other(Arc<str>),
+}
+
+impl Error {
+    pub(crate) const COST_LIMIT: Self = Self(Cause::CostLimit);
+    pub(crate) const NO_SUCH_OVERLOAD: Self = Self(Cause::NoSuchOverload);
+
+    /// An error with this message.
+    pub fn new(message: impl Into<String>) -> Self {
+        Self(Cause::Other(message.into().into()))
+    }
+
+    /// Whether the evaluation was cancelled for its cost. Unlike other errors, `||` and `&&` do not absorb this one.
+    #[must_use]
+    pub fn is_cost_limit(&self) -> bool {
+        matches!(self.0, Cause::CostLimit)
+    }
+}
+
+/// `Err` of a formatted evaluation error.
+macro_rules! fail {
+    ($($argument:tt)*) => {
+        Err($crate::error::Error::new(format!($($argument)*)))
+    };
+}
+
+pub(crate) use fail;

@@ -1,0 +1,143 @@
+//! IP addresses and CIDRs in the strict notation of Go's `net/netip`.
+//!
+//! The standard library parses valid addresses. The code here finds Go's explanation for the invalid ones.
+
+use std::net::IpAddr;
+
+use gocompat::quote::quote;
+use ipnet::IpNet;
+
+/// An address, and whether it has a zone.
+pub(crate) fn parse_address(text: &str) -> Result<(IpAddr, bool), String> {
+    let (address, zone) = match text.split_once('%') {
+        Some((address, zone)) if address.contains(':') && !zone.is_empty() => (address, true),
+        _ => (text, false),
+    };
+    address.parse().map(|address| (address, zone)).map_err(|_| {
+        let (problem, at) = diagnose(text).unwrap_or(("unable to parse IP", ""));
+        let at = if at.is_empty() {
+            String::new()
+        } else {
+            format!(" (at {})", quote(at))
+        };
+        format!("ParseAddr({}): {problem}{at}", quote(text))
+    })
+}
+
+/// An address with a prefix length. Bits after the prefix are kept.
+pub(crate) fn parse_prefix(text: &str) -> Result<IpNet, String> {
+    let parse = || {
+        let (address, bits) = text.rsplit_once('/').ok_or("no '/'")?;
+        let (address, zone) = parse_address(address)?;
+        if zone {
+            return Err("IPv6 zones cannot be present in a prefix".to_owned());
+        }
+        let canonical = bits.len() == 1 || bits.starts_with(|c| ('1'..='9').contains(&c));
+        let length = bits.parse::<i64>().ok().filter(|_| canonical);
+        let length = length.ok_or_else(|| format!("bad bits after slash: {}", quote(bits)))?;
+        let network = u8::try_from(length)
+            .ok()
+            .and_then(|length| IpNet::new(address, length).ok());
+        network.ok_or_else(|| "prefix length out of range".to_owned())
+    };
+    parse().map_err(|problem| format!("netip.ParsePrefix({}): {problem}", quote(text)))
+}
+
+/// A problem, and the rest of the text from where it is.
+type Problem<'a> = Option<(&'static str, &'a str)>;
+
+fn diagnose(text: &str) -> Problem<'_> {
+    match text.chars().find(|c| matches!(c, '.' | ':' | '%'))? {
+        '.' => diagnose_v4(text),
+        '%' => Some(("missing IPv6 address", "")),
+        _ => match text.split_once('%') {
+            Some((_, "")) => Some(("zone must be a non-empty string", "")),
+            Some((address, _)) => diagnose_v6(address),
+            None => diagnose_v6(text),
+        },
+    }
+}
+
+fn diagnose_v4(text: &str) -> Problem<'_> {
+    let mut rest = text;
+    for index in 0.. {
+        let after = rest.trim_start_matches(|c: char| c.is_ascii_digit());
+        let digits = &rest[..rest.len() - after.len()];
+        return Some(match after.strip_prefix('.') {
+            _ if digits.len() > 1 && digits.starts_with('0') => {
+                ("IPv4 field has octet with leading zero", "")
+            }
+            _ if !digits.is_empty() && digits.parse::<u8>().is_err() => {
+                ("IPv4 field has value >255", "")
+            }
+            None if after.is_empty() => {
+                return (index < 3).then_some(("IPv4 address too short", ""));
+            }
+            None => ("unexpected character", after),
+            Some(next) if digits.is_empty() || next.is_empty() => {
+                ("IPv4 field must have at least one digit", after)
+            }
+            Some(_) if index == 3 => ("IPv4 address too long", ""),
+            Some(next) => {
+                rest = next;
+                continue;
+            }
+        });
+    }
+    None
+}
+
+fn diagnose_v6(text: &str) -> Problem<'_> {
+    let mut rest = text.strip_prefix("::").unwrap_or(text);
+    let mut elided = rest.len() < text.len();
+    let mut groups = 0;
+    while groups < 8 && !rest.is_empty() {
+        let after = rest.trim_start_matches(|c: char| c.is_ascii_hexdigit());
+        match rest.len() - after.len() {
+            0 => {
+                return Some((
+                    "each colon-separated field must have at least one digit",
+                    rest,
+                ));
+            }
+            5.. => return Some(("each group must have 4 or less digits", rest)),
+            _ => {}
+        }
+        if after.starts_with('.') {
+            if !elided && groups != 6 {
+                return Some((
+                    "embedded IPv4 address must replace the final 2 fields of the address",
+                    rest,
+                ));
+            }
+            if groups > 6 {
+                return Some((
+                    "too many hex fields to fit an embedded IPv4 at the end of the address",
+                    rest,
+                ));
+            }
+            if let Some(problem) = diagnose_v4(rest) {
+                return Some(problem);
+            }
+            (groups, rest) = (groups + 2, "");
+            break;
+        }
+        groups += 1;
+        rest = match after.as_bytes() {
+            [] => after,
+            [b':'] => return Some(("colon must be followed by more characters", after)),
+            [b':', b':', ..] if elided => return Some(("multiple :: in address", &after[1..])),
+            [b':', b':', ..] => {
+                elided = true;
+                &after[2..]
+            }
+            [b':', ..] => &after[1..],
+            _ => return Some(("unexpected character, want colon", after)),
+        };
+    }
+    Some(match groups {
+        _ if !rest.is_empty() => ("trailing garbage after address", rest),
+        8 => ("the :: must expand to at least one field of zeros", ""),
+        _ => ("address string too short", ""),
+    })
+}

@@ -1,0 +1,126 @@
+//! Semantic versions 2.0. The `semver` crate has other error messages, and orders by build metadata.
+
+use gocompat::quote::quote;
+
+/// A version without its build metadata, ordered by precedence.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Version {
+    /// Major, minor and patch.
+    pub(crate) numbers: [u64; 3],
+    stage: Stage,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    PreRelease(Vec<Identifier>),
+    Release,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Identifier {
+    Number(u64),
+    Word(String),
+}
+
+impl Version {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        if text.is_empty() {
+            return Err("Version string empty".to_owned());
+        }
+        let [major, minor, rest] = text.splitn(3, '.').collect::<Vec<_>>()[..] else {
+            return Err("No Major.Minor.Patch elements found".to_owned());
+        };
+        let (rest, build) = split(rest, '+');
+        let (patch, pre_release) = split(rest, '-');
+        let numbers = [
+            component(major, "Major")?,
+            component(minor, "Minor")?,
+            component(patch, "Patch")?,
+        ];
+        let stage = match pre_release {
+            Some(text) => {
+                Stage::PreRelease(text.split('.').map(identifier).collect::<Result<_, _>>()?)
+            }
+            None => Stage::Release,
+        };
+        match build.and_then(|build| {
+            build
+                .split('.')
+                .find(|part| part.is_empty() || !is_word(part))
+        }) {
+            Some("") => Err("Build meta data is empty".to_owned()),
+            Some(part) => Err(format!(
+                "Invalid character(s) found in build meta data {}",
+                quote(part)
+            )),
+            None => Ok(Self { numbers, stage }),
+        }
+    }
+
+    /// Also accepts a leading `v`, leading zeros, and a missing minor or patch number.
+    pub(crate) fn parse_normalized(text: &str) -> Result<Self, String> {
+        let without_zeros = |part: &str| match part.trim_start_matches('0') {
+            _ if part.len() <= 1 => part.to_owned(),
+            rest if rest.starts_with(|c: char| c.is_ascii_digit()) => rest.to_owned(),
+            rest => format!("0{rest}"),
+        };
+        let mut parts: Vec<String> = text
+            .strip_prefix('v')
+            .unwrap_or(text)
+            .splitn(3, '.')
+            .map(without_zeros)
+            .collect();
+        if parts.len() < 3 && parts.last().is_some_and(|last| last.contains(['+', '-'])) {
+            return Err("short version cannot contain PreRelease/Build meta data".to_owned());
+        }
+        parts.resize(3, "0".to_owned());
+        Self::parse(&parts.join("."))
+    }
+}
+
+fn split(text: &str, at: char) -> (&str, Option<&str>) {
+    text.split_once(at)
+        .map_or((text, None), |(head, tail)| (head, Some(tail)))
+}
+
+fn component(text: &str, name: &str) -> Result<u64, String> {
+    if !is_digits(text) {
+        return Err(format!(
+            "Invalid character(s) found in {} number {}",
+            name.to_lowercase(),
+            quote(text)
+        ));
+    }
+    number(text, &format!("{name} number"))
+}
+
+fn identifier(text: &str) -> Result<Identifier, String> {
+    match text {
+        "" => Err("Prerelease is empty".to_owned()),
+        _ if is_digits(text) => number(text, "Numeric PreRelease version").map(Identifier::Number),
+        _ if is_word(text) => Ok(Identifier::Word(text.to_owned())),
+        _ => Err(format!(
+            "Invalid character(s) found in prerelease {}",
+            quote(text)
+        )),
+    }
+}
+
+fn number(digits: &str, what: &str) -> Result<u64, String> {
+    if digits.len() > 1 && digits.starts_with('0') {
+        return Err(format!(
+            "{what} must not contain leading zeroes {}",
+            quote(digits)
+        ));
+    }
+    Ok(gocompat::strconv::parse_uint(digits.as_bytes(), 10)?)
+}
+
+fn is_digits(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn is_word(text: &str) -> bool {
+    text.bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+}

@@ -1,0 +1,84 @@
+//! Regular expressions, in the syntax of RE2.
+
+use api::regexp::{LazyRegexp, syntax_error};
+use regex::Regex;
+
+use super::strings::limit;
+use super::{Cost, Registry, unsupported};
+use crate::error::{Error, Result};
+use crate::value::{Value, reserve_elements};
+
+/// A function whose second operand is parsed already.
+pub(crate) type Search = for<'a> fn(&LazyRegexp, &[Value<'a>]) -> Result<Value<'a>>;
+
+pub(super) fn register(registry: &mut Registry) {
+    for signature in ["(string, string) -> bool", "string.(string) -> bool"] {
+        registry.generic("matches", signature, Cost::Matches, |args| match args[0] {
+            Value::String(_) => matches(&compile(args[1].expect_str()?)?, args),
+            _ => Err(unsupported("matches", &args[0])),
+        });
+    }
+    registry.typed("find", "string.(string) -> string", Cost::Find, |args| {
+        find(&pattern(args)?, args)
+    });
+    for signature in [
+        "string.(string) -> list(string)",
+        "string.(string, int) -> list(string)",
+    ] {
+        registry.typed("findAll", signature, Cost::Find, |args| {
+            find_all(&pattern(args)?, args)
+        });
+    }
+}
+
+/// Checks the syntax. The automaton is built when it is first used.
+pub(crate) fn compile(pattern: &str) -> Result<LazyRegexp> {
+    syntax_error(pattern).map_or_else(
+        || Ok(LazyRegexp::new(pattern)),
+        |error| Err(Error::new(error)),
+    )
+}
+
+pub(crate) fn search(function: &str) -> Option<Search> {
+    Some(match function {
+        "matches" => matches,
+        "find" => find,
+        "findAll" => find_all,
+        _ => return None,
+    })
+}
+
+fn pattern(args: &[Value<'_>]) -> Result<LazyRegexp> {
+    compile(args[1].expect_str()?).map_err(|error| Error::new(format!("Illegal regex: {error}")))
+}
+
+fn matches<'a>(pattern: &LazyRegexp, args: &[Value<'a>]) -> Result<Value<'a>> {
+    let text = args[0].expect_str()?;
+    Ok(regex(pattern, text)?.is_match(text).into())
+}
+
+fn find<'a>(pattern: &LazyRegexp, args: &[Value<'a>]) -> Result<Value<'a>> {
+    let text = args[0].expect_text()?;
+    Ok(text.part(
+        regex(pattern, text)?
+            .find(text)
+            .map_or(0..0, |found| found.range()),
+    ))
+}
+
+fn find_all<'a>(pattern: &LazyRegexp, args: &[Value<'a>]) -> Result<Value<'a>> {
+    let text = args[0].expect_text()?;
+    let mut all = Vec::new();
+    for found in regex(pattern, text)?
+        .find_iter(text)
+        .take(limit(args.get(2))?)
+    {
+        reserve_elements(all.len())?;
+        all.push(text.part(found.range()));
+    }
+    Ok(Value::list(all))
+}
+
+fn regex<'p>(pattern: &'p LazyRegexp, text: &str) -> Result<&'p Regex> {
+    pattern.for_text(text).map_err(Error::new)
+}
