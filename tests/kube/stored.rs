@@ -301,7 +301,7 @@ fn what_cannot_be_read_is_an_error_that_names_the_key() {
 }
 
 #[test]
-fn a_version_that_needs_a_conversion_webhook_is_refused() {
+fn objects_can_be_deleted_while_their_conversion_webhook_is_down() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     let version = |name: &str, field: &str| {
@@ -309,7 +309,6 @@ fn a_version_that_needs_a_conversion_webhook_is_refused() {
             "schema": {"openAPIV3Schema": {"type": "object", "properties": {field: {"type": "integer"}}}}})
     };
     let webhook = json!({"conversionReviewVersions": ["v1"], "clientConfig": {"service": {"namespace": "default", "name": "none"}}});
-    // Only a real kube-apiserver accepts such a CRD.
     let crd = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {"name": "pins.example.com", "uid": "1"}, "status": {"storedVersions": ["v1"]},
         "spec": {"group": "example.com", "scope": "Cluster", "conversion": {"strategy": "Webhook", "webhook": webhook},

@@ -66,9 +66,9 @@ impl Shapes {
         crd::defaults(schema, *id, object);
     }
 
-    /// Whether the CRD has this `apiVersion`.
-    pub(crate) fn has_version(&self, api_version: &str) -> bool {
-        self.schemas.contains_key(api_version)
+    /// Returns the schema of an `apiVersion` of the CRD, and the type of its objects.
+    pub(crate) fn schema(&self, api_version: &str) -> Option<(&Schema, TypeId)> {
+        self.schemas.get(api_version).map(|(schema, id)| (schema, *id))
     }
 
     /// Prunes the fields that the version named by the object's `apiVersion` does not define.

@@ -146,7 +146,7 @@ impl Converter {
         let failed = |message: String| Status::failure(Reason::Unknown, message);
         let mut versions = objects.iter().filter_map(|it| it["apiVersion"].as_str());
         let from = versions.clone().next().unwrap_or_default();
-        if let Some(unknown) = versions.find(|version| !self.shapes.has_version(version)) {
+        if let Some(unknown) = versions.find(|version| self.shapes.schema(version).is_none()) {
             return Err(failed(format!(
                 "request to convert CR from an invalid group/version: {unknown}"
             )));

@@ -1,5 +1,6 @@
 //! Server-side apply: a PATCH with the fields that a field manager wants the object to have.
 
+use api::apply::Versions;
 use api::status::Reason;
 use bytes::Bytes;
 use http::Response;
@@ -62,10 +63,17 @@ impl Configuration {
     pub(super) fn apply(
         &self,
         ctx: &RequestContext,
+        converted: Option<&dyn Versions>,
         live: Option<&Value>,
         expected: &Expected<'_>,
     ) -> Result<Value> {
-        let mut new = managed_fields::applied(ctx, live, &self.fields, ctx.query.flag("force"))?;
+        let mut new = managed_fields::applied_across(
+            ctx,
+            converted,
+            live,
+            &self.fields,
+            ctx.query.flag("force"),
+        )?;
         let (schema, id) = expected.schema;
         api::wire::normalize(schema, id, &mut new)
             .map_err(|error| self.unconvertible(expected, error.to_string()))?;

@@ -1,14 +1,22 @@
 //! Converts cached custom resources to the requested version, where their CRD has a conversion webhook.
+//!
+//! If the webhook fails, a request for metadata only gets that of the stored object. Unlike in Kubernetes, namespaces
+//! and owners can therefore be deleted after the webhook.
+
+mod managers;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde_json::Value;
 
+pub(super) use self::managers::across_versions;
 use super::list::Selector;
 use crate::cache::{Cache, Entry, Event};
 use crate::chain::budget::Held;
+use crate::chain::media::Form;
 use crate::custom::Converter;
-use crate::fault::Result;
+use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::shared::Shared;
@@ -42,7 +50,28 @@ pub(super) async fn entry(
         return Ok(entry);
     };
     let shape = ctx.endpoint.object_shape();
-    Box::pin(converter.entry(caller(cache, ctx), &shape, entry)).await
+    match Box::pin(converter.entry(caller(cache, ctx), &shape, entry.clone())).await {
+        Err(_) if is_for_metadata(ctx) => Ok(entry),
+        outcome => outcome.map_err(|failure| unreadable(ctx, &entry.key, entry.revision, &failure)),
+    }
+}
+
+/// Kubernetes converts while it decodes from storage, and so reports a failed conversion as a corrupt object.
+fn unreadable(ctx: &RequestContext, key: &str, revision: i64, failure: &Status) -> Status {
+    Status::internal(format!(
+        "StorageError: corrupt object, Code: 7, Key: /{}/{key}, ResourceVersion: 0, AdditionalErrorMsg: object not \
+         decodable revision={revision}: {}",
+        ctx.endpoint.folder, failure.message
+    ))
+}
+
+/// Converts an object from the version that it is stored in. It stays as it is if the conversion webhook fails.
+pub(super) async fn object(cache: &Cache, ctx: &RequestContext, object: &mut Value) -> Result<()> {
+    let Some(converter) = converter(ctx) else {
+        return Ok(());
+    };
+    let version = ctx.endpoint.api_version();
+    Box::pin(converter.convert(caller(cache, ctx), object, &version)).await
 }
 
 /// Converts entries until `limit` of them match the selector, and returns those. Selectors apply to the converted
@@ -61,12 +90,18 @@ pub(super) async fn matching(
     candidates.retain(|entry| selector.matches_key(entry));
     let shape = ctx.endpoint.object_shape();
     let (mut held, mut bytes) = (ctx.shared.lists.held(), 0);
-    let mut matching = Vec::new();
+    let (mut matching, mut is_converting) = (Vec::new(), true);
     for stored in candidates.chunks(CHUNK) {
         let mut converted = stored.to_vec();
-        converter
-            .entries(caller(cache, ctx), &shape, &mut converted)
-            .await?;
+        if is_converting {
+            match converter
+                .entries(caller(cache, ctx), &shape, &mut converted)
+                .await
+            {
+                Err(_) if is_for_metadata(ctx) => is_converting = false,
+                outcome => outcome?,
+            }
+        }
         for (entry, stored) in converted.into_iter().zip(stored) {
             if matching.len() < limit && selector.matches(&entry) {
                 bytes += if Arc::ptr_eq(&entry, stored) {
@@ -92,6 +127,7 @@ pub(super) async fn matching(
 pub(super) struct EventConverter {
     shared: Arc<Shared>,
     endpoint: Arc<ServedResource>,
+    is_for_metadata: bool,
 }
 
 impl EventConverter {
@@ -100,6 +136,7 @@ impl EventConverter {
         ctx.endpoint.custom.is_some().then(|| Self {
             shared: ctx.shared.clone(),
             endpoint: ctx.endpoint.clone(),
+            is_for_metadata: is_for_metadata(ctx),
         })
     }
 
@@ -132,7 +169,10 @@ impl EventConverter {
             settings: &self.shared.webhooks,
         };
         let shape = current.unwrap_or(watched).object_shape();
-        Box::pin(converter.entries(caller, &shape, &mut entries)).await?;
+        match Box::pin(converter.entries(caller, &shape, &mut entries)).await {
+            Err(_) if self.is_for_metadata => {}
+            outcome => outcome?,
+        }
         let mut entries = entries.into_iter();
         let converted = events.iter().map_while(|event| {
             let object = entries.next()?;
@@ -144,6 +184,10 @@ impl EventConverter {
         });
         Ok(converted.collect())
     }
+}
+
+fn is_for_metadata(ctx: &RequestContext) -> bool {
+    matches!(ctx.accepted.form, Form::Metadata(_))
 }
 
 /// Returns a copy of an entry that keeps a share of the budget for as long as it lives.

@@ -5,6 +5,7 @@ use http::Response;
 use serde_json::Value;
 
 use super::admit::Admission;
+use super::convert;
 use super::deletion::{self, DeleteStrategy, FOREGROUND, ORPHAN, Options, Step, Unmet};
 use super::list::{self, Selector};
 use super::options::ListOptions;
@@ -25,12 +26,14 @@ use crate::{kind, object, response};
 pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let options = options(ctx, body)?;
     let (endpoint, name) = (&ctx.endpoint, &ctx.info.name);
-    let written = remove(cache, ctx, &ctx.rest(), name, &options).await?;
+    let mut written = remove(cache, ctx, &ctx.rest(), name, &options).await?;
     if written.is_deleted && !kind::of(endpoint).deletion.returns_object {
         let uid = object::text(&written.object, "uid");
         let status = Status::deleted(&endpoint.group, &endpoint.plural, name, uid).to_value();
         return Ok(response::encoded(200, ctx.accepted.encoding, &status));
     }
+    // The deletion has happened: if the conversion fails, the client gets the object in its stored version.
+    let _ = convert::object(cache, ctx, &mut written.object).await;
     // Only clients that use the deprecated option get 202 for a deletion that has not finished.
     let is_accepted = !written.is_deleted && options.orphans == Some(false);
     response::object(ctx, if is_accepted { 202 } else { 200 }, &written.object)

@@ -64,6 +64,7 @@ fn reset_fields(ctx: &RequestContext, objects: [Option<&Value>; 2]) -> FieldSet 
 fn with<T>(
     ctx: &RequestContext,
     reset: &FieldSet,
+    converted: Option<&dyn Versions>,
     then: impl FnOnce(&Request<'_>) -> T,
 ) -> Result<T> {
     let expected = decode::Expected::of(ctx)?;
@@ -91,7 +92,7 @@ fn with<T>(
         manager: &manager,
         now: &object::time(ctx.now),
         reset,
-        versions: if has_twin { &twins } else { &same },
+        versions: converted.unwrap_or(if has_twin { &twins } else { &same }),
         custom: ctx.endpoint.custom.is_some() && ctx.info.subresource != "scale",
     }))
 }
@@ -123,6 +124,16 @@ fn add_others(others: &mut FieldSet, at: &[PathElement], value: &Value, paths: &
 /// # Errors
 /// The resource holds no objects of its own; the object nests too deeply.
 pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result<Value> {
+    written_across(ctx, None, live, new)
+}
+
+/// Like [`written`], with the conversions of a CRD's webhook.
+pub(super) fn written_across(
+    ctx: &RequestContext,
+    converted: Option<&dyn Versions>,
+    live: Option<&Value>,
+    new: Value,
+) -> Result<Value> {
     // An object that is stored too deep can still be changed, or its finalizers could never be removed.
     if is_too_deep(&new) && !live.is_some_and(is_too_deep) {
         return Err(Status::bad_request(format!(
@@ -130,7 +141,7 @@ pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result
         )));
     }
     let reset = reset_fields(ctx, [live, Some(&new)]);
-    with(ctx, &reset, |request| match live {
+    with(ctx, &reset, converted, |request| match live {
         Some(live) => apply::update(request, live, new),
         None => apply::update(request, &apply::empty(request), new),
     })
@@ -157,8 +168,19 @@ pub fn applied(
     applied: &Value,
     force: bool,
 ) -> Result<Value> {
+    applied_across(ctx, None, live, applied, force)
+}
+
+/// Like [`applied`], with the conversions of a CRD's webhook.
+pub(super) fn applied_across(
+    ctx: &RequestContext,
+    converted: Option<&dyn Versions>,
+    live: Option<&Value>,
+    applied: &Value,
+    force: bool,
+) -> Result<Value> {
     let reset = reset_fields(ctx, [live, Some(applied)]);
-    with(ctx, &reset, |request| {
+    with(ctx, &reset, converted, |request| {
         apply::apply(request, live, applied, force)
     })?
     .map_err(refuse)

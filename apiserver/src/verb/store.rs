@@ -135,7 +135,7 @@ async fn encode(cache: &Cache, ctx: &RequestContext, object: &mut Value) -> Resu
         let mut stored = object.clone();
         match custom.converter() {
             // It is still in the version that it was stored in; see `present`.
-            Some(_) if ctx.is_loopback() => {}
+            Some(_) if skips_conversion(ctx) => {}
             Some(converter) if converter.is_needed(&custom.shapes.stored) => {
                 let caller = convert::caller(cache, ctx);
                 Box::pin(converter.convert(caller, &mut stored, &custom.shapes.stored)).await?;
@@ -386,18 +386,20 @@ pub fn of_entry(ctx: &RequestContext, entry: &Arc<Entry>) -> Result<Found> {
 }
 
 /// Converts a stored object to the requested version.
-///
-/// The server's own writes to custom resources change only metadata. They skip a conversion webhook, so that a CRD can
-/// be deleted after its webhook.
 async fn present(cache: &Cache, ctx: &RequestContext, mut object: Value) -> Result<Value> {
-    if let Some(converter) = convert::converter(ctx) {
+    if convert::converter(ctx).is_some() {
         object["kind"] = (*ctx.endpoint.kind).into();
-        if ctx.is_loopback() {
+        if skips_conversion(ctx) {
             return Ok(object);
         }
-        let (caller, version) = (convert::caller(cache, ctx), ctx.endpoint.api_version());
-        Box::pin(converter.convert(caller, &mut object, &version)).await?;
+        convert::object(cache, ctx, &mut object).await?;
     }
     ctx.endpoint.present(&mut object);
     Ok(object)
+}
+
+/// Whether a write leaves a custom resource in the version that it is stored in. Deletions, and the server's own
+/// writes, change only metadata, and so work while the conversion webhook is down.
+fn skips_conversion(ctx: &RequestContext) -> bool {
+    ctx.is_loopback() || matches!(ctx.info.verb, "delete" | "deletecollection")
 }

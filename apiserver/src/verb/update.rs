@@ -6,6 +6,7 @@
 //!       └───────────────────────────────── conflict ◀── compare-and-swap ◀── quota ◀─────────────────┘
 //! ```
 
+use api::apply::Versions;
 use api::status::Reason;
 use bytes::Bytes;
 use http::Response;
@@ -17,7 +18,8 @@ use super::decode::{self, Expected};
 use super::patch::Document;
 use super::store::{Attempts, Change, Found};
 use super::{
-    allocation, baseline, create, managed_fields, owner_references, scale, strategy, unenforced,
+    allocation, baseline, convert, create, managed_fields, owner_references, scale, strategy,
+    unenforced,
 };
 use crate::admission::Operation;
 use crate::cache::Cache;
@@ -119,6 +121,7 @@ impl Edit<'_> {
         &self,
         cache: &Cache,
         ctx: &RequestContext,
+        converted: Option<&dyn Versions>,
         live: &Value,
     ) -> Result<Value> {
         let expected = Expected::of(ctx)?;
@@ -128,11 +131,13 @@ impl Edit<'_> {
                 object.clone()
             }
             Self::Patch(patch) => patch.apply(ctx, live, &expected)?,
-            Self::Apply(configuration) => configuration.apply(ctx, Some(live), &expected)?,
+            Self::Apply(configuration) => {
+                configuration.apply(ctx, converted, Some(live), &expected)?
+            }
         };
         baseline::align_with(ctx, live, &mut new)?;
         if !matches!(self, Self::Apply(_)) {
-            new = managed_fields::written(ctx, Some(live), new)?;
+            new = managed_fields::written_across(ctx, converted, Some(live), new)?;
         }
         create::match_namespace(ctx, &mut new)?;
         strategy::match_name(ctx, &mut new)?;
@@ -147,7 +152,9 @@ impl Edit<'_> {
                 strategy::check_precondition(cache, ctx, "uid", object, &Value::Null)?;
                 managed_fields::written(ctx, None, object.clone())?
             }
-            Self::Apply(configuration) => configuration.apply(ctx, None, &Expected::of(ctx)?)?,
+            Self::Apply(configuration) => {
+                configuration.apply(ctx, None, None, &Expected::of(ctx)?)?
+            }
             Self::Replace(_) | Self::Patch(_) => return Err(ctx.not_found()),
         };
         create::match_namespace(ctx, &mut new)?;
@@ -199,7 +206,9 @@ async fn admit(
     edit: &Edit<'_>,
     reserved: &mut Value,
 ) -> Result<Value> {
-    let mut new = edit.update(cache, ctx, &found.object)?;
+    let edited =
+        |converted: Option<&dyn Versions>| edit.update(cache, ctx, converted, &found.object);
+    let mut new = convert::across_versions(cache, ctx, edited).await?;
     let mut old = baseline::of(ctx, found, &new)?;
     admission.mutate(&mut new, Some(&old.object)).await?;
     if admission.is_dynamic() {

@@ -7,6 +7,8 @@
 
 mod support;
 
+mod admission_webhooks;
+mod conversion_webhooks;
 mod documents;
 mod health;
 mod websocket;

@@ -10,6 +10,7 @@ use crate::admission::Operation;
 use crate::admission::dynamic::{Attributes, Target};
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::verb::convert;
 use crate::verb::decode::{self, Expected};
 use crate::verb::deletion::{Options, Propagation};
 
@@ -59,6 +60,9 @@ impl Admission<'_> {
         old: &Value,
         options: &Options,
     ) -> Result<()> {
+        let mut old = old.clone();
+        convert::object(self.cache, self.ctx, &mut old).await?;
+        let old = &old;
         let is_collection = self.ctx.info.verb == "deletecollection";
         let shown = if is_collection { "" } else { name };
         let attributes = self.attributes(shown, Some(old), delete_options(options));

@@ -220,7 +220,7 @@ impl<'a> Updater<'a> {
         let back = self.convert(&pruned, self.request.api_version)?;
         // It came from this version.
         let back = back.ok_or_else(|| format!("no version {}", self.request.api_version))?;
-        Ok(back.into_owned(self.request.schema))
+        Ok(back.into_owned(self.request))
     }
 
     /// Adds back what others own, or the owner itself by its new set.
@@ -266,7 +266,7 @@ impl<'a> Updater<'a> {
                 typed,
                 version: version.into(),
             };
-            pruned = made.into_owned(self.request.schema);
+            pruned = made.into_owned(self.request);
         }
         Ok(pruned)
     }
@@ -282,7 +282,7 @@ impl<'a> Updater<'a> {
             format!("failed to convert pruned object to last applied version: {error}")
         })?;
         let Some(converted) = converted else {
-            return Ok(merged.clone().into_owned(self.request.schema));
+            return Ok(merged.clone().into_owned(self.request));
         };
         let set_of = |what: &str, typed: &Typed<'_>| {
             typed.to_set().map_err(|errors| {
@@ -300,7 +300,7 @@ impl<'a> Updater<'a> {
             typed,
             version: merged.version.clone(),
         };
-        Ok(made.into_owned(self.request.schema))
+        Ok(made.into_owned(self.request))
     }
 
     /// The owners by today's schema; those of versions that are no more are left out.

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
+use super::Request;
 use crate::apply::typed::{Duplicates, Typed};
 use crate::schema::{Schema, TypeId};
 
@@ -19,6 +20,11 @@ pub trait Versions {
         object: &'v Value,
         api_version: &str,
     ) -> Result<Option<(Cow<'v, Value>, TypeId)>, String>;
+
+    /// The schema that holds a version's type, if that is not the request's: each version of a CRD has its own.
+    fn schema(&self, _api_version: &str) -> Option<&Schema> {
+        None
+    }
 }
 
 /// Versions that all have one schema, so that only `apiVersion` differs.
@@ -50,7 +56,8 @@ pub(super) struct Versioned<'a> {
 
 impl<'a> Versioned<'a> {
     /// The same with a tree of its own.
-    pub(super) fn into_owned<'s>(self, schema: &'s Schema) -> Versioned<'s> {
+    pub(super) fn into_owned<'s>(self, request: &Request<'s>) -> Versioned<'s> {
+        let schema = request.versions.schema(&self.version).unwrap_or(request.schema);
         let value = Cow::Owned(self.typed.value.into_owned());
         Versioned {
             typed: Typed {
@@ -66,7 +73,7 @@ impl<'a> Versioned<'a> {
     pub(super) fn convert<'s>(
         &'s self,
         schema: &'s Schema,
-        versions: &dyn Versions,
+        versions: &'s dyn Versions,
         version: &str,
     ) -> Result<Option<Versioned<'s>>, String>
     where
@@ -77,7 +84,7 @@ impl<'a> Versioned<'a> {
         }
         if version == self.version {
             let typed = Typed {
-                schema,
+                schema: self.typed.schema,
                 id: self.typed.id,
                 value: Cow::Borrowed(&*self.typed.value),
             };
@@ -89,6 +96,7 @@ impl<'a> Versioned<'a> {
         let Some((value, id)) = versions.convert(&self.typed.value, version)? else {
             return Ok(None);
         };
+        let schema = versions.schema(version).unwrap_or(schema);
         // Upstream checks again what it converts, and then refuses what is there twice.
         let typed = Typed::new(schema, id, value, Duplicates::Refused)
             .map_err(|errors| errors.to_string())?;
