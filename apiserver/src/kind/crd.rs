@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::deletion::{Deletion, Termination};
-use super::strategy::{SPEC, Strategy, Subresource};
+use super::strategy::{Strategy, Subresource};
 use crate::{custom, object};
 
 pub(super) const CRD: Strategy = Strategy {
@@ -28,7 +28,6 @@ pub(super) const CRD: Strategy = Strategy {
 
 pub(super) const STORAGE_VERSION_MIGRATION: Strategy = Strategy {
     unconditional_update: false,
-    generation: SPEC,
     subresources: &[Subresource::STATUS_ONLY],
     ..Strategy::DEFAULT
 };

@@ -60,11 +60,9 @@ fn validate(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Vec<Error
         None => meta::create(metadata, namespaced, name::is_subdomain_name, &path),
         Some(old) => {
             let mut errors = meta::create(metadata, namespaced, name::path_segment, &path);
-            for error in meta::update(metadata, &old["metadata"], &path) {
-                if !errors.contains(&error) {
-                    errors.push(error);
-                }
-            }
+            // Kubernetes checks the update twice, and lists each cause as often.
+            let changes = meta::update(metadata, &old["metadata"], &path);
+            errors.extend(changes.iter().chain(&changes).cloned());
             errors
         }
     };

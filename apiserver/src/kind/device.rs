@@ -24,8 +24,10 @@ pub(super) const DEVICE_CLASS: Strategy = Strategy {
 };
 
 pub(super) const DEVICE_TAINT_RULE: Strategy = Strategy {
+    unconditional_update: false,
+    generation: SPEC,
     subresources: &[Subresource::STATUS_ONLY],
-    ..DEVICE_CLASS
+    ..Strategy::DEFAULT
 };
 
 pub(super) const RESOURCE_SLICE: Strategy = Strategy {

@@ -8,8 +8,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
-pub(super) use self::kind::kind_mismatch;
-use self::kind::{check_kind, kind_of, unrecognized};
+pub(super) use self::kind::patched_kind_error;
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 pub use crate::object::set_kind as name;
@@ -70,16 +69,13 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
     if media.is_empty() {
         return Ok(Encoding::Json);
     }
-    // Custom objects have no protobuf; what is said of them (options, scales) has.
-    let is_body_custom = ctx.endpoint.custom.is_some()
-        && matches!(ctx.info.verb, "create" | "update")
-        && ctx.info.subresource != "scale";
+    // Custom objects have no protobuf form; their options and scales have.
+    let is_body_custom = is_custom(ctx) && matches!(ctx.info.verb, "create" | "update");
     match Encoding::of(&media) {
         Some(Encoding::Protobuf) if is_body_custom => {
             Err(Status::unsupported_media_type(&MEDIA[..2]))
         }
         Some(encoding) => Ok(encoding),
-        None if is_body_custom => Err(Status::unsupported_media_type(&MEDIA[..2])),
         None => Err(Status::unsupported_media_type(&MEDIA)),
     }
 }
@@ -91,9 +87,12 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
 /// `fieldValidation` selects.
 pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let encoding = encoding(ctx)?;
-    let (api_version, kind) = kind_of(encoding, bytes)
-        .map_err(|error| unrecognized(expected, &error.to_string(), bytes))?;
-    check_kind(ctx, expected, &api_version, &kind, bytes)?;
+    let declared = kind::declared(encoding, bytes);
+    let declared = declared.map_err(|error| kind::unrecognized(&expected.kind, error, bytes))?;
+    let is_custom = is_custom(ctx);
+    if !is_custom {
+        kind::check_builtin(declared.clone(), &expected.kind, bytes)?;
+    }
     let (schema, id) = expected.schema;
     let read = match encoding {
         Encoding::Json => wire::json::read(schema, id, bytes),
@@ -105,9 +104,22 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
         problems,
     } = read.map_err(|error| refuse(expected, &error))?;
     apply_field_validation(ctx, expected, problems)?;
+    if is_custom {
+        kind::check_custom(
+            &declared,
+            &expected.kind,
+            crate::object::name(&value),
+            bytes,
+        )?;
+    }
     default(ctx, expected, &mut value)?;
     name(&mut value, &expected.kind);
     Ok(value)
+}
+
+/// Whether the body of the request is a custom resource.
+pub(super) fn is_custom(ctx: &RequestContext) -> bool {
+    ctx.endpoint.custom.is_some() && ctx.info.subresource != "scale"
 }
 
 /// Returns the metadata of a text body that mentions `managedFields`, not made canonical; otherwise null.
@@ -215,10 +227,16 @@ fn protobuf(schema: &Schema, id: TypeId, bytes: &[u8]) -> std::result::Result<Re
 /// The body is not a valid options object.
 pub fn options(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let (schema, id) = expected.schema;
-    let read = match encoding(ctx)? {
+    let encoding = encoding(ctx)?;
+    let declared = kind::declared(encoding, bytes);
+    let declared = declared.map_err(|error| Status::bad_request(error.to_string()))?;
+    kind::check_options(declared, &expected.kind)?;
+    let read = match encoding {
         Encoding::Json => wire::json::read(schema, id, bytes),
         Encoding::Yaml => wire::yaml::read(schema, id, bytes),
         Encoding::Protobuf => protobuf(schema, id, bytes),
     };
-    Ok(read.map_err(|error| refuse(expected, &error))?.value)
+    Ok(read
+        .map_err(|error| Status::bad_request(error.to_string()))?
+        .value)
 }

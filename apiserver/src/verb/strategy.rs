@@ -122,7 +122,9 @@ pub(super) fn before_update(
     let strategy = kind::of(&ctx.endpoint);
     let stored = |field: &str| old["metadata"].get(field).filter(|it| !it.is_null());
     object::set(new, "generation", stored("generation").cloned());
-    object::set(new, "selfLink", None);
+    if !ctx.query.is_dry_run() {
+        object::set(new, "selfLink", None);
+    }
     in_storage_version(ctx, new, old, |new, old| {
         strategy.before_update(ctx, new, old)
     })?;
@@ -177,7 +179,12 @@ pub(super) fn check_precondition(
         return Ok(());
     }
     let endpoint = &ctx.endpoint;
-    let key = format!("{}{}/{}", cache.prefix(), endpoint.folder, ctx.rest());
+    let prefix = if ctx.query.is_dry_run() {
+        "/"
+    } else {
+        cache.prefix()
+    };
+    let key = format!("{prefix}{}/{}", endpoint.folder, ctx.rest());
     let field = if field == "uid" {
         "UID"
     } else {
@@ -193,6 +200,14 @@ pub(super) fn check_precondition(
         &ctx.info.name,
         why,
     ))
+}
+
+/// The group by which errors name a kind: that of its storage version.
+pub(super) fn kind_group(ctx: &RequestContext) -> &str {
+    match ctx.endpoint.kept_as {
+        Some(stored) => stored.split_once('/').map_or("", |(group, _)| group),
+        None => &ctx.endpoint.group,
+    }
 }
 
 /// Runs a step of the strategy on the storage version: another version may keep spec or status in annotations.
@@ -231,7 +246,7 @@ fn validate(
     };
     errors.extend((strategy.validate)(ctx, new, old));
     if !errors.is_empty() {
-        let (group, kind) = (&ctx.endpoint.group, &ctx.endpoint.kind);
+        let (group, kind) = (kind_group(ctx), &ctx.endpoint.kind);
         return Err(Status::invalid(group, kind, object::name(new), &errors));
     }
     for warning in (strategy.warnings)(ctx, new, old) {

@@ -3,7 +3,7 @@
 //! Verbs do not branch on dry run. It is recorded once on the request, and [`RequestContext::store`] then returns a
 //! store that discards writes.
 
-use api::schema::{Gvk, builtin};
+use api::schema::Gvk;
 use api::status::field::{Error, Path};
 use api::status::text::printable;
 use bytes::Bytes;
@@ -64,21 +64,8 @@ pub(super) fn delete(ctx: &RequestContext, body: &Bytes) -> Result<Options> {
     if body.is_empty() {
         return read_delete(&from_query(&ctx.query)?, ctx);
     }
-    let kind = Gvk::new("", "v1", "DeleteOptions");
-    let id = builtin()
-        .kind(&kind)
-        .ok_or_else(|| Status::internal("DeleteOptions is missing from the built-in schema"))?;
-    let expected = Expected {
-        kind,
-        schema: (builtin(), id),
-    };
-    let value = decode::options(ctx, body, &expected)?;
-    match value["kind"].as_str() {
-        None | Some("DeleteOptions") => read_delete(&value, ctx),
-        Some(kind) => Err(Status::bad_request(format!(
-            "the body of a deletion must be DeleteOptions, not {kind}"
-        ))),
-    }
+    let expected = Expected::builtin(Gvk::new("", "v1", "DeleteOptions"))?;
+    read_delete(&decode::options(ctx, body, &expected)?, ctx)
 }
 
 /// Validates decoded `DeleteOptions`. If they ask for a dry run, the whole request becomes one.

@@ -1,125 +1,184 @@
-//! Checks the `apiVersion` and `kind` that a request body declares.
+//! Checks the `apiVersion` and `kind` of a request body, with the errors of Kubernetes' decoder.
 
 use api::schema::{Gvk, builtin};
+use api::status::field::{Error, Path};
 use api::validate::tree::text;
 use api::wire::{self, DecodeError, envelope};
 use serde_json::Value;
 
-use super::Expected;
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
-use crate::request_context::RequestContext;
 
-/// How many bytes of a body an error shows.
-const SHOWN: usize = 30;
-/// How kube-apiserver's errors name its table of kinds.
+/// Kubernetes names its type registry after the line that creates it.
 const SCHEME: &str = "pkg/runtime/scheme.go:111";
 
-/// Returns the `apiVersion` and the `kind` of a body; empty where it declares none.
-pub(super) fn kind_of(
-    encoding: Encoding,
-    bytes: &[u8],
-) -> std::result::Result<(String, String), DecodeError> {
-    match encoding {
-        Encoding::Json => wire::json::kind(bytes),
-        Encoding::Yaml => wire::json::kind(&wire::yaml::to_json(bytes)?.0),
+/// How many bytes of an unreadable body an error quotes.
+const QUOTED: usize = 30;
+
+/// The kind that a body declares; parts that it omits are empty.
+pub(super) fn declared(encoding: Encoding, bytes: &[u8]) -> std::result::Result<Gvk, DecodeError> {
+    let (api_version, kind) = match encoding {
+        Encoding::Json => wire::json::kind(bytes)?,
+        Encoding::Yaml => wire::json::kind(&wire::yaml::to_json(bytes)?.0)?,
         Encoding::Protobuf => {
             let envelope = envelope::split(bytes)?;
-            Ok((envelope.api_version.to_owned(), envelope.kind.to_owned()))
+            (envelope.api_version.to_owned(), envelope.kind.to_owned())
         }
+    };
+    if api_version.matches('/').count() > 1 {
+        return Err(DecodeError::Value(format!(
+            "unexpected GroupVersion string: {api_version}"
+        )));
     }
+    Ok(Gvk::parse(&api_version, &kind))
 }
 
-/// Rejects a body of another kind or version than expected.
-pub(super) fn check_kind(
-    ctx: &RequestContext,
-    expected: &Expected<'_>,
-    api_version: &str,
-    kind: &str,
-    body: &[u8],
-) -> Result<()> {
-    if api_version.matches('/').count() > 1 {
-        let why = format!("unexpected GroupVersion string: {api_version}");
-        return Err(unrecognized(expected, &why, body));
+/// The error for a body whose kind cannot be determined.
+pub(super) fn unrecognized(expected: &Gvk, cause: impl std::fmt::Display, bytes: &[u8]) -> Status {
+    let start = &bytes[..bytes.len().min(QUOTED)];
+    let quoted = match start.first() {
+        None => "<empty>".to_owned(),
+        Some(b'{') => String::from_utf8_lossy(start).into_owned(),
+        Some(_) => start
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect::<Vec<_>>()
+            .concat(),
+    };
+    let (kind, more) = (
+        &expected.kind,
+        if bytes.len() > QUOTED { " ..." } else { "" },
+    );
+    Status::bad_request(format!(
+        "the object provided is unrecognized (must be of type {kind}): {cause} ({quoted}{more})"
+    ))
+}
+
+/// Checks the body of a built-in kind, which may omit its kind and version.
+pub(super) fn check_builtin(declared: Gvk, expected: &Gvk, bytes: &[u8]) -> Result<()> {
+    let found = with_defaults(declared, expected);
+    let Some(cause) = undecodable(&found, expected, bytes)? else {
+        return Ok(());
+    };
+    let Gvk { kind, version, .. } = found;
+    Err(Status::bad_request(format!(
+        "{kind} in version {version:?} cannot be handled as a {}: {cause}",
+        expected.kind
+    )))
+}
+
+/// Returns why a patched object of a built-in kind cannot be decoded as that kind.
+pub(in crate::verb) fn patched_kind_error(object: &Value, expected: &Gvk) -> Option<String> {
+    let declared = Gvk::parse(text(&object["apiVersion"]), text(&object["kind"]));
+    undecodable(&with_defaults(declared, expected), expected, &[]).ok()?
+}
+
+/// Returns the decoder's error for a kind. Another version of the expected kind decodes, and is the `Err`.
+fn undecodable(found: &Gvk, expected: &Gvk, bytes: &[u8]) -> Result<Option<String>> {
+    let is_old_eviction =
+        *found == Gvk::new("policy", "v1beta1", "Eviction") && found.kind == expected.kind;
+    if found == expected || is_old_eviction {
+        return Ok(None);
     }
-    let sent = declared(expected, api_version, kind);
-    if let Some(why) = inconvertible(ctx, &sent, &expected.kind) {
-        return Err(Status::bad_request(format!(
-            "{} in version {:?} cannot be handled as a {}: {why}",
-            sent.kind, sent.version, expected.kind.kind
-        )));
+    // These groups have type registries of their own.
+    let is_separate = |kind: &Gvk| {
+        matches!(
+            &*kind.group,
+            "apiextensions.k8s.io" | "apiregistration.k8s.io"
+        )
+    };
+    let is_visible =
+        found.group == expected.group || !(is_separate(found) || is_separate(expected));
+    let is_known = &*found.kind == "Status" || (is_visible && builtin().kind(found).is_some());
+    // The schema has no beta versions, which Kubernetes still decodes.
+    let is_beta = found.version.contains("beta")
+        && (&*found.group == "extensions"
+            || (found.group == expected.group && !found.group.is_empty()));
+    let cause = if found.version.is_empty() {
+        format!(
+            "Object 'apiVersion' is missing in '{}'",
+            String::from_utf8_lossy(bytes)
+        )
+    } else if found.kind == expected.kind && (is_known || is_beta) {
+        return Err(other_version(found, expected));
+    } else if is_known {
+        unconvertible(found, crate::go::package(&expected.group), &expected.kind)
+    } else {
+        unregistered(found)
+    };
+    Ok(Some(cause))
+}
+
+/// Checks the body of a custom resource, which must have both its kind and version.
+pub(super) fn check_custom(found: &Gvk, expected: &Gvk, name: &str, bytes: &[u8]) -> Result<()> {
+    if found.kind.is_empty() {
+        let cause = format!(
+            "Object 'Kind' is missing in '{}'",
+            String::from_utf8_lossy(bytes)
+        );
+        return Err(unrecognized(expected, cause, bytes));
     }
-    // Clients of every age evict pods.
-    let is_old_eviction = &*sent.kind == "Eviction" && api_version == "policy/v1beta1";
-    if (&sent.group, &sent.version) != (&expected.kind.group, &expected.kind.version)
-        && !is_old_eviction
-    {
-        return Err(Status::bad_request(format!(
-            "the API version in the data ({api_version}) does not match the expected API version ({})",
-            expected.kind.api_version()
-        )));
+    if (&found.group, &found.version) != (&expected.group, &expected.version) {
+        return Err(other_version(found, expected));
+    }
+    if found.kind != expected.kind {
+        let error = Error::invalid(
+            &Path::new("kind"),
+            &*found.kind,
+            format!("must be {}", expected.kind),
+        );
+        return Err(Status::invalid(&found.group, &found.kind, name, &[error]));
     }
     Ok(())
 }
 
-/// Returns why a patched object is no longer of the expected kind.
-pub(in crate::verb) fn kind_mismatch(
-    ctx: &RequestContext,
-    object: &Value,
-    expected: &Expected<'_>,
-) -> Option<String> {
-    let sent = declared(expected, text(&object["apiVersion"]), text(&object["kind"]));
-    inconvertible(ctx, &sent, &expected.kind)
+/// Checks the body of options, which may be of any group and version.
+pub(super) fn check_options(declared: Gvk, expected: &Gvk) -> Result<()> {
+    let found = with_defaults(declared, &Gvk::new("meta.k8s.io", "v1", &expected.kind));
+    match &*found.kind {
+        kind if kind == &*expected.kind => Ok(()),
+        "Status" => Err(Status::bad_request(unconvertible(
+            &found,
+            "v1",
+            &expected.kind,
+        ))),
+        _ => Err(Status::bad_request(unregistered(&found))),
+    }
 }
 
-/// The error for a body whose kind cannot be determined.
-pub(super) fn unrecognized(expected: &Expected<'_>, why: &str, body: &[u8]) -> Status {
-    let start = &body[..body.len().min(SHOWN)];
-    let mut summary = match body.first() {
-        None => "<empty>".to_owned(),
-        Some(b'{') => String::from_utf8_lossy(start).into_owned(),
-        Some(_) => start.iter().map(|byte| format!("{byte:02x}")).collect(),
-    };
-    if body.len() > SHOWN {
-        summary.push_str(" ...");
+fn with_defaults(mut found: Gvk, default: &Gvk) -> Gvk {
+    if found.kind.is_empty() {
+        found.kind.clone_from(&default.kind);
     }
+    if found.version.is_empty() && (found.group.is_empty() || found.group == default.group) {
+        (found.group, found.version) = (default.group.clone(), default.version.clone());
+    }
+    found
+}
+
+fn other_version(found: &Gvk, expected: &Gvk) -> Status {
+    let (found, expected) = (found.api_version(), expected.api_version());
     Status::bad_request(format!(
-        "the object provided is unrecognized (must be of type {}): {why} ({summary})",
-        expected.kind.kind
+        "the API version in the data ({found}) does not match the expected API version ({expected})"
     ))
 }
 
-/// Completes what a body declares with what is expected.
-fn declared(expected: &Expected<'_>, api_version: &str, kind: &str) -> Gvk {
-    let own = &expected.kind;
-    let kind = if kind.is_empty() { &own.kind } else { kind };
-    match api_version {
-        "" => Gvk::new(&own.group, &own.version, kind),
-        api_version => Gvk::parse(api_version, kind),
-    }
+fn unconvertible(found: &Gvk, package: &str, kind: &str) -> String {
+    let version = if &*found.kind == "Status" {
+        "v1"
+    } else {
+        &found.version
+    };
+    format!(
+        "converting ({version}.{}) to ({package}.{kind}): unknown conversion",
+        found.kind
+    )
 }
 
-fn inconvertible(ctx: &RequestContext, sent: &Gvk, wanted: &Gvk) -> Option<String> {
-    let is_custom = ctx.endpoint.custom.is_some() && ctx.info.subresource != "scale";
-    let is_old_eviction = (&*sent.version, &*sent.kind) == ("v1beta1", "Eviction");
-    if sent == wanted || (sent.kind == wanted.kind && (is_custom || is_old_eviction)) {
-        return None;
-    }
-    if !is_custom && builtin().kind(sent).is_none() {
-        return Some(format!(
-            "no kind {:?} is registered for version {:?} in scheme {SCHEME:?}",
-            sent.kind,
-            sent.api_version()
-        ));
-    }
-    let package = wanted.group.split('.').next().filter(|it| !it.is_empty());
-    (sent.kind != wanted.kind).then(|| {
-        format!(
-            "converting ({}.{}) to ({}.{}): unknown conversion",
-            sent.version,
-            sent.kind,
-            package.unwrap_or("core"),
-            wanted.kind
-        )
-    })
+fn unregistered(found: &Gvk) -> String {
+    format!(
+        "no kind {:?} is registered for version {:?} in scheme {SCHEME:?}",
+        found.kind,
+        found.api_version()
+    )
 }

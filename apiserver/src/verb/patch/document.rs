@@ -61,7 +61,10 @@ impl<'a> Document<'a> {
         };
         let patched = patched.map_err(|error| status_of(&error))?;
         let is_strategic = self.kind == PatchType::Strategic;
-        if !is_strategic && let Some(why) = decode::kind_mismatch(ctx, &patched, expected) {
+        if !is_strategic
+            && !decode::is_custom(ctx)
+            && let Some(why) = decode::patched_kind_error(&patched, &expected.kind)
+        {
             return Err(self.invalid(&patched, why));
         }
         let bytes = serde_json::to_vec(&patched).map_err(Status::internal)?;

@@ -179,7 +179,7 @@ fn find<'o>(object: &'o Value, path: &[String]) -> Result<Option<&'o Value>, Sca
                 None => return Ok(None),
             },
             other => {
-                let error = mismatch(&path[..=depth], other, "map[string]interface {}");
+                let error = mismatch(&path[..=depth], other, "map[string]interface{}");
                 return Err(error);
             }
         }
