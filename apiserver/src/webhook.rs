@@ -26,7 +26,7 @@ use serde::Deserialize;
 use connector::Connector;
 pub(crate) use kubeconfig::Kubeconfig;
 
-/// The default limit of a response's size: room for an echoed request with two objects, and a patch.
+/// The default limit of a response's size.
 const RESPONSE_LIMIT: usize = 16 * 1024 * 1024;
 /// How much of an error response is quoted.
 const QUOTED_MAX: usize = 2048;
@@ -156,12 +156,18 @@ impl Client {
 
     /// Posts JSON and returns the body of a successful response.
     pub(crate) async fn post(&self, json: Bytes, timeout: Duration) -> Result<Bytes, CallError> {
-        Ok(self.call(Some(json), None, timeout).await?.body)
+        Ok(self
+            .call(Some(json), None, timeout, self.response_limit)
+            .await?
+            .body)
     }
 
     /// Returns the body of a successful response to GET.
     pub(crate) async fn get(&self, timeout: Duration) -> Result<Bytes, CallError> {
-        Ok(self.call(None, None, timeout).await?.body)
+        Ok(self
+            .call(None, None, timeout, self.response_limit)
+            .await?
+            .body)
     }
 
     /// Posts `json`, or sends a GET without it. `address` is the host and port to dial in place of the URL's.
@@ -170,12 +176,13 @@ impl Client {
         json: Option<Bytes>,
         address: Option<&str>,
         timeout: Duration,
+        response_limit: usize,
     ) -> Result<Reply, CallError> {
         let (method, shown) = match json {
             Some(_) => (Method::POST, "Post"),
             None => (Method::GET, "Get"),
         };
-        let exchange = self.exchange(&method, json.unwrap_or_default(), address);
+        let exchange = self.exchange(&method, json.unwrap_or_default(), address, response_limit);
         let reply = tokio::time::timeout(timeout, exchange)
             .await
             .unwrap_or_else(|_| Err("context deadline exceeded".to_owned()))
@@ -191,6 +198,7 @@ impl Client {
         method: &Method,
         body: Bytes,
         address: Option<&str>,
+        limit: usize,
     ) -> Result<Reply, String> {
         let mut request = Request::builder()
             .method(method)
@@ -215,7 +223,6 @@ impl Client {
         let request = request.map_err(|error| error.to_string())?;
         let response = self.http.request(request).await;
         let (parts, body) = response.map_err(|error| cause(&error))?.into_parts();
-        let limit = self.response_limit;
         let too_large = || format!("the response is larger than {limit} bytes");
         if body.size_hint().lower() > limit as u64 {
             return Err(too_large());

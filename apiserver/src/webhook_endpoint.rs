@@ -23,6 +23,10 @@ use crate::cache::Cache;
 use crate::service_resolver;
 use crate::webhook::{CallError, Client, ClientConfig, Kubeconfig, Reply};
 
+const MIB: usize = 1024 * 1024;
+/// A response may have this many bytes, which is the largest object as a patch in base64, and twice those of its
+/// request, which some webhooks echo.
+const RESPONSE_BASE: usize = 4 * MIB;
 /// The largest response that is read as YAML if it is not JSON.
 const YAML_MAX: usize = 64 * 1024;
 
@@ -98,7 +102,8 @@ impl Endpoint {
         let address = self
             .resolve(caller)
             .map_err(|why| CallError::Transport(format!("Post {}: {why}", quote(client.url()))))?;
-        let reply = client.call(Some(request), address.as_deref(), self.timeout);
+        let limit = (RESPONSE_BASE + 2 * request.len()).next_multiple_of(MIB);
+        let reply = client.call(Some(request), address.as_deref(), self.timeout, limit);
         decode(&reply.await?).map_err(CallError::Transport)
     }
 

@@ -82,7 +82,7 @@ const CALL_FAILURES: &[(&str, &str)] = &[
     ("patchless", "received invalid webhook response: webhook returned response.patchType but not response.patch"),
     ("merge", "unsupported patch type \"MergePatch\""),
     ("undecodable", "received undecodable patch in webhook response: json: cannot unmarshal object into Go value of type jsonpatch.Patch"),
-    ("huge", "the response is larger than 16777216 bytes"),
+    ("huge", "the response is larger than 5242880 bytes"),
 ];
 
 /// A path of the mock, and the code and message with which a request is rejected whatever the failure policy.
