@@ -1,11 +1,12 @@
-//! Linux interfaces that no safe crate offers. This is the only crate that may contain `unsafe`
-//! code, and each block states why it is sound.
+//! Linux and library interfaces that no safe crate offers. This is the only crate that may contain
+//! `unsafe` code, and each block states why it is sound.
 
 pub mod device_filter;
 pub mod fs;
 pub mod jemalloc;
 pub mod mount;
 pub mod process;
+pub mod yaml;
 
 #[cfg(test)]
 mod testing;

@@ -7,6 +7,7 @@ mod compose;
 mod convert;
 mod fault;
 mod float;
+mod lenient;
 mod lookalike;
 mod order;
 mod print;
@@ -58,10 +59,7 @@ fn strictly(
 ///
 /// If the text is no YAML.
 pub fn to_json(bytes: &[u8]) -> Result<(Vec<u8>, Vec<String>), DecodeError> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|_| DecodeError::Yaml("yaml: invalid leading UTF-8 octet".into()))?;
-    let document = compose::compose(text)?;
-    let (value, twice) = convert::convert(&document)?;
+    let (value, twice) = convert::convert(&compose::compose(bytes)?)?;
     let json =
         serde_json::to_vec(&value).map_err(|error| DecodeError::Yaml(format!("yaml: {error}")))?;
     Ok((json, twice))

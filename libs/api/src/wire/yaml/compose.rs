@@ -1,25 +1,25 @@
 //! Parsing of YAML text to a tree of nodes, with aliases unresolved.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Span, Tag};
+use sys::yaml::{Event, Parser};
 
-use super::fault::{fault, parsing, unknown_anchor};
+use super::fault::{fault, parsing};
+use super::lenient;
 use crate::wire::DecodeError;
 use crate::wire::nesting::STORED_NESTING;
 
 /// A node of a document.
-pub(super) struct Node<'t> {
+pub(super) struct Node {
     /// The line that it begins in, from 1.
-    pub(super) line: usize,
-    pub(super) kind: Kind<'t>,
+    pub(super) line: u64,
+    pub(super) kind: Kind,
 }
 
 /// What a node is. Others are known by their positions in the document.
-pub(super) enum Kind<'t> {
+pub(super) enum Kind {
     Scalar {
-        text: Cow<'t, str>,
+        text: String,
         tag: Option<String>,
         /// Without quotes and tag.
         plain: bool,
@@ -28,102 +28,71 @@ pub(super) enum Kind<'t> {
     /// Keys and values in turn.
     Map(Vec<usize>),
     Alias {
-        /// Where it stands in the text, in characters.
-        at: usize,
+        name: String,
         of: usize,
     },
 }
 
-/// The nodes of a document.
-pub(super) struct Document<'t> {
-    pub(super) text: &'t str,
-    pub(super) nodes: Vec<Node<'t>>,
-    /// The outermost one; nothing in an empty document.
-    pub(super) root: Option<usize>,
-}
-
-struct Composer<'t> {
-    text: &'t str,
-    nodes: Vec<Node<'t>>,
-    anchors: HashMap<usize, usize>,
-    /// Nodes that are open: their positions.
-    open: Vec<usize>,
-}
-
-/// The first document of a text.
-pub(super) fn compose(text: &str) -> Result<Document<'_>, DecodeError> {
-    let mut composer = Composer {
-        text,
-        nodes: Vec::new(),
-        anchors: HashMap::new(),
-        open: Vec::new(),
-    };
-    let mut parser = Parser::new_from_str(text);
-    while let Some(event) = parser.next_event() {
-        let (event, span) = event.map_err(|error| parsing(&error, text))?;
-        match event {
-            Event::Nothing | Event::StreamStart | Event::DocumentStart(_) => {}
-            Event::StreamEnd | Event::DocumentEnd => break,
-            event => composer.node(event, span)?,
-        }
-    }
-    Ok(Document {
-        text,
-        root: (!composer.nodes.is_empty()).then_some(0),
-        nodes: composer.nodes,
+/// The nodes of the first document, starting with its root; none if it is empty.
+pub(super) fn compose(bytes: &[u8]) -> Result<Vec<Node>, DecodeError> {
+    parse(bytes, false).or_else(|error| match lenient::hide(bytes, &error.to_string()) {
+        Some(text) => parse(text.as_bytes(), true),
+        None => Err(error),
     })
 }
 
-impl<'t> Composer<'t> {
-    fn node(&mut self, event: Event<'t>, span: Span) -> Result<(), DecodeError> {
-        let mut line = span.start.line();
+fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, DecodeError> {
+    let mut nodes: Vec<Node> = Vec::new();
+    let mut anchors = HashMap::new();
+    // The positions of the lists and maps that have not ended.
+    let mut open: Vec<usize> = Vec::new();
+    for event in Parser::new(bytes) {
+        let (event, line) = event.map_err(|error| parsing(&error))?;
         let (kind, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
-                    // The parser tells where the text begins, not the `|`.
-                    line = line.saturating_sub(1);
-                }
-                let tag = tag.map(full);
-                let plain = style == ScalarStyle::Plain && tag.is_none();
+            Event::Scalar {
+                text,
+                tag,
+                is_plain,
+                is_double_quoted,
+                anchor,
+            } => {
+                let text = if is_hidden {
+                    lenient::restore(&text, is_double_quoted)
+                } else {
+                    text
+                };
+                let plain = is_plain && tag.is_none();
                 (Kind::Scalar { text, tag, plain }, anchor)
             }
-            Event::Alias(anchor) => {
-                let at = span.start.index();
-                // The parser refuses anchors that are not there itself.
-                let of = self.anchors.get(&anchor).copied();
-                let of = of.ok_or_else(|| unknown_anchor(self.text, at))?;
-                (Kind::Alias { at, of }, 0)
+            Event::Alias(name) => {
+                let unknown = || fault(format!("unknown anchor '{name}' referenced"));
+                let of = *anchors.get(&name).ok_or_else(unknown)?;
+                (Kind::Alias { name, of }, None)
             }
-            Event::SequenceStart(anchor, _) => (Kind::List(Vec::new()), anchor),
-            Event::MappingStart(anchor, _) => (Kind::Map(Vec::new()), anchor),
+            Event::Sequence(anchor) => (Kind::List(Vec::new()), anchor),
+            Event::Mapping(anchor) => (Kind::Map(Vec::new()), anchor),
             _ => {
-                // The end of a list or map.
-                self.open.pop();
-                return Ok(());
+                open.pop();
+                continue;
             }
         };
-        let at = self.nodes.len();
-        let holds = matches!(kind, Kind::List(_) | Kind::Map(_));
-        if let Some(open) = self.open.last()
-            && let Kind::List(held) | Kind::Map(held) = &mut self.nodes[*open].kind
+        let at = nodes.len();
+        if let Some(parent) = open.last()
+            && let Kind::List(children) | Kind::Map(children) = &mut nodes[*parent].kind
         {
-            held.push(at);
+            children.push(at);
         }
-        self.nodes.push(Node { line, kind });
-        // Nothing without an anchor is ever asked for.
-        if anchor > 0 {
-            self.anchors.insert(anchor, at);
-        }
-        if holds {
-            if self.open.len() >= STORED_NESTING {
+        anchors.extend(anchor.map(|name| (name, at)));
+        if matches!(kind, Kind::List(_) | Kind::Map(_)) {
+            if open.len() >= STORED_NESTING {
                 return Err(fault("exceeded max depth"));
             }
-            self.open.push(at);
+            open.push(at);
         }
-        Ok(())
+        nodes.push(Node {
+            line: line + 1,
+            kind,
+        });
     }
-}
-
-fn full(tag: Cow<'_, Tag>) -> String {
-    format!("{}{}", tag.handle, tag.suffix)
+    Ok(nodes)
 }

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use serde_json::{Map, Value};
 
-use super::compose::{Document, Kind, Node};
-use super::fault::{endless, fault};
+use super::compose::{Kind, Node};
+use super::fault::fault;
 use super::float;
 use super::resolve::{self, Scalar};
 use crate::status::text::quote;
@@ -13,10 +13,9 @@ use crate::wire::nesting::STORED_NESTING;
 use crate::wire::{DecodeError, canon};
 
 /// The value of a document, and messages about keys that are there twice.
-pub(super) fn convert(document: &Document<'_>) -> Result<(Value, Vec<String>), DecodeError> {
+pub(super) fn convert(nodes: &[Node]) -> Result<(Value, Vec<String>), DecodeError> {
     let mut converter = Converter {
-        text: document.text,
-        nodes: &document.nodes,
+        nodes,
         twice: Vec::new(),
         aliases: HashSet::new(),
         depth: 0,
@@ -25,9 +24,9 @@ pub(super) fn convert(document: &Document<'_>) -> Result<(Value, Vec<String>), D
         key: None,
         number: None,
     };
-    let value = match document.root {
-        Some(root) => converter.value(root)?,
-        None => Value::Null,
+    let value = match nodes {
+        [] => Value::Null,
+        _ => converter.value(0)?,
     };
     match converter.key.or(converter.number) {
         Some(text) => Err(DecodeError::Yaml(text)),
@@ -36,8 +35,7 @@ pub(super) fn convert(document: &Document<'_>) -> Result<(Value, Vec<String>), D
 }
 
 struct Converter<'d> {
-    text: &'d str,
-    nodes: &'d [Node<'d>],
+    nodes: &'d [Node],
     twice: Vec<String>,
     /// Aliases that are being followed.
     aliases: HashSet<usize>,
@@ -144,11 +142,11 @@ impl<'d> Converter<'d> {
         run: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<T, DecodeError> {
         if !self.aliases.insert(at) {
-            let place = match self.nodes[at].kind {
-                Kind::Alias { at, .. } => at,
-                _ => 0,
+            let name = match &self.nodes[at].kind {
+                Kind::Alias { name, .. } => name,
+                _ => "",
             };
-            return Err(endless(self.text, place));
+            return Err(fault(format!("anchor '{name}' value contains itself")));
         }
         let made = self.nested(run);
         self.aliases.remove(&at);
@@ -247,7 +245,7 @@ impl<'d> Converter<'d> {
 
     fn merge_one(&mut self, at: usize, made: &mut Made) -> Result<(), DecodeError> {
         self.count()?;
-        let nodes: &'d [Node<'d>] = self.nodes;
+        let nodes: &'d [Node] = self.nodes;
         match &nodes[at].kind {
             Kind::Map(_) => self.entries(at, made),
             Kind::Alias { of, .. } if matches!(nodes[*of].kind, Kind::Map(_)) => {

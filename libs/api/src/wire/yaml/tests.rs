@@ -63,6 +63,36 @@ fn aliases_and_merges_are_followed() {
 }
 
 #[test]
+fn what_only_libyaml_accepts_is_read() {
+    for (text, expected) in [
+        ("a:\n  b: [\n  c\n  ]", json!({"a": {"b": ["c"]}})),
+        ("a:\tb", json!({"a": "b"})),
+        ("a:\n  b: \"one\ntwo\"", json!({"a": {"b": "one two"}})),
+        ("\u{feff}a: |\n b", json!({"a": "b"})),
+    ] {
+        assert_eq!(value(text), expected, "{text}");
+        let units = || {
+            "\u{feff}"
+                .encode_utf16()
+                .chain(text.trim_start_matches('\u{feff}').encode_utf16())
+        };
+        for bytes in [
+            units().flat_map(u16::to_le_bytes).collect::<Vec<_>>(),
+            units().flat_map(u16::to_be_bytes).collect(),
+        ] {
+            assert_eq!(read_any(&bytes).unwrap().value, expected, "{text}");
+        }
+    }
+}
+
+#[test]
+fn what_only_go_yaml_accepts_is_read() {
+    let text = r#"{a: "it\'s\\'", b: x\'y, c: [d:, 'e:]'], "f":[1], g:}"#;
+    let expected = json!({"a": "it's\\'", "b": "x\\'y", "c": ["d:", "e:]"], "f": [1], "g:": null});
+    assert_eq!(value(text), expected);
+}
+
+#[test]
 fn of_several_documents_the_first_counts() {
     assert_eq!(value("---\na: 1\n---\nb: 2\n"), json!({"a": 1}));
     assert_eq!(value("# nothing\n"), json!(null));
