@@ -38,10 +38,10 @@ pub fn answer(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Bo
             let cause = format!(
                 "failed to create RequestInfo: unable to determine kind and namespace from url, {path}"
             );
-            Ok(reply::error_text(
-                500,
-                format!("Internal Server Error: {path:?}: {cause}\n"),
-            ))
+            let mut response =
+                reply::error_text(500, format!("Internal Server Error: {path:?}: {cause}\n"));
+            response.headers_mut().remove(CACHE_CONTROL);
+            Ok(response)
         }
         ["api" | "apis", ..] => discover(served, parts, &accept, &steps),
         ["openapi", "v3"] => open_api(parts, served.documents.index(served)),

@@ -1,8 +1,8 @@
 //! The parts of content negotiation that apply to every response: the encoding of errors, and indentation.
 
-use http::Response;
-use http::header::{ACCEPT, USER_AGENT};
+use http::header::{ACCEPT, USER_AGENT, X_CONTENT_TYPE_OPTIONS};
 use http::request::Parts;
+use http::{HeaderValue, Response};
 
 use crate::chain::indent::indented;
 use crate::chain::info::Info;
@@ -51,7 +51,13 @@ impl Presentation {
     }
 
     fn error(&self, status: &Status) -> Response<Body> {
-        let response = reply::refusal(status, self.error_encoding.unwrap_or(Encoding::Json));
+        let mut response = reply::refusal(status, self.error_encoding.unwrap_or(Encoding::Json));
+        // A denial by an authorizer repeats the request's path, which a browser must not take for HTML.
+        if status.code == 403 && status.message.contains("forbidden: User ") {
+            response
+                .headers_mut()
+                .insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+        }
         match self.indents_errors || self.error_encoding.is_none() {
             true => indented(response),
             false => response,

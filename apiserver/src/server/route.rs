@@ -80,7 +80,11 @@ pub(super) fn negotiate(
 ) -> Result<Accepted> {
     let has_table = match &*info.subresource {
         "" => resource.custom.is_some() || resource.verbs.has(Verb::List),
-        subresource => matches!(subresource, "status" | "scale"),
+        "status" => !matches!(
+            &*resource.group,
+            "apiregistration.k8s.io" | "apiextensions.k8s.io"
+        ),
+        subresource => subresource == "scale",
     };
     let accepted = media::accept_where(&joined(headers, ACCEPT), |accepted| match accepted.form {
         Form::Plain => accepted.encoding != Encoding::Protobuf || resource.custom.is_none(),

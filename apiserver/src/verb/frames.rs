@@ -52,7 +52,9 @@ impl Frames {
             Form::Plain => object,
             Form::Metadata(version) => response::partial(&object, version),
             Form::Table(version) => {
-                let headers = !std::mem::replace(&mut self.has_headers, true);
+                let is_first = !std::mem::replace(&mut self.has_headers, true);
+                // The printer of APIServices describes its columns in every event.
+                let headers = is_first || &*endpoint.group == "apiregistration.k8s.io";
                 let rows = std::slice::from_ref(&object);
                 response::table(&self.ctx, rows, version, &object["metadata"], headers)
                     .unwrap_or_else(|status| status.to_value())
@@ -66,6 +68,17 @@ impl Frames {
         let mut object = json!({"metadata": {"resourceVersion": revision.to_string()}});
         if is_initial_end {
             object["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
+        }
+        // Kubernetes converts an empty internal object, in which these fields are not optional.
+        match (&*endpoint.group, &*endpoint.kind) {
+            ("apps", "Deployment" | "ReplicaSet" | "StatefulSet") => {
+                object["spec"]["replicas"] = 0.into()
+            }
+            ("apps", "DaemonSet") => {
+                object["metadata"]["annotations"]["deprecated.daemonset.template.generation"] =
+                    "0".into()
+            }
+            _ => {}
         }
         if endpoint.custom.is_none()
             && let Some((schema, id)) = endpoint.schema()

@@ -72,7 +72,9 @@ impl Selector {
 
     /// Returns the only key that can match, if the selector fixes name and namespace.
     fn only(&self, namespaced: bool) -> Option<String> {
-        let name = self.fields.exact("metadata.name")?;
+        let name = self.fields.exact("metadata.name");
+        let name =
+            name.filter(|name| !matches!(*name, "" | "." | "..") && !name.contains(['/', '%']))?;
         match (namespaced, self.prefix.is_empty()) {
             (true, true) => None,
             _ => Some(format!("{}{name}", self.prefix)),

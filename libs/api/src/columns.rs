@@ -243,11 +243,24 @@ impl Printer {
 /// The metadata of an object alone (`PartialObjectMetadata`), of `meta.k8s.io/v1beta1` or `v1`.
 #[must_use]
 pub fn partial(object: &Value, beta: bool) -> Value {
-    json!({
-        "kind": "PartialObjectMetadata",
-        "apiVersion": version(beta),
-        "metadata": object.get("metadata").cloned().unwrap_or_else(|| json!({})),
-    })
+    let mut metadata = object.get("metadata").cloned().unwrap_or_else(|| json!({}));
+    // Kubernetes takes the metadata of its internal type, which has fields in place of these annotations.
+    let prefix = match (object["apiVersion"].as_str(), object["kind"].as_str()) {
+        (Some("apps/v1"), Some("DaemonSet")) => Some("deprecated.daemonset.template.generation"),
+        (Some("autoscaling/v1"), Some("HorizontalPodAutoscaler")) => {
+            Some("autoscaling.alpha.kubernetes.io/")
+        }
+        _ => None,
+    };
+    if let (Some(prefix), Some(fields)) = (prefix, metadata.as_object_mut())
+        && let Some(Value::Object(annotations)) = fields.get_mut("annotations")
+    {
+        annotations.retain(|key, _| !key.starts_with(prefix));
+        if annotations.is_empty() {
+            fields.remove("annotations");
+        }
+    }
+    json!({"kind": "PartialObjectMetadata", "apiVersion": version(beta), "metadata": metadata})
 }
 
 fn version(beta: bool) -> &'static str {

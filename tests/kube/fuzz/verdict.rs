@@ -40,7 +40,12 @@ impl Verdict {
         }
         // Of what may be a watch only the head is read.
         let is_known = match request.is_watch() || request.method == "HEAD" {
-            true => reply.code == 504,
+            true => {
+                reply.code == 504
+                    || (reply.code == 500
+                        && (request.query.contains("resourceVersion")
+                            || names_no_resource(request)))
+            }
             false => is_told(request, reply),
         };
         if reply.code >= 500 && !is_known {
@@ -65,10 +70,17 @@ fn is_told(request: &Request, reply: &Reply) -> bool {
     match reply.code {
         // Neither is an error that upstream has a reason for.
         500 if text.contains("InternalError") => false,
-        500 if request.is_strategic() => true,
+        500 if request.is_strategic() || names_no_resource(request) => true,
+        500 if text.contains("strconv.ParseUint") || text.contains("content is not a list") => true,
         500 => text.contains("resourceVersion should not be set on objects to be created"),
         504 => text.contains("Too large resource version"),
         501 => true,
         _ => false,
     }
+}
+
+/// Whether the path may end in a verb, as `/api/v1/watch` does.
+fn names_no_resource(request: &Request) -> bool {
+    let path = request.path.trim_end_matches('/');
+    path.ends_with("/watch") || path.ends_with("/proxy")
 }
