@@ -216,3 +216,6 @@ fn general(message: &str) -> String {
         .take(90)
         .collect()
 }
+
+#[cfg(test)]
+mod tests;

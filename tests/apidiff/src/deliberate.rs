@@ -1,5 +1,8 @@
 //! The deliberate differences from Kubernetes, which are removed from both responses. docs/differences.md explains each.
 
+use std::sync::LazyLock;
+
+use regex::Regex;
 use serde_json::Value;
 
 use crate::target::{items, text};
@@ -19,6 +22,7 @@ pub(crate) fn remove(response: &mut Value) {
         body => {
             column_descriptions(body);
             build_information(body);
+            patched_object(body);
         }
     }
 }
@@ -65,6 +69,25 @@ fn build_information(version: &mut Value) {
             fields
                 .entry(field)
                 .and_modify(|value| *value = "<build>".into());
+        }
+    }
+}
+
+/// The error of a patch whose result cannot be decoded quotes that result, with sorted keys.
+fn patched_object(status: &mut Value) {
+    static QUOTED: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"Invalid value: "\{(\\.|[^"\\])*\}""#).expect("the pattern is valid")
+    });
+    if status
+        .pointer("/details/causes/0/field")
+        .is_some_and(|field| field == "patch")
+    {
+        for pointer in ["/message", "/details/causes/0/message"] {
+            if let Some(Value::String(message)) = status.pointer_mut(pointer) {
+                *message = QUOTED
+                    .replace(message, "Invalid value: <object>")
+                    .into_owned();
+            }
         }
     }
 }

@@ -66,6 +66,9 @@ const VERSIONS: &[&str] = &[
     "resourceVersionMatch=Exact",
     "resourceVersion=$first&resourceVersionMatch=a",
     "sendInitialEvents=true",
+    "resourceVersion=1&resourceVersionMatch=Exact",
+    "resourceVersion=999999999",
+    "resourceVersion=999999999&resourceVersionMatch=Exact",
 ];
 
 const WATCH_STARTS: &[&str] = &[
@@ -88,6 +91,8 @@ const WATCH_STARTS: &[&str] = &[
     "limit=1",
     "continue=a",
     "allowWatchBookmarks=true",
+    "resourceVersion=1",
+    "resourceVersion=999999999",
 ];
 
 /// Creates a few objects with a short history, then reads them in many ways.
@@ -135,6 +140,18 @@ pub(super) fn reads(b: &mut Builder) {
             _ => list(b, path),
         }
     }
+    let delete = selection(b, "deletecollection", &paths[1]);
+    if delete.path == b.collection {
+        let delete = representation(
+            b,
+            Step {
+                method: "DELETE",
+                ..delete
+            },
+            "List",
+        );
+        b.push(delete.about(&paths[1]).param("dryRun=All"));
+    }
 }
 
 fn get(b: &mut Builder, object: &str) {
@@ -162,6 +179,7 @@ fn list(b: &mut Builder, object: &str) {
         "limit=0",
         "limit=-1",
         "limit=a",
+        "limit=",
         "timeoutSeconds=a",
         "timeoutSeconds=30",
         "continue=a",
