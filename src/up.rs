@@ -296,6 +296,7 @@ impl Up {
             // The only server: the address of an earlier run is replaced at once, without waiting for a lease.
             "--endpoint-reconciler-type=master-count".to_owned(),
             "--apiserver-count=1".to_owned(),
+            "--type-check-admission-policies".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),

@@ -2,4 +2,5 @@
 
 pub mod crd;
 pub mod kubernetes_service;
+pub(crate) mod policy_status;
 mod service_repair;

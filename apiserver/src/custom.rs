@@ -11,10 +11,12 @@
 
 mod checks;
 mod conversion;
+mod rules;
 mod scale;
 mod version;
 
 pub use crate::cache::custom_shapes::Shapes;
+pub(crate) use checks::validate_object;
 pub use checks::{check, validate_crd};
 pub(crate) use conversion::Converter;
 pub use scale::{scale_of, set_scale};

@@ -25,6 +25,9 @@ pub struct Options {
     /// The number of API servers, for --endpoint-reconciler-type=master-count
     #[arg(long, default_value_t = 1, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub apiserver_count: usize,
+    /// Write status.typeChecking of ValidatingAdmissionPolicies, as Kubernetes' controller manager does
+    #[arg(long)]
+    pub(crate) type_check_admission_policies: bool,
 }
 
 impl From<Flags> for Options {
@@ -33,6 +36,7 @@ impl From<Flags> for Options {
             flags,
             endpoint_reconciler_type: "lease".to_owned(),
             apiserver_count: 1,
+            type_check_admission_policies: false,
         }
     }
 }

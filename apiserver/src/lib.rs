@@ -10,6 +10,7 @@ pub mod auth_chain;
 pub mod authn;
 pub mod authz;
 pub mod cache;
+mod cel_budget;
 pub mod chain;
 pub mod compaction;
 pub mod components;

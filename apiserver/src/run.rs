@@ -18,6 +18,7 @@ use crate::auth_chain::AuthChain;
 use crate::cache::{self, Cache};
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
+use crate::controllers::policy_status;
 use crate::documents::VERSION;
 use crate::flags::{Flags, Options, ignored};
 use crate::kind::service::{self, Ranges};
@@ -139,6 +140,7 @@ pub async fn serve_on(
 ) -> Result<(), Failure> {
     let options: Options = options.into();
     let reconciler = options.reconciler();
+    let type_checks = options.type_check_admission_policies;
     let flags = options.flags;
     let metrics = Metrics::new()?;
     let store = Store::measured(route, metrics.store.clone());
@@ -194,6 +196,8 @@ pub async fn serve_on(
         stop.clone(),
     );
     let publishing = tokio::spawn(publishing);
+    let type_checking =
+        type_checks.then(|| tokio::spawn(policy_status::run(server.clone(), stop.clone())));
     let compacting = tokio::spawn(compaction::run(store, interval, stop.clone()));
     let making = start::run(server.clone(), stop.clone());
     let shown = server.clone();
@@ -213,6 +217,9 @@ pub async fn serve_on(
     following.await?;
     defining.await?;
     aggregating.await?;
+    if let Some(task) = type_checking {
+        task.await?;
+    }
     Ok(())
 }
 

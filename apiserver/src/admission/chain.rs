@@ -10,7 +10,7 @@ use super::quota::ResourceQuota;
 use super::request::Request;
 use super::{
     certificates, ingress_class, lifecycle, limit_ranger, node_features, node_restriction,
-    node_taint, optional, pod_resize, pod_security, pod_topology, priority, runtime_class,
+    node_taint, optional, pod_resize, pod_security, pod_topology, policy, priority, runtime_class,
     service_account, storage_class, storage_protection, tolerations, volume_resize, webhook,
 };
 use crate::fault::Result;
@@ -153,11 +153,15 @@ static KNOWN: [PluginEntry; 39] = [
     on(pod_resize::NAME, || {
         Box::new(pod_resize::PodResizeValidator)
     }),
-    absent("MutatingAdmissionPolicy", true),
+    dynamic(policy::MUTATING, || {
+        Box::<policy::MutatingPolicies>::default()
+    }),
     dynamic(webhook::MUTATING, || {
         Box::new(webhook::MutatingWebhooks::new())
     }),
-    absent("ValidatingAdmissionPolicy", true),
+    dynamic(policy::VALIDATING, || {
+        Box::<policy::ValidatingPolicies>::default()
+    }),
     dynamic(webhook::VALIDATING, || {
         Box::new(webhook::ValidatingWebhooks::new())
     }),

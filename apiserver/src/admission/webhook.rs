@@ -14,6 +14,7 @@ use serde_json::Value;
 pub(super) use self::mutating::MutatingWebhooks;
 pub(super) use self::validating::ValidatingWebhooks;
 use super::dynamic::{Attributes, Matcher, Scope, Target, Versioned, View};
+use super::match_conditions::MatchConditions;
 use crate::annotations;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -39,6 +40,7 @@ struct Hook {
     name: String,
     configuration: String,
     matcher: Matcher,
+    conditions: MatchConditions,
     endpoint: Endpoint,
     /// The version of `AdmissionReview` that it gets.
     review_version: Option<&'static str>,
@@ -188,6 +190,7 @@ impl Hook {
                 name: text(&hook["name"]).to_owned(),
                 configuration: object::name(configuration).to_owned(),
                 matcher: Matcher::of_webhook(hook),
+                conditions: MatchConditions::compile(&hook["matchConditions"]),
                 endpoint: Endpoint::new(&hook["clientConfig"], Duration::from_secs(timeout)),
                 review_version: review_version(&hook["admissionReviewVersions"]),
                 fails_open: hook["failurePolicy"] == "Ignore",
@@ -209,6 +212,22 @@ impl Hook {
             return Ok(None);
         };
         let objects = attributes.versioned(&target, object).await?;
+        match self.conditions.matches(attributes, &target, &objects) {
+            Ok(true) => {}
+            Err(error) if !self.fails_open => {
+                let (group, plural) = (&attributes.resource.group, &attributes.resource.plural);
+                return Err(Status::forbidden(group, plural, attributes.name, error));
+            }
+            Ok(false) => return Ok(None),
+            Err(error) => {
+                self.failures.warn(
+                    "evaluate the match conditions of a webhook",
+                    &self.name,
+                    error,
+                );
+                return Ok(None);
+            }
+        }
         Ok(Some(Invocation {
             hook: self,
             target,

@@ -1,32 +1,86 @@
 //! Validation of CRDs and custom resources before a write, in the same order as Kubernetes.
 
 use api::crd;
-use api::status::field::Error;
+use api::status::field::{Error, Kind, Path};
 use serde_json::Value;
 
-use super::Custom;
+use super::{Custom, rules};
 
 /// Validates a CRD that is being created or updated.
 #[must_use]
 pub fn validate_crd(new: &Value, old: Option<&Value>) -> Vec<Error> {
-    crd::validate_definition(new, old)
+    crd::validate_definition_with(
+        new,
+        old,
+        &mut rules::Checker::new(old.unwrap_or(&Value::Null)),
+    )
 }
 
 /// Validates a custom resource that is being written; only its status if `is_status`.
 #[must_use]
 pub fn check(custom: &Custom, new: &Value, old: Option<&Value>, is_status: bool) -> Vec<Error> {
+    let mut errors = Vec::new();
+    validate_object(custom, new, old, is_status, &mut errors);
+    errors
+}
+
+/// Like [`check`], after the `errors` of the metadata. Returns the failed rules that are ratcheted to warnings.
+pub(crate) fn validate_object(
+    custom: &Custom,
+    new: &Value,
+    old: Option<&Value>,
+    is_status: bool,
+    errors: &mut Vec<Error>,
+) -> Vec<Error> {
     let version = custom.declared["name"].as_str().unwrap_or_default();
-    let errors = crd::validate_kind(&custom.definition, version, new);
-    if !errors.is_empty() {
-        return errors;
+    let wrong_kind = crd::validate_kind(&custom.definition, version, new);
+    if !wrong_kind.is_empty() {
+        errors.extend(wrong_kind);
+        return Vec::new();
     }
-    let mut errors = match old {
+    validate_schema(custom, new, old, is_status, errors);
+    let Some(rules) = custom.rules() else {
+        return Vec::new();
+    };
+    if errors.iter().any(blocks_rules) {
+        let detail = "some validation rules were not checked because the object was invalid; correct the existing \
+                      errors to complete validation";
+        errors.push(Error::invalid(&Path::EMPTY, Value::Null, detail));
+        return Vec::new();
+    }
+    let correlation = old.map(|old| custom.validator.correlate(new, old));
+    let outcome = rules.validate(new, correlation.as_ref());
+    errors.extend(outcome.errors);
+    outcome.ratcheted
+}
+
+/// Whether an error breaks what the types and cost estimates of rules rely on.
+fn blocks_rules(error: &Error) -> bool {
+    matches!(
+        error.kind,
+        Kind::NotSupported | Kind::Required | Kind::TooLong | Kind::TooMany | Kind::TypeInvalid
+    )
+}
+
+fn validate_schema(
+    custom: &Custom,
+    new: &Value,
+    old: Option<&Value>,
+    is_status: bool,
+    errors: &mut Vec<Error>,
+) {
+    errors.extend(match old {
+        Some(old) if is_status => custom.validator.validate_status(new, old),
         Some(old) => custom.validator.validate_update(new, old),
         None => custom.validator.validate(new),
-    };
+    });
     errors.extend(crd::validate_scale(&custom.declared, new, is_status));
-    let open_api = &custom.declared["schema"]["openAPIV3Schema"];
-    errors.extend(crd::validate_embedded(open_api, new));
+    if !is_status {
+        errors.extend(crd::validate_embedded(
+            &custom.declared["schema"]["openAPIV3Schema"],
+            new,
+        ));
+    }
     // What was there twice before may stay (upstream's ratcheting).
     let twice = crd::duplicates(&custom.schema, custom.id, new);
     if !twice.is_empty()
@@ -34,5 +88,4 @@ pub fn check(custom: &Custom, new: &Value, old: Option<&Value>, is_status: bool)
     {
         errors.extend(twice);
     }
-    errors
 }

@@ -1,12 +1,12 @@
 //! One served version of a CRD: its schema, subresources and conversion to the storage version.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api::crd::{self, ScalePaths, SchemaError, Validator};
 use api::schema::{Schema, TypeId};
 use serde_json::Value;
 
-use super::{Converter, Shapes};
+use super::{Converter, Shapes, rules};
 use crate::fault::Status;
 use crate::webhook_endpoint::Caller;
 
@@ -33,6 +33,8 @@ pub struct Custom {
     is_stored_form: bool,
     /// The CRD's conversion webhook, if it has one.
     converter: Option<Converter>,
+    /// The CEL rules of its schema, compiled by the first write.
+    rules: OnceLock<Option<rules::Node>>,
 }
 
 impl Custom {
@@ -55,6 +57,7 @@ impl Custom {
             validator: Validator::of_version(definition, name)?,
             is_stored_form: stored.is_some_and(|it| it["schema"] == declared["schema"]),
             converter: Converter::of(&definition["spec"], name, shapes),
+            rules: OnceLock::new(),
             scale: ScalePaths::of_version(&declared),
             definition: definition.clone(),
             list_kind: list_kind.unwrap_or_default().to_owned(),
@@ -120,6 +123,12 @@ impl Custom {
             self.shapes.prune(object);
         }
         object["apiVersion"] = self.shapes.stored.clone().into();
+    }
+
+    /// Returns the CEL rules of the version, if it has any.
+    pub(super) fn rules(&self) -> Option<&rules::Node> {
+        let compile = || rules::Node::of_stored(&self.declared["schema"]["openAPIV3Schema"]);
+        self.rules.get_or_init(compile).as_ref()
     }
 
     /// Returns whether the version has the `status` subresource.

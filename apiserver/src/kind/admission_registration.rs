@@ -2,10 +2,13 @@
 
 use api::status::field::{Error, Path};
 use api::validate::tree::text;
+use api::validate::{Subject, admission};
 use serde_json::Value;
 
 use super::strategy::{SPEC, Strategy, Subresource};
-use crate::authz::{Attributes, Decision};
+use crate::admission::expression::Checker;
+use crate::authn::User;
+use crate::authz::Attributes;
 use crate::cache::Cache;
 use crate::request_context::RequestContext;
 use crate::storage::keys;
@@ -15,6 +18,7 @@ const GROUP: &str = "admissionregistration.k8s.io";
 const WEBHOOK_CONFIGURATION: Strategy = Strategy {
     unconditional_update: false,
     generation: Some(&["/webhooks"]),
+    validate,
     ..Strategy::DEFAULT
 };
 
@@ -22,6 +26,7 @@ const POLICY: Strategy = Strategy {
     unconditional_update: false,
     generation: SPEC,
     check_access: Some(check_param_kind),
+    validate,
     ..Strategy::DEFAULT
 };
 
@@ -45,6 +50,17 @@ pub(super) fn of(kind: &str) -> Option<&'static Strategy> {
     })
 }
 
+fn validate(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Vec<Error> {
+    let subject = Subject {
+        group: GROUP,
+        kind: &ctx.endpoint.kind,
+        namespaced: false,
+        part: &ctx.info.subresource,
+    };
+    let old = old.unwrap_or(&Value::Null);
+    admission::validate(subject, new, old, &mut Checker::new(new, old))
+}
+
 /// A policy can reveal its parameters in messages, so its author must be allowed to read all objects of their kind.
 fn check_param_kind(
     _: &Cache,
@@ -54,16 +70,16 @@ fn check_param_kind(
 ) -> Vec<Error> {
     let kind = &new["spec"]["paramKind"];
     let is_unchanged = old.is_some_and(|old| old["spec"]["paramKind"] == *kind);
-    if kind.is_null() || is_unchanged || may_get(ctx, kind, "*", "*") {
+    if kind.is_null() || is_unchanged || may_read(ctx, "get", kind, "*", "*") {
         return Vec::new();
     }
     let detail = format!(
         "user {} must have \"get\" permission on all objects of the referenced paramKind (kind={}, apiVersion={})",
-        ctx.user.name,
+        show_user(&ctx.user),
         text(&kind["kind"]),
         text(&kind["apiVersion"]),
     );
-    vec![Error::forbidden(&Path::new("spec.paramKind"), detail)]
+    forbidden_if_valid(ctx, new, old, "spec.paramKind", detail)
 }
 
 /// The author of a binding must be allowed to read the parameters that it selects.
@@ -82,35 +98,88 @@ fn check_param_ref(
     }
     let policies = ctx.endpoint.plural.replace("policybindings", "policies");
     let policies = cache.bucket(&keys::resource_prefix(GROUP, &policies));
-    let policy = policies.get(text(&spec["policyName"]));
-    let policy = policy.and_then(|it| it.tree().ok()).unwrap_or_default();
-    let or_all = |field: &str| reference[field].as_str().unwrap_or("*");
-    let kind = &policy["spec"]["paramKind"];
-    if may_get(ctx, kind, or_all("namespace"), or_all("name")) {
+    let policy_name = text(&spec["policyName"]);
+    let policy = policies
+        .get(policy_name)
+        .and_then(|it| it.tree().ok())
+        .unwrap_or_default();
+    let (kind, name) = (&policy["spec"]["paramKind"], text(&reference["name"]));
+    let verb = if name.is_empty() { "list" } else { "get" };
+    if may_read(ctx, verb, kind, text(&reference["namespace"]), name) {
         return Vec::new();
     }
-    let detail = format!(
-        "user {} does not have \"get\" permission on the object referenced by paramRef",
-        ctx.user.name
+    let unknown = if policy.is_null() {
+        Some(format!("get policy {policy_name}"))
+    } else {
+        let is_unknown = !kind.is_null() && resolve(ctx, kind).is_none();
+        is_unknown.then(|| {
+            format!(
+                "resolve paramKind &{{{} {}}}",
+                text(&kind["apiVersion"]),
+                text(&kind["kind"])
+            )
+        })
+    };
+    let lack = format!(
+        "user {} does not have \"{verb}\" permission",
+        show_user(&ctx.user)
     );
-    vec![Error::forbidden(&Path::new("spec.paramRef"), detail)]
+    let detail = match unknown {
+        Some(step) => format!(
+            "unable to {step} to determine minimum required permissions and {lack} for all groups, versions and resources"
+        ),
+        None => format!("{lack} on the object referenced by paramRef"),
+    };
+    forbidden_if_valid(ctx, new, old, "spec.paramRef", detail)
 }
 
-/// Whether the user may read objects of a `paramKind`. For a kind that is not served, that takes access to everything.
-fn may_get(ctx: &RequestContext, kind: &Value, namespace: &str, name: &str) -> bool {
-    let api_version = text(&kind["apiVersion"]);
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let served = ctx.shared.served();
-    let (group, version, resource) = match served.registry.kind(group, version, text(&kind["kind"]))
-    {
-        Some(resource) => (group, version, &*resource.plural),
-        None => ("*", "*", "*"),
-    };
+/// Kubernetes reports a missing permission only for an object that is valid otherwise.
+fn forbidden_if_valid(
+    ctx: &RequestContext,
+    new: &Value,
+    old: Option<&Value>,
+    path: &str,
+    detail: String,
+) -> Vec<Error> {
+    let is_valid = validate(ctx, new, old).is_empty();
+    Vec::from_iter(is_valid.then(|| Error::forbidden(&Path::new(path), detail)))
+}
+
+/// Whether the user may read objects of a `paramKind`. For a kind that is not served, that takes access to its whole group.
+fn may_read(ctx: &RequestContext, verb: &str, kind: &Value, namespace: &str, name: &str) -> bool {
+    let (group, version) = group_version(kind);
+    let resource = resolve(ctx, kind);
     let attributes = Attributes {
         version,
         namespace,
         name,
-        ..Attributes::of_resource(&ctx.user, "get", group, resource)
+        ..Attributes::of_resource(&ctx.user, verb, group, resource.as_deref().unwrap_or("*"))
     };
-    matches!(ctx.shared.gate.authorize(&attributes), Decision::Allow(_))
+    ctx.shared.gate.authorize(&attributes).is_allowed()
+}
+
+/// The group and version of a `paramKind`; wildcards if there is none.
+fn group_version(kind: &Value) -> (&str, &str) {
+    let api_version = kind["apiVersion"].as_str().unwrap_or("*/*");
+    api_version.split_once('/').unwrap_or(("", api_version))
+}
+
+/// The plural resource of a `paramKind`.
+fn resolve(ctx: &RequestContext, kind: &Value) -> Option<Box<str>> {
+    let (group, version) = group_version(kind);
+    let served = ctx.shared.served();
+    served
+        .registry
+        .kind(group, version, text(&kind["kind"]))
+        .map(|it| it.plural.clone())
+}
+
+/// A user as Go prints one.
+fn show_user(user: &User) -> String {
+    let extra = user
+        .extra
+        .iter()
+        .map(|(key, values)| format!("{key}:[{}]", values.join(" ")));
+    let (groups, extra) = (user.groups.join(" "), Vec::from_iter(extra).join(" "));
+    format!("&{{{} {} [{groups}] map[{extra}]}}", user.name, user.uid)
 }

@@ -1,21 +1,22 @@
 //! Strategies of CustomResourceDefinition and StorageVersionMigration.
 
 use api::crd::{self, FINALIZER};
+use api::status::field::Error;
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::deletion::{Deletion, Termination};
 use super::strategy::{Strategy, Subresource};
+use crate::request_context::RequestContext;
 use crate::{custom, object};
 
 pub(super) const CRD: Strategy = Strategy {
     unconditional_update: false,
     prepare_create: |_, new| crd::prepare(new, None),
     prepare_update: |_, new, old| crd::prepare(new, Some(old)),
-    validate: |ctx, new, old| match ctx.info.subresource.as_str() {
-        "status" => (Strategy::DEFAULT.validate)(ctx, new, old),
-        _ => custom::validate_crd(new, old),
-    },
+    decoded: crd::default_definition,
+    validate,
+    warnings: |_, new, old| crd::definition_warnings(new, old.unwrap_or(&Value::Null)),
     deletion: Deletion {
         termination: Some(Termination {
             begin: |definition, _, now| begin_termination(definition, now),
@@ -41,4 +42,16 @@ pub(crate) fn begin_termination(definition: &mut Value, now: Timestamp) {
     object::set_finalizers(definition, finalizers);
     let pending = crd::Termination::Pending;
     definition["status"] = crd::terminating(&definition["status"], pending, &object::time(now));
+}
+
+fn validate(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Vec<Error> {
+    if old.is_none() {
+        return custom::validate_crd(new, None);
+    }
+    let mut errors = (Strategy::DEFAULT.validate)(ctx, new, old);
+    errors.extend(match ctx.info.subresource.as_str() {
+        "status" => crd::validate_definition_status(new),
+        _ => custom::validate_crd(new, old),
+    });
+    errors
 }

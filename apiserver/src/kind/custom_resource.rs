@@ -68,7 +68,9 @@ fn validate(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Vec<Error
     };
     if let Some(version) = &ctx.endpoint.custom {
         let is_status = ctx.info.subresource == "status";
-        errors.extend(custom::check(version, new, old, is_status));
+        for ratcheted in custom::validate_object(version, new, old, is_status, &mut errors) {
+            ctx.warn(ratcheted.to_string());
+        }
     }
     errors
 }

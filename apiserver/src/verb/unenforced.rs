@@ -5,7 +5,7 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::{items, map, text};
+use api::validate::tree::{map, text};
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};
@@ -27,12 +27,10 @@ enum Scope {
 /// not enforced; the consequence.
 type Row = (Scope, &'static str, fn(&Value) -> bool, &'static str);
 
-const ADMISSION: &str = "admissionregistration.k8s.io";
 const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
 const RESOURCE: &str = "resource.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
-const NO_POLICIES: &str = "admission policies are never evaluated";
 const NO_FAIRNESS: &str = "API Priority and Fairness is not implemented";
 const NO_DRA: &str = "the built-in scheduler and kubelet do not allocate devices";
 const NO_CSI: &str = "the built-in controllers, scheduler and kubelet do not support CSI";
@@ -42,12 +40,6 @@ const NO_DISK_LIMIT: &str = "the built-in kubelet does not evict a pod that exce
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    (Kind(ADMISSION, "ValidatingAdmissionPolicy"), "", any, NO_POLICIES),
-    (Kind(ADMISSION, "ValidatingAdmissionPolicyBinding"), "", any, NO_POLICIES),
-    (Kind(ADMISSION, "MutatingAdmissionPolicy"), "", any, NO_POLICIES),
-    (Kind(ADMISSION, "MutatingAdmissionPolicyBinding"), "", any, NO_POLICIES),
-    (Kind("apiextensions.k8s.io", "CustomResourceDefinition"), "spec.versions.schema.openAPIV3Schema", has_cel_rules,
-        "the CEL rules in x-kubernetes-validations are never evaluated"),
     (Kind(FLOW_CONTROL, "FlowSchema"), "", any, NO_FAIRNESS),
     (Kind(FLOW_CONTROL, "PriorityLevelConfiguration"), "", any, NO_FAIRNESS),
     (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic"),
@@ -116,14 +108,6 @@ fn is_limited_on_disk(empty_dir: &Value) -> bool {
 
 fn has_huge_pages(limits: &Value) -> bool {
     map(limits).any(|(name, _)| name.starts_with("hugepages-"))
-}
-
-/// Whether a structural schema has CEL rules at any depth.
-fn has_cel_rules(schema: &Value) -> bool {
-    let nested = ["items", "additionalProperties"].map(|key| &schema[key]);
-    let properties = map(&schema["properties"]).map(|(_, property)| property);
-    let mut children = properties.chain(nested).filter(|child| child.is_object());
-    !items(&schema["x-kubernetes-validations"]).is_empty() || children.any(has_cel_rules)
 }
 
 /// Warns of what is not enforced in an object that is about to be written.

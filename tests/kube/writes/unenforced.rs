@@ -5,7 +5,7 @@ use crate::cluster::Cluster;
 use crate::wire::Reply;
 
 /// The kinds whose sample gets a warning.
-const UNENFORCED: [&str; 24] = [
+const UNENFORCED: [&str; 18] = [
     "CSIDriver",
     "CSINode",
     "CSIStorageCapacity",
@@ -13,9 +13,6 @@ const UNENFORCED: [&str; 24] = [
     "DeviceClass",
     "DeviceTaintRule",
     "FlowSchema",
-    "MutatingAdmissionPolicy",
-    "MutatingAdmissionPolicyBinding",
-    "MutatingWebhookConfiguration",
     "NetworkPolicy",
     // For the size limit of its emptyDir.
     "Pod",
@@ -26,9 +23,6 @@ const UNENFORCED: [&str; 24] = [
     "ResourceSlice",
     "ServiceCIDR",
     "StorageVersionMigration",
-    "ValidatingAdmissionPolicy",
-    "ValidatingAdmissionPolicyBinding",
-    "ValidatingWebhookConfiguration",
     "VolumeAttachment",
     "VolumeAttributesClass",
 ];

@@ -86,19 +86,3 @@ fn values_that_ask_for_nothing_get_no_warning() {
     assert_eq!(subjects("", "Pod", &pod), [""; 0]);
     assert_eq!(subjects("", "Secret", &json!({"type": "Opaque"})), [""; 0]);
 }
-
-#[test]
-fn cel_rules_are_found_at_any_depth() {
-    let crd = |schema: Value| {
-        let crd = json!({"spec": {"versions": [{}, {"schema": {"openAPIV3Schema": schema}}]}});
-        subjects("apiextensions.k8s.io", "CustomResourceDefinition", &crd)
-    };
-    let ruled = json!({"x-kubernetes-validations": [{"rule": "self < 5"}]});
-    assert_eq!(
-        crd(json!({"properties": {"a": {"items": {"additionalProperties": ruled}}}})),
-        ["spec.versions[1].schema.openAPIV3Schema"]
-    );
-    let named_alike =
-        json!({"properties": {"x-kubernetes-validations": {"type": "array"}}, "default": ruled});
-    assert_eq!(crd(named_alike), [""; 0]);
-}

@@ -1,0 +1,71 @@
+//! The `authorizer` variable of admission expressions.
+
+use cel::AccessCheck;
+
+use crate::admission::dynamic::Attributes;
+use crate::authn::User;
+use crate::authz::{self, FieldRequirement};
+
+/// Checks permissions of the user of a request, or of a service account.
+pub(crate) struct Authorizer<'a>(pub(crate) &'a Attributes<'a>);
+
+impl Authorizer<'_> {
+    /// The value of `authorizer.requestResource`.
+    pub(super) fn request_resource(&self) -> AccessCheck {
+        let request = self.0;
+        AccessCheck {
+            group: request.resource.group.to_string(),
+            resource: request.resource.plural.to_string(),
+            subresource: request.subresource.to_owned(),
+            namespace: request.namespace.to_owned(),
+            name: request.name.to_owned(),
+            ..AccessCheck::default()
+        }
+    }
+}
+
+impl cel::Authorizer for Authorizer<'_> {
+    fn authorize(&self, check: &AccessCheck) -> cel::Decision {
+        let account = check
+            .service_account
+            .as_ref()
+            .map(|(namespace, name)| User {
+                name: format!("system:serviceaccount:{namespace}:{name}"),
+                groups: vec![
+                    "system:serviceaccounts".to_owned(),
+                    format!("system:serviceaccounts:{namespace}"),
+                ],
+                ..User::default()
+            });
+        let user = account.as_ref().unwrap_or(self.0.user);
+        // A malformed selector is left out, which asks for more access.
+        let requirements =
+            api::selector::requirements(&check.field_selector).unwrap_or_default();
+        let fields =
+            Vec::from_iter(
+                requirements
+                    .iter()
+                    .map(|(field, is_equal, value)| FieldRequirement {
+                        field,
+                        is_equal: *is_equal,
+                        value,
+                    }),
+            );
+        let attributes = match &check.path {
+            Some(path) => authz::Attributes::of_path(user, &check.verb, path),
+            None => authz::Attributes {
+                subresource: &check.subresource,
+                namespace: &check.namespace,
+                name: &check.name,
+                fields: &fields,
+                ..authz::Attributes::of_resource(user, &check.verb, &check.group, &check.resource)
+            },
+        };
+        let decision = self.0.auth.authorize(&attributes);
+        cel::Decision {
+            allowed: decision.is_allowed(),
+            reason: decision.reason().to_owned(),
+            error: None,
+        }
+    }
+}

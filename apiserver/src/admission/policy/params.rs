@@ -1,0 +1,133 @@
+//! The parameter objects of admission policies, read from the watch cache.
+
+use std::sync::Arc;
+
+use api::schema::Gvk;
+use api::selector::LabelSelector;
+use api::validate::tree::text;
+use serde_json::Value;
+
+use crate::admission::dynamic::Attributes;
+use crate::cache::{Cache, Entry};
+use crate::custom::Custom;
+use crate::registry::{Served, ServedResource};
+
+/// A binding's `paramRef`.
+#[derive(Debug)]
+pub(super) struct ParamRef {
+    /// Empty for the namespace of the request.
+    namespace: String,
+    /// Empty if the selector applies.
+    name: String,
+    selector: Result<LabelSelector, String>,
+    /// Whether `parameterNotFoundAction` is `Deny`.
+    is_required: bool,
+}
+
+/// The `paramKind` of a policy's spec.
+pub(super) fn kind(spec: &Value) -> Option<Gvk> {
+    let kind = Some(&spec["paramKind"]).filter(|it| it.is_object())?;
+    Some(Gvk::parse(text(&kind["apiVersion"]), text(&kind["kind"])))
+}
+
+/// The resource that holds the objects of a `paramKind`.
+pub(super) fn resource<'a>(
+    served: &'a Served,
+    of: &Gvk,
+) -> Result<&'a Arc<ServedResource>, String> {
+    let Gvk {
+        group,
+        version,
+        kind,
+    } = of;
+    let resource = served.registry.kind(group, version, kind);
+    resource
+        .and_then(|it| served.find(group, version, &it.plural))
+        .ok_or_else(|| {
+            format!(
+                "failed to find resource referenced by paramKind: '{group}/{version}, Kind={kind}'"
+            )
+        })
+}
+
+impl ParamRef {
+    pub(super) fn new(reference: &Value) -> Self {
+        Self {
+            namespace: text(&reference["namespace"]).to_owned(),
+            name: text(&reference["name"]).to_owned(),
+            selector: LabelSelector::from_object(&reference["selector"])
+                .map_err(|it| it.to_string()),
+            is_required: reference["parameterNotFoundAction"] == "Deny",
+        }
+    }
+
+    /// Returns the objects that this refers to.
+    pub(super) async fn find(
+        &self,
+        request: &Attributes<'_>,
+        source: &Arc<ServedResource>,
+    ) -> Result<Vec<Value>, String> {
+        let namespace = match (
+            source.namespaced,
+            self.namespace.as_str(),
+            request.namespace,
+        ) {
+            (false, "", _) => "",
+            (false, ..) => {
+                return Err(
+                    "paramRef.namespace must not be provided for a cluster-scoped `paramKind`"
+                        .into(),
+                );
+            }
+            (true, "", "") => {
+                return Err("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources".into());
+            }
+            (true, "", namespace) | (true, namespace, _) => namespace,
+        };
+        let mut entries = self.entries(request.cache, source, namespace)?;
+        // The object may have been created a moment ago.
+        if entries.is_empty() && !self.name.is_empty() {
+            request
+                .cache
+                .catch_up()
+                .await
+                .map_err(|it| it.to_string())?;
+            entries = self.entries(request.cache, source, namespace)?;
+        }
+        if entries.is_empty() && self.is_required {
+            return Err(
+                "no params found for policy binding with `Deny` parameterNotFoundAction".into(),
+            );
+        }
+        if let Some(converter) = source.custom.as_ref().and_then(Custom::converter) {
+            let converted = converter
+                .entries(request.caller(), &source.object_shape(), &mut entries)
+                .await;
+            converted.map_err(|error| error.message)?;
+        }
+        let present = |entry: &Arc<Entry>| {
+            let mut object = entry.tree()?;
+            source.present(&mut object);
+            Ok(object)
+        };
+        entries.iter().map(present).collect()
+    }
+
+    fn entries(
+        &self,
+        cache: &Cache,
+        source: &ServedResource,
+        namespace: &str,
+    ) -> Result<Vec<Arc<Entry>>, String> {
+        let key = source.rest(namespace, &self.name);
+        if !self.name.is_empty() {
+            return Ok(Vec::from_iter(cache.bucket(&source.folder).get(&key)));
+        }
+        let selector = self.selector.as_ref().map_err(String::clone)?;
+        let snapshot = cache.snapshot(&source.folder);
+        let selected = snapshot
+            .from(&key, "")
+            .filter(|entry| selector.matches(|label| entry.label(label)));
+        Ok(selected.cloned().collect())
+    }
+}
