@@ -1,31 +1,35 @@
 //! The authentication and authorization chain: built from the flags and kept current from the watch cache.
 
-use std::collections::HashSet;
+mod authenticate;
+mod authorize;
+mod follow;
+
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use http::HeaderMap;
-use parking_lot::RwLock;
 use serde_json::Value;
 use tokio::sync::watch;
 
-use crate::authn::{
-    Anonymous, Authenticators, ClientRoots, Credentials, FrontProxy, TokenFile, User,
-};
-use crate::authz::builtin::{AlwaysAllow, AlwaysDeny};
-use crate::authz::node::NodeAuthorizer;
+use crate::authn::{Authenticators, ClientRoots, Credentials, FrontProxy, TokenFile, User};
+use crate::authz::builtin::AlwaysDeny;
 use crate::authz::rbac::Rules;
 use crate::authz::rbac::escalation::{Refused, Writer, is_for_collection};
 use crate::authz::{Attributes, Authorizer, Decision, Union};
-use crate::cache::{Bucket, Cache, EventKind};
+use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::flags::Flags;
+use crate::flags::auth::AuthFlags;
 use crate::issuer::Published;
 use crate::serve::Peer;
 use crate::storage::keys;
 use crate::tokens::{Issuer, Lookup, PublicKey, Referent, SigningKey, Verifier};
+use authenticate::TokenAuthenticators;
+pub(crate) use authenticate::UsedSecret;
+use authorize::Authorizers;
+use follow::follow_kind;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_auth_chain::*;
@@ -54,9 +58,6 @@ const NODES: [(&str, &str, &str); 5] = [
     ),
 ];
 
-/// Events that are taken in at once.
-const BATCH: usize = 256;
-
 /// The configured authenticators and authorizers.
 pub struct AuthChain {
     /// The authenticator chain.
@@ -67,26 +68,8 @@ pub struct AuthChain {
     pub issuer: Option<Issuer>,
     /// The OIDC discovery documents, if they are served.
     pub published: Option<Published>,
-    rules: Arc<RwLock<Rules>>,
-    authorizer_without_rules: Union,
-    nodes: Option<Arc<RwLock<NodeAuthorizer>>>,
-    /// Whether RBAC is among the authorization modes.
-    has_rbac: bool,
-}
-
-/// An authorizer made of the RBAC rules, whose lock is already held, and the other authorizers.
-struct WithLockedRules<'a> {
-    rules: &'a Rules,
-    others: &'a Union,
-}
-
-impl Authorizer for WithLockedRules<'_> {
-    fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
-        match self.others.authorize(attributes) {
-            Decision::NoOpinion(_) => self.rules.authorize(attributes),
-            decided => decided,
-        }
-    }
+    tokens: TokenAuthenticators,
+    authorizers: Authorizers,
 }
 
 /// Looks up the objects that tokens are bound to in the watch cache.
@@ -127,33 +110,14 @@ impl AuthChain {
     /// # Errors
     /// A file is unreadable or invalid, or a flag has an unsupported value.
     pub fn new(flags: &Flags, cache: &Arc<Cache>) -> std::result::Result<Self, Failure> {
+        Self::with_auth_flags(flags, &AuthFlags::default(), cache)
+    }
+
+    /// As [`AuthChain::new`], with OIDC, webhooks and configuration files.
+    pub(crate) fn with_auth_flags(flags: &Flags, auth: &AuthFlags, cache: &Arc<Cache>) -> std::result::Result<Self, Failure> {
         let lookup: Arc<dyn Lookup> = Arc::new(Found(cache.clone()));
-        let rules = Arc::new(RwLock::new(Rules::new()));
-        let mut authorizer = Union::with_superusers();
-        let mut others = Union::with_superusers();
-        let (mut has_rbac, mut nodes) = (false, None);
-        for mode in &flags.authorization_mode {
-            let (name, next): (&str, Arc<dyn Authorizer>) = match mode.as_str() {
-                "RBAC" => {
-                    has_rbac = true;
-                    ("rbac", rules.clone())
-                }
-                "Node" => {
-                    let authorizer = Arc::new(RwLock::new(NodeAuthorizer::default()));
-                    nodes = Some(authorizer.clone());
-                    ("node", authorizer)
-                }
-                "AlwaysAllow" => ("alwaysallow", Arc::new(AlwaysAllow)),
-                "AlwaysDeny" => ("alwaysdeny", Arc::new(AlwaysDeny)),
-                other => {
-                    return Err(format!("unknown authorization mode {other} specified").into());
-                }
-            };
-            if name != "rbac" {
-                others = others.with(name, next.clone());
-            }
-            authorizer = authorizer.with(name, next);
-        }
+        let (authorizers, authorizer) = Authorizers::new(flags, auth)?;
+        let tokens = TokenAuthenticators::new(flags, auth, cache.clone())?;
         let audiences = if flags.api_audiences.is_empty() {
             flags
                 .service_account_issuer
@@ -176,7 +140,7 @@ impl AuthChain {
                 .map(token_file)
                 .transpose()?,
             service_accounts: verifier.map(Arc::new),
-            anonymous: flags.anonymous_auth.then(Anonymous::default),
+            anonymous: tokens.anonymous(flags, auth)?,
             audiences: audiences.clone(),
         };
         let issuer = issuer(flags, &audiences, lookup)?;
@@ -185,14 +149,12 @@ impl AuthChain {
             authorizer,
             issuer,
             published,
-            rules,
-            authorizer_without_rules: others,
-            nodes,
-            has_rbac,
+            tokens,
+            authorizers,
         })
     }
 
-    /// Authenticates a request.
+    /// Authenticates a request by [`AuthChain::authenticators`] alone, which need no I/O.
     ///
     /// # Errors
     /// The credentials are invalid, or there are none and anonymous requests are disabled.
@@ -213,7 +175,7 @@ impl AuthChain {
         }
     }
 
-    /// Authorizes a request.
+    /// Authorizes a request. This blocks if an authorization webhook has to be called.
     #[must_use]
     pub fn authorize(&self, what: &Attributes<'_>) -> Decision {
         self.authorizer.authorize(what)
@@ -222,7 +184,7 @@ impl AuthChain {
     /// Whether RBAC is among the authorization modes.
     #[must_use]
     pub fn has_rbac(&self) -> bool {
-        self.has_rbac
+        self.authorizers.has("RBAC")
     }
 
     /// Checks that writing a role or binding grants no permission that the user does not hold.
@@ -235,37 +197,30 @@ impl AuthChain {
         new: &Value,
         old: Option<&Value>,
     ) -> std::result::Result<(), Refused> {
-        if !self.has_rbac || old.is_some_and(|old| is_for_collection(new, old)) {
+        if old.is_some_and(|old| is_for_collection(new, old)) {
             return Ok(());
         }
-        let rules = self.rules.read();
-        // Asked beside the lock that is held, not through it.
-        let asked = WithLockedRules {
-            rules: &rules,
-            others: &self.authorizer_without_rules,
-        };
-        let writer = Writer {
-            rules: &rules,
-            authorizer: &asked,
-            user,
-        };
-        let namespace = crate::object::namespace(new);
-        match new["kind"].as_str() {
-            Some("Role" | "ClusterRole") => {
-                writer.role(namespace, crate::object::name(new), new, old)
+        let check = |rules: &Rules, authorizer: &dyn Authorizer| {
+            let writer = Writer { rules, authorizer, user };
+            let namespace = crate::object::namespace(new);
+            match new["kind"].as_str() {
+                Some("Role" | "ClusterRole") => writer.role(namespace, crate::object::name(new), new, old),
+                Some("RoleBinding" | "ClusterRoleBinding") => writer.binding(namespace, new),
+                _ => Ok(()),
             }
-            Some("RoleBinding" | "ClusterRoleBinding") => writer.binding(namespace, new),
-            _ => Ok(()),
-        }
+        };
+        // First by the verbs `escalate` and `bind`, then by the rules that the user holds. The authorizer may wait for
+        // a webhook, and so must not be called while the rules are locked.
+        check(&Rules::new(), &self.authorizer).or_else(|_| check(&self.authorizers.rules.read(), &AlwaysDeny))
     }
 
-    /// Keeps the authorizers current from the watch cache, until `stop` becomes true.
+    /// Keeps the authorizers current from the watch cache, and reloads the configuration files, until `stop` becomes true.
     pub async fn follow(self: Arc<Self>, cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
         cache.filled().await;
         let mut following = tokio::task::JoinSet::new();
         for (resource, kind) in RBAC {
             let folder = keys::resource_prefix("rbac.authorization.k8s.io", resource);
-            let rules = self.rules.clone();
+            let rules = self.authorizers.rules.clone();
             following.spawn(follow_kind(
                 cache.clone(),
                 folder,
@@ -278,10 +233,10 @@ impl AuthChain {
                 },
             ));
         }
-        if let Some(nodes) = &self.nodes {
+        if self.authorizers.has("Node") {
             for (group, resource, kind) in NODES {
                 let folder = keys::resource_prefix(group, resource);
-                let nodes = nodes.clone();
+                let nodes = self.authorizers.nodes.clone();
                 following.spawn(follow_kind(
                     cache.clone(),
                     folder,
@@ -295,56 +250,13 @@ impl AuthChain {
                 ));
             }
         }
+        let reloading = async { tokio::join!(self.tokens.follow(), self.authorizers.follow()) };
+        tokio::select! {
+            _ = reloading => {}
+            _ = stop.wait_for(|stopped| *stopped) => {}
+        }
         let _ = stop.wait_for(|stopped| *stopped).await;
         following.abort_all();
-    }
-}
-
-/// Calls `on_change` for each object of a resource: with its current state, and again when it changes or is deleted.
-async fn follow_kind(
-    cache: Arc<Cache>,
-    folder: String,
-    on_change: impl Fn(&str, &str, Option<Value>),
-) {
-    let bucket: Arc<Bucket> = cache.bucket(&folder);
-    // What has been told of, so that what goes while nobody looks is told of, too.
-    let mut told: HashSet<Box<str>> = HashSet::new();
-    loop {
-        let snapshot = cache.snapshot(&folder);
-        told.retain(|key| {
-            let is_there = snapshot.get(key).is_some();
-            if !is_there {
-                let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-                on_change(namespace, name, None);
-            }
-            is_there
-        });
-        for entry in snapshot.from("", "") {
-            told.insert(entry.key.clone());
-            on_change(entry.namespace(), entry.name(), entry.tree().ok());
-        }
-        let mut cursor = bucket.follow_on(&snapshot);
-        // A cursor that was left behind begins anew.
-        while let Ok(events) = cursor.take(BATCH) {
-            if events.is_empty() {
-                cursor.more().await;
-                continue;
-            }
-            for event in events {
-                let entry = &event.object;
-                let object = match event.kind {
-                    EventKind::Deleted => {
-                        told.remove(&entry.key);
-                        None
-                    }
-                    EventKind::Added | EventKind::Modified => {
-                        told.insert(entry.key.clone());
-                        entry.tree().ok()
-                    }
-                };
-                on_change(entry.namespace(), entry.name(), object);
-            }
-        }
     }
 }
 

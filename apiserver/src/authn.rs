@@ -7,19 +7,26 @@
 //! - The first authenticator that accepts the credentials decides, even if an earlier one rejected them.
 //! - A request without credentials is anonymous, if that is enabled. One whose credentials no authenticator accepts is
 //!   rejected.
+//! - [`Authenticators`] has the methods that need no I/O. Legacy and bootstrap tokens, [`oidc`] and [`webhook`] follow
+//!   in `auth_chain`.
 //! - [`impersonate`] returns the authorization checks that an impersonated request must pass.
 
 mod anonymous;
 mod chain;
+pub(crate) mod config;
 mod error;
 mod front_proxy;
 pub mod impersonate;
+pub(crate) mod oidc;
 mod token_file;
 mod verified;
+pub(crate) mod webhook;
 mod x509;
 
 pub use anonymous::Anonymous;
-pub(crate) use chain::common;
+pub(crate) use chain::known;
+pub(crate) use crate::user::common;
+pub use crate::user::{ANONYMOUS, AUTHENTICATED, CREDENTIAL_ID, SERVICE_ACCOUNT_PREFIX, SERVICE_ACCOUNTS, UNAUTHENTICATED, User, service_account};
 pub use chain::{Authenticated, Authenticators, Credentials, bearer, websocket_token};
 pub use error::AuthnError;
 pub(crate) use front_proxy::strip_identity;
@@ -30,105 +37,18 @@ pub use x509::{ClientRoots, user_of};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_authn::*;
 
-/// The user name of an unauthenticated request.
-pub const ANONYMOUS: &str = "system:anonymous";
-/// The group of unauthenticated users.
-pub const UNAUTHENTICATED: &str = "system:unauthenticated";
-/// The group of all authenticated users.
-pub const AUTHENTICATED: &str = "system:authenticated";
-/// What the names of service accounts begin with; namespace, colon and name follow.
-pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
-/// The group of every service account; with a colon and a namespace that of those in the namespace.
-pub const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
-/// The extra attribute that identifies the credential a user presented.
-pub const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
-
-/// An authenticated identity, as authorization and admission see it (Kubernetes' `user.Info`).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct User {
-    /// The unique name, for example `system:serviceaccount:default:builder`.
-    pub name: String,
-    /// An identifier that distinguishes users who reuse a name; empty if the authenticator sets none.
-    pub uid: String,
-    /// The groups the user is in.
-    pub groups: Vec<String>,
-    /// Extra attributes from the authenticator, by key.
-    pub extra: std::collections::BTreeMap<String, Vec<String>>,
-}
-
-impl User {
-    /// The user that a service account is.
-    #[must_use]
-    pub fn of_service_account(namespace: &str, name: &str, uid: &str) -> Self {
-        Self {
-            name: format!("{SERVICE_ACCOUNT_PREFIX}{namespace}:{name}"),
-            uid: uid.into(),
-            groups: vec![
-                SERVICE_ACCOUNTS.into(),
-                format!("{SERVICE_ACCOUNTS}:{namespace}"),
-            ],
-            extra: std::collections::BTreeMap::new(),
-        }
-    }
-
-    /// Whether the user is in a group.
-    #[must_use]
-    pub fn is_in(&self, group: &str) -> bool {
-        self.groups.iter().any(|one| one == group)
-    }
-
-    /// The user as it stands in objects: `username`, `uid`, `groups`, `extra`; what is empty is left
-    /// out.
-    #[must_use]
-    pub fn to_value(&self) -> serde_json::Value {
-        let mut user = serde_json::Map::new();
-        let mut put = |key: &str, value: serde_json::Value| {
-            user.insert(key.to_owned(), value);
-        };
-        if !self.name.is_empty() {
-            put("username", self.name.clone().into());
-        }
-        if !self.uid.is_empty() {
-            put("uid", self.uid.clone().into());
-        }
-        if !self.groups.is_empty() {
-            put("groups", self.groups.clone().into());
-        }
-        if !self.extra.is_empty() {
-            let extra = self.extra.iter();
-            put(
-                "extra",
-                extra
-                    .map(|(key, values)| (key.clone(), values.clone()))
-                    .collect(),
-            );
-        }
-        serde_json::Value::Object(user)
-    }
-}
-
-/// Splits the name of a service account's user into namespace and name, if it is one that can exist.
-#[must_use]
-pub fn service_account(name: &str) -> Option<(&str, &str)> {
-    let (namespace, name) = name.strip_prefix(SERVICE_ACCOUNT_PREFIX)?.split_once(':')?;
-    let is_label = |label: &str| {
-        let inner = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-';
-        !label.is_empty()
-            && label.bytes().all(inner)
-            && !label.starts_with('-')
-            && !label.ends_with('-')
-    };
-    let fits = is_label(namespace)
-        && namespace.len() <= 63
-        && name.len() <= 253
-        && name.split('.').all(is_label);
-    fits.then_some((namespace, name))
-}
-
 /// The key of an extra as it stands in the name of a header: percent-encoded, or as it is where that
 /// cannot be read.
 pub(crate) fn extra_key(encoded: &str) -> String {
     decoded(encoded).unwrap_or_else(|| encoded.to_owned())
+}
+
+/// Returns whether the key of an extra is a path below a domain, such as `example.com/team`.
+fn is_domain_path(key: &str) -> bool {
+    let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte);
+    key.split_once('/').is_some_and(|(domain, path)| {
+        api::validate::name::subdomain(domain).is_empty() && !path.is_empty() && path.bytes().all(is_path_byte)
+    })
 }
 
 fn decoded(text: &str) -> Option<String> {

@@ -1,106 +1,28 @@
-//! Authorization: the Node, RBAC, AlwaysAllow and AlwaysDeny authorizers.
+//! Authorization: the Node, RBAC, ABAC, webhook, AlwaysAllow and AlwaysDeny authorizers.
 //!
 //! ```text
 //! Attributes ─▶ Union: superusers ─ node ─ rbac ─▶ Decision ─▶ forbidden (the message of a 403)
 //! ```
 //!
-//! - An [`Authorizer`] reads only its in-memory state and never waits for I/O.
+//! - An [`Authorizer`] reads only its in-memory state, except for [`chain`], which is used if there are webhooks.
 //! - [`rbac`] is fed with roles and bindings, [`node`] with pods and the objects they use.
 //! - [`review`] evaluates SubjectAccessReview and the related kinds.
 
+pub(crate) mod abac;
 pub mod builtin;
+pub(crate) mod chain;
+pub(crate) mod config;
 mod forbidden;
 pub mod node;
 pub(crate) mod quote;
 pub mod rbac;
 pub mod review;
 mod union;
+mod webhook;
 
+pub use crate::access::{Attributes, FieldRequirement};
 pub use forbidden::{forbidden, forbidden_message};
 pub use union::Union;
-
-/// The attributes of a request that authorization decides on (Kubernetes' `authorizer.Attributes`).
-#[derive(Clone, Copy, Debug)]
-pub struct Attributes<'a> {
-    /// The authenticated user making the request.
-    pub user: &'a crate::authn::User,
-    /// `get`, `list`, `watch`, `create`, …; for paths that name no resource the method in lower case.
-    pub verb: &'a str,
-    /// The namespace, empty for what lies in none and for all of them.
-    pub namespace: &'a str,
-    /// The API group, empty for the core group.
-    pub group: &'a str,
-    /// The version within the group.
-    pub version: &'a str,
-    /// The plural resource; empty if the path names none.
-    pub resource: &'a str,
-    /// The subresource, such as `status`, or empty.
-    pub subresource: &'a str,
-    /// The object's name, or empty.
-    pub name: &'a str,
-    /// Whether the path names a resource.
-    pub is_resource: bool,
-    /// The whole path of the request.
-    pub path: &'a str,
-    /// The requirements of the field selector, if one was given and could be read: those that could.
-    pub fields: &'a [FieldRequirement<'a>],
-}
-
-/// One requirement of a field selector.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FieldRequirement<'a> {
-    /// The field, `spec.nodeName` for example.
-    pub field: &'a str,
-    /// Whether the field must have the value; otherwise it must not.
-    pub is_equal: bool,
-    /// The value that the field is compared with.
-    pub value: &'a str,
-}
-
-impl<'a> Attributes<'a> {
-    /// A request for a resource in every namespace and by no name; the rest is for struct updates.
-    #[must_use]
-    pub fn of_resource(
-        user: &'a crate::authn::User,
-        verb: &'a str,
-        group: &'a str,
-        resource: &'a str,
-    ) -> Self {
-        Self {
-            user,
-            verb,
-            namespace: "",
-            group,
-            version: "*",
-            resource,
-            subresource: "",
-            name: "",
-            is_resource: true,
-            path: "",
-            fields: &[],
-        }
-    }
-
-    /// A request for a path that names no resource.
-    #[must_use]
-    pub fn of_path(user: &'a crate::authn::User, verb: &'a str, path: &'a str) -> Self {
-        Self {
-            version: "",
-            is_resource: false,
-            path,
-            ..Self::of_resource(user, verb, "", "")
-        }
-    }
-
-    /// Returns the resource with its subresource, such as `pods/log`.
-    #[must_use]
-    pub fn whole_resource(&self) -> std::borrow::Cow<'a, str> {
-        match self.subresource {
-            "" => self.resource.into(),
-            part => format!("{}/{part}", self.resource).into(),
-        }
-    }
-}
 
 /// An authorizer's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,15 +95,5 @@ impl<A: Authorizer> Authorizer for parking_lot::RwLock<A> {
 
 /// Joins error messages as Kubernetes' aggregate error does: duplicates are dropped, and several are bracketed.
 pub(crate) fn joined<I: IntoIterator<Item = String>>(errors: I) -> String {
-    let mut seen: Vec<String> = Vec::new();
-    let mut known = std::collections::HashSet::new();
-    for error in errors {
-        if known.insert(error.clone()) {
-            seen.push(error);
-        }
-    }
-    match seen.len() {
-        0 | 1 => seen.pop().unwrap_or_default(),
-        _ => format!("[{}]", seen.join(", ")),
-    }
+    api::status::aggregate(errors).unwrap_or_default()
 }

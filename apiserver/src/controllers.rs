@@ -3,4 +3,5 @@
 pub mod crd;
 pub mod kubernetes_service;
 pub(crate) mod policy_status;
+pub(crate) mod legacy_token_usage;
 mod service_repair;

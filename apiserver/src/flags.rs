@@ -1,5 +1,6 @@
 //! Command-line flags of `kube-apiserver`: the subset of Kubernetes' flags that this server accepts.
 
+pub mod auth;
 pub(crate) mod ignored;
 mod reconciler;
 
@@ -28,6 +29,9 @@ pub struct Options {
     /// Write status.typeChecking of ValidatingAdmissionPolicies, as Kubernetes' controller manager does
     #[arg(long)]
     pub(crate) type_check_admission_policies: bool,
+    /// External authenticators and authorizers.
+    #[command(flatten)]
+    pub auth: auth::AuthFlags,
 }
 
 impl From<Flags> for Options {
@@ -37,6 +41,7 @@ impl From<Flags> for Options {
             endpoint_reconciler_type: "lease".to_owned(),
             apiserver_count: 1,
             type_check_admission_policies: false,
+            auth: auth::AuthFlags::default(),
         }
     }
 }
@@ -114,7 +119,7 @@ pub struct Flags {
     /// CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"
     #[arg(long)]
     pub token_auth_file: Option<PathBuf>,
-    /// Treat requests without credentials as user system:anonymous
+    /// Treat requests without credentials as user system:anonymous; always off with --authorization-mode=AlwaysAllow
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub anonymous_auth: bool,
     /// Issuer (iss claim) of service account tokens. Repeatable: all are accepted, and new tokens use the first
@@ -129,7 +134,7 @@ pub struct Flags {
     /// Comma-separated audiences (aud claim) that this server accepts in tokens
     #[arg(long, value_delimiter = ',')]
     pub api_audiences: Vec<String>,
-    /// Reject a token whose service account no longer exists
+    /// Reject a legacy service account token whose Secret or ServiceAccount no longer exists
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub service_account_lookup: bool,
     /// URL of the JSON Web Key Set to advertise in OIDC discovery
@@ -158,7 +163,7 @@ pub struct Flags {
     pub requestheader_extra_headers_prefix: Vec<String>,
 
     // Authorization
-    /// Comma-separated authorizers, consulted in order: Node, RBAC, AlwaysAllow, AlwaysDeny
+    /// Comma-separated authorizers, consulted in order: Node, RBAC, ABAC, Webhook, AlwaysAllow, AlwaysDeny
     #[arg(long, value_delimiter = ',', default_value = "AlwaysAllow")]
     pub authorization_mode: Vec<String>,
 
@@ -224,7 +229,7 @@ pub struct Flags {
     /// Timeout of a request, except for watches and other long-running requests
     #[arg(long, default_value = "1m0s")]
     pub request_timeout: String,
-    /// Authenticate bootstrap tokens
+    /// Authenticate the bootstrap tokens that are stored as Secrets in kube-system
     #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub enable_bootstrap_token_auth: bool,
     /// Client certificate presented to extension API servers

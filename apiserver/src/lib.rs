@@ -3,6 +3,7 @@
 //! A request passes through these modules in order: `serve` (TLS, HTTP), `chain` (filters), `authn`, `authz`, `verb`,
 //! then `cache` (reads) or `storage` (writes).
 
+mod access;
 pub mod admission;
 pub mod aggregate;
 mod annotations;
@@ -14,6 +15,7 @@ mod cel_budget;
 pub mod chain;
 pub mod compaction;
 pub mod components;
+mod config_file;
 pub mod connect;
 pub mod controllers;
 pub mod custom;
@@ -33,6 +35,7 @@ pub mod registry;
 pub mod request_context;
 pub mod response;
 mod retry;
+mod review_client;
 pub mod run;
 pub mod serve;
 pub mod server;
@@ -42,6 +45,7 @@ pub mod shared;
 pub mod start;
 pub mod storage;
 pub mod tokens;
+mod user;
 pub mod verb;
 mod webhook;
 mod webhook_endpoint;

@@ -147,7 +147,7 @@ pub async fn serve_on(
     let events_last = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
     let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, events_last));
-    let gate = Arc::new(AuthChain::new(&flags, &cache)?);
+    let gate = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let admission = Chain::new(
         &flags.enable_admission_plugins,
@@ -186,6 +186,7 @@ pub async fn serve_on(
     let feeding = tokio::spawn(cache::run(cache.clone(), feeding_stopped));
     let server = Arc::new(server);
     let following = tokio::spawn(gate.follow(cache.clone(), stop.clone()));
+    let labelling = tokio::spawn(crate::controllers::legacy_token_usage::run(server.clone(), stop.clone()));
     let defining = tokio::spawn(custom::run(server.clone(), stop.clone()));
     let aggregating = tokio::spawn(aggregate::run(server.clone(), trust, stop.clone()));
     let publishing = service::run_with(
@@ -215,6 +216,7 @@ pub async fn serve_on(
     starting.await?;
     compacting.await?;
     following.await?;
+    labelling.await?;
     defining.await?;
     aggregating.await?;
     if let Some(task) = type_checking {

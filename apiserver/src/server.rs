@@ -1,5 +1,6 @@
 //! The main request handler: applies timeouts, authentication, authorization and limits, then dispatches to a verb.
 
+mod auth;
 pub mod health;
 mod index;
 mod own;
@@ -15,7 +16,6 @@ use api::resources::Verb;
 use api::status::Reason;
 use bytes::Bytes;
 use futures::StreamExt as _;
-use http::header::AUTHORIZATION;
 use http::request::Parts;
 use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
@@ -24,8 +24,6 @@ use rand::Rng as _;
 use tokio::sync::watch;
 
 use crate::authn::User;
-use crate::authn::impersonate::impersonation;
-use crate::authz::{Attributes, Decision, FieldRequirement};
 use crate::cache::Cache;
 use crate::chain::body;
 use crate::chain::budget::Budget;
@@ -216,9 +214,12 @@ impl Server {
         let peer = parts.extensions.get::<Peer>().cloned().unwrap_or_default();
         let user = match parts.extensions.get::<Own>() {
             Some(Own(user)) => user.clone(),
-            None => self.authenticate(&peer, &parts).await?,
+            None => {
+ let (gate, path) = (&self.shared.gate, parts.uri.path());
+ gate.authenticate_request(&peer, &parts.headers, path, warnings).await?
+ }
         };
-        let user = self.impersonated(user, &parts.headers)?;
+        let user = self.impersonated(user, &info, &query, &parts.headers).await?;
         // audit and fair queues: not yet.
         let _place = match is_long {
             true => None,
@@ -227,7 +228,7 @@ impl Server {
                 Err(limit::Full) => return Ok(limit::full()),
             },
         };
-        self.authorize(&user, &info, query.text("fieldSelector"))?;
+        self.authorize(&user, &info, &query).await?;
         let served = self.served();
         if let Some(route) = served.route(&info.path) {
             let asked = (&user, &info, &query);
@@ -276,7 +277,7 @@ impl Server {
                     verb: "create",
                     ..info.clone()
                 };
-                self.authorize(&user, &creating, "")?;
+                self.authorize(&user, &creating, &query).await?;
             }
             let (headers, shared) = (http::HeaderMap::new(), self.shared.clone());
             let mut ctx = request_context(info, query, user, endpoint, headers, shared)?;
@@ -305,73 +306,6 @@ impl Server {
         outcome
     }
 
-    /// Authenticates a request.
-    async fn authenticate(&self, peer: &Peer, parts: &Parts) -> Result<User> {
-        let gate = &self.shared.gate;
-        let authenticate = || gate.authenticate(peer, &parts.headers, parts.uri.path());
-        match authenticate() {
-            Err(refused) if parts.headers.contains_key(AUTHORIZATION) => {
-                // What a token is bound to may be newer than what the cache has.
-                self.cache.catch_up().await.map_err(|_| refused)?;
-                authenticate()
-            }
-            known => known,
-        }
-    }
-
-    /// Returns the effective user after impersonation (`Impersonate-User` and related headers).
-    fn impersonated(&self, user: User, headers: &http::HeaderMap) -> Result<User> {
-        let wanted = impersonation(headers).map_err(Status::bad_request)?;
-        let Some(wanted) = wanted else {
-            return Ok(user);
-        };
-        for check in &wanted.checks {
-            let what = check.attributes(&user);
-            match self.shared.gate.authorize(&what) {
-                Decision::Allow(_) => {}
-                Decision::Deny(reason) | Decision::NoOpinion(reason) => {
-                    return Err(chain::forbidden(&what, &reason));
-                }
-            }
-        }
-        Ok(wanted.user)
-    }
-
-    fn authorize(&self, user: &User, info: &Info, selector: &str) -> Result<()> {
-        // One that cannot be read says nothing here, and is refused when it is used.
-        let required = match info.takes_selectors {
-            true => api::selector::requirements(selector).unwrap_or_default(),
-            false => Vec::new(),
-        };
-        let fields: Vec<FieldRequirement<'_>> = required
-            .iter()
-            .map(|(field, is_equal, value)| FieldRequirement {
-                field,
-                is_equal: *is_equal,
-                value,
-            })
-            .collect();
-        let what = Attributes {
-            user,
-            verb: info.verb,
-            namespace: &info.namespace,
-            group: &info.group,
-            version: &info.version,
-            resource: &info.resource,
-            subresource: &info.subresource,
-            name: &info.name,
-            is_resource: info.is_resource,
-            path: &info.path,
-            fields: &fields,
-        };
-        match self.shared.gate.authorize(&what) {
-            Decision::Allow(_) => Ok(()),
-            Decision::Deny(reason) | Decision::NoOpinion(reason) => {
-                Err(chain::forbidden(&what, &reason))
-            }
-        }
-    }
-
     async fn verb<B>(&self, ctx: &Arc<RequestContext>, body: B) -> Result<Response<Body>>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
@@ -392,7 +326,7 @@ impl Server {
         let mut held = self.bodies.held();
         match ctx.part.as_ref().map_or("", |part| &part.name) {
             "" if is_create && review::is_review(&ctx.info.group, &ctx.info.resource) => {
-                return review::answer(ctx, &body::read(body, &mut held).await?);
+                return review::evaluate(ctx, &body::read(body, &mut held).await?).await;
             }
             "" if is_create && &*ctx.endpoint.plural == "bindings" => {
                 return bind::bind(cache, ctx, &body::read(body, &mut held).await?).await;

@@ -1,7 +1,7 @@
 //! The built-in resource metrics API (`metrics.k8s.io`) of `pintle up`: `kubectl top` works without metrics-server.
 //!
-//! An APIService that names another server, as metrics-server's does, takes the API over; once it is deleted, this
-//! process serves it again.
+//! It has no APIService of its own, so that a chart can create one. One that names another server, as metrics-server's
+//! does, takes the API over; once it is deleted, this process serves it again.
 
 use std::sync::Arc;
 

@@ -74,7 +74,6 @@ fn the_api_server_warns() {
         &[
             "--feature-gates=A=true,B=false",
             "--runtime-config=batch/v1=false",
-            "--enable-bootstrap-token-auth=true",
             "--watch-cache=false",
             "--enable-admission-plugins=PodNodeSelector",
             "--tls-cert-file",

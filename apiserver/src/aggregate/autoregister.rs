@@ -17,16 +17,13 @@ pub(super) enum SyncPolicy {
     OnStart,
     /// Always: those of custom resources.
     Always,
-    /// It is made if there is none, and everybody may have it otherwise: those of parts of this process.
-    Missing,
 }
 
 impl SyncPolicy {
-    fn label(self) -> Option<&'static str> {
+    fn label(self) -> &'static str {
         match self {
-            Self::OnStart => Some("onstart"),
-            Self::Always => Some("true"),
-            Self::Missing => None,
+            Self::OnStart => "onstart",
+            Self::Always => "true",
         }
     }
 }
@@ -67,11 +64,8 @@ impl Desired {
     }
 
     fn object(&self) -> Value {
-        let mut object = json!({"metadata": {"name": self.name}, "spec": self.spec()});
-        if let Some(label) = self.kept.label() {
-            object["metadata"]["labels"] = json!({LABEL: label});
-        }
-        object
+        let metadata = json!({"name": self.name, "labels": {LABEL: self.kept.label()}});
+        json!({"metadata": metadata, "spec": self.spec()})
     }
 
     /// Returns whether an existing APIService already matches.
@@ -125,7 +119,7 @@ pub(super) fn steps(wanted: &[Desired], found: &[Value], is_start: bool) -> Vec<
         }
         match found.iter().find(|it| object::name(it) == one.name) {
             None => steps.push(Step::Create(one.object())),
-            Some(object) if label(object).is_some() && one.kept != SyncPolicy::Missing => {
+            Some(object) if label(object).is_some() => {
                 if !one.fits(object) {
                     steps.push(Step::Replace(one.name.clone(), one.spec()));
                 }

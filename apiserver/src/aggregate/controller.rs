@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::autoregister::{self, Desired, Step, SyncPolicy};
+use super::autoregister::{self, Step};
 use super::available::{self, Availability};
 use super::probe::{self, Found, ProbeResults};
 use super::registration::Registration;
@@ -55,10 +55,11 @@ pub(super) async fn follow(server: &Arc<Server>) {
         let mut cursor = cache.bucket(STORAGE_PREFIX).follow_on(&snapshot);
         let objects = snapshot.from("", "").filter_map(|entry| entry.tree().ok());
         let objects: Vec<Value> = objects.collect();
-        let mut wanted = autoregister::wanted(&registry);
-        wanted.extend(inner_now.iter().map(wanted_of));
+        let mut steps = autoregister::steps(&autoregister::wanted(&registry), &objects, is_start);
+        let leftovers = objects.iter().filter(|object| is_leftover(object, &inner_now));
+        steps.extend(leftovers.map(|object| Step::Delete(object::name(object).to_owned())));
         let mut is_done = true;
-        for step in autoregister::steps(&wanted, &objects, is_start) {
+        for step in steps {
             is_done &= is_taken(take(server, step).await, &failures);
         }
         is_start &= !is_done;
@@ -88,16 +89,14 @@ pub(super) async fn follow(server: &Arc<Server>) {
     }
 }
 
-fn wanted_of(inner: &Inner) -> Desired {
-    let Extension {
-        group,
-        version,
-        group_priority,
-        version_priority,
-        ..
-    } = &inner.api;
-    let priorities = (*group_priority, *version_priority);
-    Desired::new(group, version, priorities, SyncPolicy::Missing)
+/// Returns whether an APIService is the one that release 565fbf1 stored for an in-process API.
+fn is_leftover(object: &Value, inner: &[Inner]) -> bool {
+    let found = Registration::of(object);
+    let is_plain = ["labels", "annotations", "finalizers"].iter().all(|key| object["metadata"][key].is_null());
+    let is_its = |api: &Extension| {
+        (&api.group, &api.version) == (&found.group, &found.version) && (api.group_priority, api.version_priority) == found.priorities
+    };
+    is_plain && found.service.is_none() && inner.iter().any(|inner| is_its(&inner.api))
 }
 
 /// Returns whether a write succeeded, and logs it if not.
@@ -218,5 +217,17 @@ fn routes(
             to,
         }))
     };
-    objects.iter().filter_map(route).collect()
+    // An in-process API has no APIService, so that a Helm chart can create that of a server which takes over.
+    let is_unclaimed = |inner: &&Inner| {
+        let name = format!("{}.{}", inner.api.version, inner.api.group);
+        objects.iter().all(|object| object::name(object) != name)
+    };
+    let unclaimed = inner.iter().filter(is_unclaimed).map(|inner| {
+        Arc::new(Route {
+            api: inner.api.clone(),
+            open_api: None,
+            to: To::Inner(inner.clone()),
+        })
+    });
+    objects.iter().filter_map(route).chain(unclaimed).collect()
 }

@@ -46,7 +46,6 @@ fn own_apiservices_are_kept_and_others_left_alone() {
     let wanted = [
         of("v1.start", SyncPolicy::OnStart),
         of("v1.always", SyncPolicy::Always),
-        of("v1.missing", SyncPolicy::Missing),
     ];
     let created = |steps: Vec<Step>| -> Vec<String> {
         let name = |step| match step {
@@ -57,17 +56,16 @@ fn own_apiservices_are_kept_and_others_left_alone() {
     };
     assert_eq!(
         created(steps(&wanted, &[], true)),
-        ["v1.start", "v1.always", "v1.missing"]
+        ["v1.start", "v1.always"]
     );
     // What somebody deletes of the built-in ones comes back with the next start.
     assert_eq!(
         created(steps(&wanted, &[], false)),
-        ["v1.always", "v1.missing"]
+        ["v1.always"]
     );
     let found = [
         registered("v1.start", Some("onstart"), 7),
         registered("v1.always", Some("true"), 100),
-        registered("v1.missing", None, 7),
         registered("v1.old", Some("onstart"), 100),
         registered("v1.gone", Some("true"), 100),
         registered("v1.mine", None, 100),

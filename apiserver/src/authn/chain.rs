@@ -8,8 +8,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::{HeaderMap, header};
 use rustls_pki_types::CertificateDer;
 
-use crate::authz::joined;
 use crate::tokens;
+use crate::user::common;
 
 use super::x509::user_of;
 use super::{
@@ -140,8 +140,8 @@ impl Authenticators {
                 Err(why) => errors.push(why.to_string()),
             }
         }
-        if !errors.is_empty() {
-            return Err(AuthnError::Rejected(joined(errors)));
+        if let Some(errors) = api::status::aggregate(errors) {
+            return Err(AuthnError::Rejected(errors));
         }
         let anonymous = self.anonymous.as_ref();
         let user = anonymous.and_then(|anonymous| anonymous.user(request.path));
@@ -185,6 +185,17 @@ impl Authenticators {
         if self.token_file.is_none() && self.service_accounts.is_none() {
             return Ok(None);
         }
+        let found = self.find_token(token, audiences, now)?;
+        found.map(Some).ok_or_else(|| AuthnError::Rejected("invalid bearer token".into()))
+    }
+
+    /// Authenticates a static token or a bound service account token; `None` if the token is neither.
+    pub(crate) fn find_token(
+        &self,
+        token: &str,
+        audiences: &[String],
+        now: SystemTime,
+    ) -> Result<Option<Authenticated>, AuthnError> {
         let in_file = self.token_file.as_ref().and_then(|file| file.user(token));
         let in_file = in_file.and_then(|user| self.agnostic(user.clone(), audiences));
         if let Some(found) = in_file {
@@ -196,27 +207,21 @@ impl Authenticators {
         };
         match verified {
             Ok(Some((user, audiences))) => Ok(Some(Authenticated { user, audiences })),
-            Ok(None) => Err(AuthnError::Rejected("invalid bearer token".into())),
+            Ok(None) => Ok(None),
             Err(why) => Err(AuthnError::Rejected(why.to_string())),
         }
     }
 
     /// Credentials that know of no audiences are meant for this server.
-    fn agnostic(&self, user: User, asked: &[String]) -> Option<Authenticated> {
+    pub(crate) fn agnostic(&self, user: User, asked: &[String]) -> Option<Authenticated> {
         let audiences = common(&self.audiences, asked);
         let fits = asked.is_empty() || !audiences.is_empty();
         fits.then_some(Authenticated { user, audiences })
     }
 }
 
-/// What two lists have in common, in the order of the first.
-pub(crate) fn common(first: &[String], second: &[String]) -> Vec<String> {
-    let both = first.iter().filter(|one| second.contains(one));
-    both.cloned().collect()
-}
-
 /// Adds an authenticated user to the group `system:authenticated`.
-fn known(mut found: Authenticated) -> Authenticated {
+pub(crate) fn known(mut found: Authenticated) -> Authenticated {
     let user = &mut found.user;
     let is_placed =
         user.name == ANONYMOUS || user.is_in(AUTHENTICATED) || user.is_in(UNAUTHENTICATED);

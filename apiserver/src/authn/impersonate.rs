@@ -1,15 +1,19 @@
 //! User impersonation (`Impersonate-*` headers).
 
+pub(crate) mod constrained;
+
 use std::collections::BTreeMap;
 
+use gocompat::quote::quote;
 use http::HeaderMap;
 
-use crate::authz::Attributes;
+use crate::access::Attributes;
 
 use super::{
     ANONYMOUS, AUTHENTICATED, SERVICE_ACCOUNTS, UNAUTHENTICATED, User, extra_key, service_account,
 };
 
+const AUTHENTICATION: &str = "authentication.k8s.io";
 const USER: &str = "impersonate-user";
 const GROUP: &str = "impersonate-group";
 const UID: &str = "impersonate-uid";
@@ -28,7 +32,6 @@ pub struct Impersonation {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Check {
     group: &'static str,
-    version: &'static str,
     resource: &'static str,
     /// The key, for extras.
     subresource: String,
@@ -41,7 +44,7 @@ impl Check {
     #[must_use]
     pub fn attributes<'a>(&'a self, user: &'a User) -> Attributes<'a> {
         Attributes {
-            version: self.version,
+            version: "v1",
             subresource: &self.subresource,
             namespace: &self.namespace,
             name: &self.name,
@@ -89,29 +92,28 @@ pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, Strin
             ..Check::default()
         },
     }];
+    let of_authentication = |resource| Check {
+        group: AUTHENTICATION,
+        resource,
+        ..Check::default()
+    };
+    if !uid.is_empty() {
+        checks.push(Check {
+            name: uid.clone(),
+            ..of_authentication("uids")
+        });
+    }
     checks.extend(groups.iter().map(|group| Check {
         resource: "groups",
         name: group.clone(),
         ..Check::default()
     }));
-    let of_authentication = |resource| Check {
-        group: "authentication.k8s.io",
-        version: "v1",
-        resource,
-        ..Check::default()
-    };
     for (key, values) in &extra {
         checks.extend(values.iter().map(|value| Check {
             subresource: key.clone(),
             name: value.clone(),
             ..of_authentication("userextras")
         }));
-    }
-    if !uid.is_empty() {
-        checks.push(Check {
-            name: uid.clone(),
-            ..of_authentication("uids")
-        });
     }
     let groups = match account {
         Some((namespace, _)) if groups.is_empty() => vec![
@@ -157,23 +159,18 @@ fn placed(mut user: User) -> User {
     user
 }
 
-/// The text shows what is asked as Go shows a list of `ObjectReference`: kind, namespace, name, UID,
-/// version, resource version and field, parted by spaces.
+/// The message shows the requested identity as Go's `%#v` does.
 fn without_user(groups: &[String], extra: &BTreeMap<String, Vec<String>>, uid: &str) -> String {
-    const VERSION: &str = "authentication.k8s.io/v1";
-    let mut asked: Vec<String> = Vec::new();
-    asked.extend(groups.iter().map(|group| format!("{{Group  {group}    }}")));
-    for (key, values) in extra {
-        let of_key = values
-            .iter()
-            .map(|value| format!("{{UserExtra  {value}  {VERSION}  {key}}}"));
-        asked.extend(of_key);
-    }
-    if !uid.is_empty() {
-        asked.push(format!("{{UID  {uid}  {VERSION}  }}"));
-    }
+    let literal = |go_type: &str, items: Vec<String>| match items.is_empty() {
+        true => format!("{go_type}(nil)"),
+        false => format!("{go_type}{{{}}}", items.join(", ")),
+    };
+    let strings = |texts: &[String]| literal("[]string", texts.iter().map(quote).collect());
+    let extra = extra.iter().map(|(key, values)| format!("{}:{}", quote(key), strings(values)));
     format!(
-        "requested [{}] without impersonating a user",
-        asked.join(" ")
+        "requested &user.DefaultInfo{{Name:\"\", UID:{}, Groups:{}, Extra:{}}} without impersonating a user name",
+        quote(uid),
+        strings(groups),
+        literal("map[string][]string", extra.collect()),
     )
 }

@@ -341,10 +341,10 @@ fn impersonation_asks_for_each_part() {
         shown,
         [
             ("", "users".into(), "", "jane"),
+            (group, "uids".into(), "", "7"),
             ("", "groups".into(), "", "dev"),
             ("", "groups".into(), "", "ops"),
             (group, "userextras/acme.com/project".into(), "", "p"),
-            (group, "uids".into(), "", "7"),
         ]
     );
     assert_eq!(asks.user.groups, ["dev", "ops", "system:authenticated"]);
@@ -396,7 +396,7 @@ fn impersonation_needs_a_user() {
         ("Impersonate-Group", "g"),
         ("Impersonate-Uid", "7"),
     ]));
-    let text = "requested [{Group  g    } {UID  7  authentication.k8s.io/v1  }] without impersonating a user";
+    let text = r#"requested &user.DefaultInfo{Name:"", UID:"7", Groups:[]string{"g"}, Extra:map[string][]string(nil)} without impersonating a user name"#;
     assert_eq!(why, Err(text.into()));
     let mut all = headers(&[
         ("Impersonate-User", "a"),

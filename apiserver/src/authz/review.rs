@@ -2,17 +2,20 @@
 //!
 //! Each function takes the object as the client sent it and returns it with its status filled in.
 
+pub(crate) mod access;
+mod selectors;
 mod validation;
 
 use std::time::SystemTime;
 
 use serde_json::{Map, Value, json};
 
-use crate::authn::{Authenticators, User};
+use crate::authn::{Authenticated, Authenticators, User};
 
-use super::{Attributes, Authorizer, Decision, FieldRequirement};
+use super::Authorizer;
 
-use validation::{validate_metadata, validate_spec};
+use access::{AccessReview, Subject};
+pub(crate) use selectors::validate as validate_selectors;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_authz_review::*;
@@ -61,10 +64,7 @@ fn shown(wrong: &[FieldError]) -> String {
 /// # Errors
 /// [`ReviewError::Invalid`] if the review fails validation.
 pub fn subject_access(authorizer: &dyn Authorizer, review: &Value) -> Result<Value, ReviewError> {
-    let mut wrong = validate_spec(review, true);
-    wrong.extend(validate_metadata(review, false));
-    refuse(wrong)?;
-    Ok(accessed(authorizer, review, &named_user(&review["spec"])))
+    Ok(AccessReview::new(review, Subject::Named)?.evaluate(authorizer))
 }
 
 /// Answers a LocalSubjectAccessReview in a namespace.
@@ -76,38 +76,7 @@ pub fn local_subject_access(
     namespace: &str,
     review: &Value,
 ) -> Result<Value, ReviewError> {
-    let spec = &review["spec"];
-    let own = review["metadata"]["namespace"].as_str().unwrap_or_default();
-    let mut wrong = validate_spec(review, true);
-    wrong.extend(validate_metadata(review, true));
-    let asked = spec["resourceAttributes"].as_object();
-    let asked = asked.map(|asked| {
-        asked
-            .get("namespace")
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-    });
-    if let Some(asked) = asked.filter(|asked| *asked != own) {
-        wrong.push(FieldError {
-            field: "spec.resourceAttributes.namespace",
-            value: asked.into(),
-            why: "must match metadata.namespace",
-        });
-    }
-    if !spec["nonResourceAttributes"].is_null() {
-        wrong.push(FieldError {
-            field: "spec.nonResourceAttributes",
-            value: spec["nonResourceAttributes"].clone(),
-            why: "disallowed on this kind of request",
-        });
-    }
-    refuse(wrong)?;
-    if namespace != own {
-        return Err(ReviewError::BadRequest(format!(
-            "spec.resourceAttributes.namespace must match namespace: {namespace}"
-        )));
-    }
-    Ok(accessed(authorizer, review, &named_user(spec)))
+    Ok(AccessReview::new(review, Subject::NamedIn(namespace))?.evaluate(authorizer))
 }
 
 /// Answers a SelfSubjectAccessReview: may the user who asks do what is named?
@@ -119,10 +88,7 @@ pub fn self_subject_access(
     user: &User,
     review: &Value,
 ) -> Result<Value, ReviewError> {
-    let mut wrong = validate_spec(review, false);
-    wrong.extend(validate_metadata(review, false));
-    refuse(wrong)?;
-    Ok(accessed(authorizer, review, user))
+    Ok(AccessReview::new(review, Subject::Requester(user))?.evaluate(authorizer))
 }
 
 /// Answers a SelfSubjectRulesReview: what may the user who asks do in a namespace?
@@ -192,145 +158,45 @@ pub fn token(
     review: &Value,
     now: SystemTime,
 ) -> Result<Value, ReviewError> {
+    let (token, audiences) = token_spec(review, &authenticators.audiences)?;
+    let found = authenticators.authenticate_token(token, &audiences, now);
+    token_status(review, &audiences, found.map_err(|error| error.to_string()))
+}
+
+/// Returns a TokenReview's token and audiences, which default to `own`.
+pub(crate) fn token_spec<'a>(review: &'a Value, own: &[String]) -> Result<(&'a str, Vec<String>), ReviewError> {
     let spec = &review["spec"];
     let token = spec["token"].as_str().unwrap_or_default();
     if token.is_empty() {
         let why = "token is required for TokenReview in authentication";
         return Err(ReviewError::BadRequest(why.into()));
     }
-    let asked = texts(&spec["audiences"]);
-    let audiences = if asked.is_empty() {
-        authenticators.audiences.clone()
-    } else {
-        asked
-    };
-    let mut status = Map::new();
-    match authenticators.authenticate_token(token, &audiences, now) {
-        Ok(None) => {}
-        Err(why) => {
-            status.insert("error".into(), why.to_string().into());
-        }
+    let requested = texts(&spec["audiences"]);
+    Ok((token, if requested.is_empty() { own.to_vec() } else { requested }))
+}
+
+/// Returns a TokenReview with the outcome of authenticating its token for these audiences.
+pub(crate) fn token_status(
+    review: &Value,
+    audiences: &[String],
+    outcome: Result<Option<Authenticated>, String>,
+) -> Result<Value, ReviewError> {
+    let status = match outcome {
+        Ok(None) => json!({"user": {}}),
+        Err(error) => json!({"error": error, "user": {}}),
         Ok(Some(found)) => {
             let is_meant = found.audiences.iter().any(|one| audiences.contains(one));
             if !audiences.is_empty() && !is_meant {
                 return Err(ReviewError::Internal("error validating audiences".into()));
             }
-            status.insert("authenticated".into(), true.into());
-            status.insert("user".into(), found.user.to_value());
+            let mut status = json!({"authenticated": true, "user": found.user.to_value()});
             if !found.audiences.is_empty() {
-                status.insert("audiences".into(), found.audiences.into());
+                status["audiences"] = found.audiences.into();
             }
+            status
         }
-    }
-    status.entry("user").or_insert_with(|| Map::new().into());
-    Ok(with_status(review, status.into()))
-}
-
-fn accessed(authorizer: &dyn Authorizer, review: &Value, user: &User) -> Value {
-    let spec = &review["spec"];
-    let asked = &spec["resourceAttributes"];
-    let text = |object: &Value, key: &str| object[key].as_str().unwrap_or_default().to_owned();
-    let mut errors = Vec::new();
-    let requirements = requirements(&asked["fieldSelector"], &mut errors);
-    let decision = if asked.is_object() {
-        let keys = [
-            "verb",
-            "namespace",
-            "group",
-            "version",
-            "resource",
-            "subresource",
-            "name",
-        ];
-        let [verb, namespace, group, version, resource, subresource, name] =
-            keys.map(|key| text(asked, key));
-        let fields: Vec<FieldRequirement<'_>> = requirements
-            .iter()
-            .map(|(field, is_equal, value)| FieldRequirement {
-                field,
-                is_equal: *is_equal,
-                value,
-            })
-            .collect();
-        authorizer.authorize(&Attributes {
-            namespace: &namespace,
-            version: if version.is_empty() { "*" } else { &version },
-            subresource: &subresource,
-            name: &name,
-            fields: &fields,
-            ..Attributes::of_resource(user, &verb, &group, &resource)
-        })
-    } else {
-        let asked = &spec["nonResourceAttributes"];
-        let (verb, path) = (text(asked, "verb"), text(asked, "path"));
-        authorizer.authorize(&Attributes::of_path(user, &verb, &path))
     };
-    let mut status = json!({"allowed": decision.is_allowed()});
-    if matches!(decision, Decision::Deny(_)) {
-        status["denied"] = true.into();
-    }
-    if !decision.reason().is_empty() {
-        status["reason"] = decision.reason().into();
-    }
-    if !errors.is_empty() {
-        let how = if requirements.is_empty() {
-            "ignored"
-        } else {
-            "partially ignored"
-        };
-        let why = format!("spec.resourceAttributes.fieldSelector {how} due to parse error");
-        status["evaluationError"] = why.into();
-    }
-    with_status(review, status)
-}
-
-/// The requirements of a field selector, as far as they can be read: field, whether the value must
-/// be equal, value.
-fn requirements(selector: &Value, errors: &mut Vec<String>) -> Vec<(String, bool, String)> {
-    let mut found = Vec::new();
-    let raw = selector["rawSelector"].as_str().unwrap_or_default();
-    match api::selector::requirements(raw) {
-        Ok(read) => found.extend(read),
-        Err(error) => {
-            // One term that cannot be read spoils the whole text.
-            errors.push(error.to_string());
-            return Vec::new();
-        }
-    }
-    for requirement in selector["requirements"].as_array().into_iter().flatten() {
-        let key = requirement["key"].as_str().unwrap_or_default();
-        let values = texts(&requirement["values"]);
-        let is_equal = match requirement["operator"].as_str().unwrap_or_default() {
-            "In" => Some(true),
-            "NotIn" => Some(false),
-            _ => None,
-        };
-        match (is_equal, values.as_slice()) {
-            (Some(is_equal), [value]) => found.push((key.to_owned(), is_equal, value.clone())),
-            _ => errors.push(format!("unsupported field selector requirement on {key}")),
-        }
-    }
-    found
-}
-
-fn named_user(spec: &Value) -> User {
-    let text = |key: &str| spec[key].as_str().unwrap_or_default().to_owned();
-    let extra = spec["extra"].as_object().into_iter().flatten();
-    User {
-        name: text("user"),
-        uid: text("uid"),
-        groups: texts(&spec["groups"]),
-        extra: extra
-            .map(|(key, values)| (key.clone(), texts(values)))
-            .collect(),
-    }
-}
-
-fn refuse(wrong: Vec<FieldError>) -> Result<(), ReviewError> {
-    match wrong.is_empty() {
-        true => Ok(()),
-        false => Err(ReviewError::Invalid(wrong)),
-    }
+    Ok(with_status(review, status))
 }
 
 fn with_status(review: &Value, status: Value) -> Value {

@@ -55,6 +55,8 @@ impl Authorizer for Union {
         for (name, authorizer) in &self.chain {
             match authorizer.authorize(attributes) {
                 Decision::NoOpinion(why) if why.is_empty() => {}
+                // A nested chain has named its members already.
+                Decision::NoOpinion(why) if name.is_empty() => reasons.push(why),
                 Decision::NoOpinion(why) => reasons.push(format!("{name}: {why}")),
                 decided => return decided,
             }

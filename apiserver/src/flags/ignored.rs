@@ -6,11 +6,9 @@ use super::Options;
 use crate::admission::Chain;
 
 #[rustfmt::skip]
-pub(crate) const RULES: [Rule; 7] = [
+pub(crate) const RULES: [Rule; 5] = [
     no_effect("runtime-config", "the default API groups, versions and resources are served, and no others"),
     no_effect("feature-gates", "no feature can be switched on or off"),
-    no_effect("enable-bootstrap-token-auth", "bootstrap tokens are rejected").unless("false"),
-    no_effect("service-account-lookup", "the token of a deleted service account is always rejected").unless("true"),
     no_effect("storage-media-type", "built-in kinds are stored as protobuf, custom resources as JSON").unless("application/vnd.kubernetes.protobuf"),
     no_effect("profiling", "/debug/pprof is not served").unless("false"),
     no_effect("watch-cache", "reads are always served from the watch cache").unless("true"),
@@ -66,6 +64,19 @@ pub(crate) fn check(options: &Options, warnings: &mut Warnings) {
             "requestheader-allowed-names requestheader-username-headers requestheader-group-headers \
              requestheader-extra-headers-prefix",
             "without --requestheader-client-ca-file no front proxy is trusted",
+        );
+    }
+    if options.auth.authentication_token_webhook_config_file.is_none() {
+        warnings.add_given(
+            "authentication-token-webhook-cache-ttl authentication-token-webhook-version",
+            "without --authentication-token-webhook-config-file there is no token webhook",
+        );
+    }
+    if options.auth.authorization_webhook_config_file.is_none() {
+        warnings.add_given(
+            "authorization-webhook-version authorization-webhook-cache-authorized-ttl \
+             authorization-webhook-cache-unauthorized-ttl",
+            "without --authorization-webhook-config-file there is no authorization webhook",
         );
     }
     let issuer = flags.service_account_issuer.first();

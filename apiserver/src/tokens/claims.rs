@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::authn::SERVICE_ACCOUNT_PREFIX;
+use crate::user::SERVICE_ACCOUNT_PREFIX;
 
 /// An object that a token names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

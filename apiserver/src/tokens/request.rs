@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Map, Value, json};
 
-use crate::authz::quote::quoted;
+use api::status::text::quote as quoted;
 
 use super::claims::{Bound, Claims, Named};
 use super::lookup::Lookup;
@@ -196,6 +196,9 @@ impl Issuer {
         let (version, kind, bound) = (text("apiVersion"), text("kind"), text("name"));
         let (group, version) = version.rsplit_once('/').unwrap_or(("", version));
         let (found, resource) = match (group, kind) {
+            ("", "Pod" | "Node" | "Secret") if bound.is_empty() => {
+                return Err(RequestError::BadRequest("Name parameter required.".to_owned()));
+            }
             ("", "Pod") => (self.lookup.pod(namespace, bound), "pods"),
             ("", "Node") => (self.lookup.node(bound), "nodes"),
             ("", "Secret") => (self.lookup.secret(namespace, bound), "secrets"),

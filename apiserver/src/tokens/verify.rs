@@ -3,14 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use base64::Engine as _;
-use base64::alphabet::URL_SAFE;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use serde_json::Value;
+use api::status::text::quote as quoted;
+use credentials::Jwt;
 
-use crate::authn::{CREDENTIAL_ID, User};
-use crate::authz::joined;
-use crate::authz::quote::{quoted, quoted_list};
+use crate::user::{CREDENTIAL_ID, User, common, quoted_list};
 
 use super::claims::{Bound, Claims, Named};
 use super::lookup::{Lookup, Referent};
@@ -18,13 +14,6 @@ use super::{PublicKey, TokenError};
 
 /// By how much the clocks of issuer and verifier may differ.
 const CLOCK_SKEW: Duration = Duration::from_secs(60);
-/// As Go reads it: without padding, and not strict about the last bits.
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &URL_SAFE,
-    GeneralPurposeConfig::new()
-        .with_decode_padding_mode(DecodePaddingMode::RequireNone)
-        .with_decode_allow_trailing_bits(true),
-);
 const INVALIDATED: &str = "service account token has been invalidated";
 
 /// Verifies the tokens of service accounts.
@@ -52,54 +41,44 @@ impl Verifier {
         audiences: &[String],
         now: SystemTime,
     ) -> Result<Option<(User, Vec<String>)>, TokenError> {
-        let Some(parts) = Parts::of(token) else {
+        let Some(jwt) = Jwt::parse(token) else {
             return Ok(None);
         };
-        let issuer = parts.claims["iss"].as_str().unwrap_or_default();
-        if !self.issuers.iter().any(|known| known == issuer) {
+        if !self.issuers.iter().any(|known| known == jwt.issuer()) {
             return Ok(None);
         }
-        self.check_signature(&parts).map_err(TokenError::Invalid)?;
-        let claims = Claims::of(&parts.claims).map_err(TokenError::Invalid)?;
-        let meant = match claims.audiences.is_empty() {
-            true => &self.audiences,
-            false => &claims.audiences,
-        };
-        let asked = if audiences.is_empty() {
-            &self.audiences
-        } else {
-            audiences
-        };
-        let fitting = crate::authn::common(meant, asked);
-        if fitting.is_empty() && !self.audiences.is_empty() {
-            return Err(TokenError::Invalid(format!(
-                "token audiences {} is invalid for the target audiences {}",
-                quoted_list(meant),
-                quoted_list(asked)
-            )));
-        }
+        self.check_signature(&jwt).map_err(TokenError::Invalid)?;
+        let claims = Claims::of(&jwt.claims).map_err(TokenError::Invalid)?;
+        let fitting = self.match_audiences(&claims.audiences, audiences).map_err(TokenError::Invalid)?;
         check_times(&claims, now).map_err(|why| TokenError::Invalid(why.into()))?;
         let user = self.user(&claims, now).map_err(TokenError::Invalid)?;
         Ok(Some((user, fitting)))
     }
 
-    fn check_signature(&self, parts: &Parts<'_>) -> Result<(), String> {
+    pub(super) fn check_signature(&self, jwt: &Jwt<'_>) -> Result<(), String> {
         let keys = self.keys.iter();
-        let keys: Vec<&PublicKey> = keys
-            .filter(|key| parts.key.is_empty() || key.id() == parts.key)
-            .collect();
-        if keys.is_empty() {
+        let mut keys = keys.filter(|key| jwt.key_id.is_empty() || key.id() == jwt.key_id).peekable();
+        if keys.peek().is_none() {
             return Err("invalid signature, no keys found".into());
         }
-        let verifies = |key: &&PublicKey| {
-            let message = parts.message.as_bytes();
-            !parts.is_critical && key.verifies(&parts.algorithm, message, &parts.signature)
-        };
-        if keys.iter().any(verifies) {
-            return Ok(());
+        match keys.any(|key| jwt.is_signed_by(key)) {
+            true => Ok(()),
+            false => Err("go-jose/go-jose: error in cryptographic primitive".into()),
         }
-        let why = "go-jose/go-jose: error in cryptographic primitive";
-        Err(joined(keys.iter().map(|_| why.to_owned())))
+    }
+
+    /// Returns the requested audiences that a token has. An empty list of either stands for the server's own.
+    pub(super) fn match_audiences(&self, of_token: &[String], requested: &[String]) -> Result<Vec<String>, String> {
+        let [of_token, requested] = [of_token, requested].map(|list| match list {
+            [] => self.audiences.as_slice(),
+            list => list,
+        });
+        let fitting = common(requested, of_token);
+        if fitting.is_empty() && !self.audiences.is_empty() {
+            let (of_token, requested) = (quoted_list(of_token), quoted_list(requested));
+            return Err(format!("token audiences {of_token} is invalid for the target audiences {requested}"));
+        }
+        Ok(fitting)
     }
 
     /// The user, if all that the token is bound to is still there.
@@ -172,38 +151,6 @@ impl std::fmt::Debug for Verifier {
         shown
             .field("issuers", &self.issuers)
             .finish_non_exhaustive()
-    }
-}
-
-/// A token taken apart.
-struct Parts<'a> {
-    algorithm: String,
-    key: String,
-    is_critical: bool,
-    claims: Value,
-    message: &'a str,
-    signature: Vec<u8>,
-}
-
-impl<'a> Parts<'a> {
-    fn of(token: &'a str) -> Option<Self> {
-        let (message, signature) = token.rsplit_once('.')?;
-        let (header, claims) = message.split_once('.')?;
-        let json = |part: &str| -> Option<Value> {
-            let bytes = BASE64.decode(part).ok()?;
-            let value: Value = serde_json::from_slice(&bytes).ok()?;
-            value.is_object().then_some(value)
-        };
-        let header = json(header)?;
-        let text = |key: &str| header[key].as_str().unwrap_or_default().to_owned();
-        Some(Self {
-            algorithm: text("alg"),
-            key: text("kid"),
-            is_critical: !header["crit"].is_null(),
-            claims: json(claims)?,
-            message,
-            signature: BASE64.decode(signature).ok()?,
-        })
     }
 }
 

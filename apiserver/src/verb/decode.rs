@@ -31,13 +31,14 @@ pub struct Expected<'a> {
 impl<'a> Expected<'a> {
     /// The kind of the addressed resource, or `Scale` for its `scale` subresource.
     pub(super) fn of(ctx: &'a RequestContext) -> Result<Self> {
-        if ctx.info.subresource == "scale" {
-            return Self::builtin(Gvk::new("autoscaling", "v1", "Scale"));
+        match ctx.info.subresource.as_str() {
+            "scale" => Self::builtin(Gvk::new("autoscaling", "v1", "Scale")),
+            "token" => Self::builtin(Gvk::new("authentication.k8s.io", "v1", "TokenRequest")),
+            _ => Ok(Self {
+                kind: ctx.endpoint.gvk(),
+                schema: ctx.schema()?,
+            }),
         }
-        Ok(Self {
-            kind: ctx.endpoint.gvk(),
-            schema: ctx.schema()?,
-        })
     }
 
     /// A built-in kind.

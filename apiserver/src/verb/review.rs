@@ -3,22 +3,29 @@
 
 use std::time::SystemTime;
 
-use api::schema::builtin;
 use api::status::field::{Error, Path};
 use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
 use super::admit::Admission;
+use super::create::match_namespace;
 use super::decode::{self, Expected};
+use super::managed_fields;
 use crate::admission::Operation;
+use crate::authz::chain::wait;
+use crate::authz::review::access::{AccessReview, Subject};
 use crate::authz::review::{self, ReviewError};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
+use crate::object;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
 use crate::tokens::RequestError;
+
+/// The audit annotation that identifies an issued token.
+const ISSUED_CREDENTIAL: &str = "authentication.kubernetes.io/issued-credential-id";
 
 /// Returns whether a resource is a review, which is evaluated and never stored.
 #[must_use]
@@ -30,36 +37,62 @@ pub fn is_review(group: &str, plural: &str) -> bool {
     }
 }
 
-/// Evaluates a review and returns it with its status.
+/// Evaluates a review and returns it with its status. This blocks if a webhook has to be called.
 ///
 /// # Errors
 /// The body is not a valid review.
 pub fn answer(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    wait(evaluate(ctx, body)).map_err(Status::internal)?
+}
+
+/// As [`answer`], without blocking.
+pub(crate) async fn evaluate(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
         kind: ctx.endpoint.gvk(),
         schema: ctx.schema()?,
     };
-    let asked = decode::object(ctx, body, &expected)?;
+    let mut review = decode::object(ctx, body, &expected)?;
+    match ctx.endpoint.namespaced {
+        true => match_namespace(ctx, &mut review)?,
+        false => object::set(&mut review, "namespace", None),
+    }
+    let review = managed_fields::written(ctx, None, review)?;
     let gate = &ctx.shared.gate;
-    let now = SystemTime::now();
-    let outcome = match &*ctx.endpoint.plural {
-        "subjectaccessreviews" => review::subject_access(&gate.authorizer, &asked),
-        "localsubjectaccessreviews" => {
-            review::local_subject_access(&gate.authorizer, &ctx.info.namespace, &asked)
-        }
-        "selfsubjectaccessreviews" => {
-            review::self_subject_access(&gate.authorizer, &ctx.user, &asked)
-        }
-        "selfsubjectrulesreviews" => {
-            review::self_subject_rules(&gate.authorizer, &ctx.user, &asked)
-        }
-        "selfsubjectreviews" => Ok(review::self_subject(&ctx.user, now)),
-        "tokenreviews" => review::token(&gate.authenticators, &asked, now),
+    let mut reviewed = match &*ctx.endpoint.plural {
+        "subjectaccessreviews" => review_access(ctx, &review, Subject::Named).await?,
+        "localsubjectaccessreviews" => review_access(ctx, &review, Subject::NamedIn(&ctx.info.namespace)).await?,
+        "selfsubjectaccessreviews" => review_access(ctx, &review, Subject::Requester(&ctx.user)).await?,
+        "selfsubjectrulesreviews" => review::self_subject_rules(&gate.authorizer, &ctx.user, &review).map_err(|error| refuse(ctx, error))?,
+        "selfsubjectreviews" => review::self_subject(&ctx.user, SystemTime::now()),
+        "tokenreviews" => review_token(ctx, &review).await.map_err(|error| refuse(ctx, error))?,
         _ => return Err(Status::method_not_allowed()),
     };
-    let mut answered = outcome.map_err(|error| refuse(ctx, error))?;
-    normalize(&expected, &mut answered)?;
-    response::object(ctx, 201, &answered)
+    normalize(&expected, &mut reviewed)?;
+    response::object(ctx, 201, &reviewed)
+}
+
+async fn review_access(ctx: &RequestContext, review: &Value, subject: Subject<'_>) -> Result<Value> {
+    let access = AccessReview::new(review, subject).map_err(|error| refuse(ctx, error))?;
+    let errors = review::validate_selectors(review);
+    if !errors.is_empty() {
+        return Err(invalid(ctx, &errors));
+    }
+    let fields = access.fields();
+    let verdict = ctx.shared.gate.decide(&access.attributes(&fields), access.labels()).await;
+    Ok(access.with_verdict(verdict))
+}
+
+async fn review_token(ctx: &RequestContext, review: &Value) -> std::result::Result<Value, ReviewError> {
+    let (gate, mut warnings) = (&ctx.shared.gate, Vec::new());
+    let (token, audiences) = review::token_spec(review, &gate.authenticators.audiences)?;
+    let outcome = gate.review_token(token, &audiences, &mut warnings).await;
+    warnings.into_iter().for_each(|warning| ctx.warn(warning));
+    review::token_status(review, &audiences, outcome)
+}
+
+/// Kubernetes leaves the kind out of this error.
+fn invalid(ctx: &RequestContext, errors: &[Error]) -> Status {
+    Status::invalid(&ctx.endpoint.group, "", "", errors)
 }
 
 fn normalize(expected: &Expected<'_>, object: &mut Value) -> Result<()> {
@@ -76,7 +109,7 @@ fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
                 .into_iter()
                 .map(|wrong| Error::invalid(&Path::new(wrong.field), wrong.value, wrong.why))
                 .collect();
-            Status::invalid(&ctx.endpoint.group, &ctx.endpoint.kind, "", &errors)
+            invalid(ctx, &errors)
         }
         ReviewError::BadRequest(why) => Status::bad_request(why),
         ReviewError::Internal(why) => Status::internal(why),
@@ -88,14 +121,10 @@ fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
 /// # Errors
 /// The request is rejected, or there is no signing key.
 pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let part = ctx.part.as_ref().ok_or_else(Status::no_such_resource)?;
-    let kind = api::schema::Gvk::new(&part.group, &part.version, &part.kind);
-    let id = part.type_id.ok_or_else(Status::no_such_resource)?;
-    let expected = Expected {
-        kind,
-        schema: (builtin(), id),
-    };
+    let expected = Expected::of(ctx)?;
     let mut asked = decode::object(ctx, body, &expected)?;
+    match_namespace(ctx, &mut asked)?;
+    let mut asked = managed_fields::written(ctx, None, asked)?;
     Admission::new(cache, ctx, Operation::Create)
         .admit_part(&mut asked)
         .await?;
@@ -123,7 +152,8 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         }
         issued => issued,
     };
-    let issued = issued.map_err(refuse_token)?;
+    let issued = issued.map_err(|error| refuse_token(&ctx.info.name, error))?;
+    crate::annotations::add(ISSUED_CREDENTIAL, || issued.credential.clone());
     issued
         .warnings
         .into_iter()
@@ -133,12 +163,13 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     response::object(ctx, 201, &answered)
 }
 
-fn refuse_token(error: RequestError) -> Status {
+fn refuse_token(account: &str, error: RequestError) -> Status {
     const GROUP: &str = "authentication.k8s.io";
     match error {
         RequestError::Invalid { field, value, why } => {
             let error = Error::invalid(&Path::new(field), value, why);
-            Status::invalid(GROUP, "TokenRequest", "", &[error])
+            let name = if field.starts_with("metadata.") { account } else { "" };
+            Status::invalid(GROUP, "TokenRequest", name, &[error])
         }
         RequestError::BadRequest(why) => Status::bad_request(why),
         RequestError::NotFound { resource, name } => Status::not_found("", resource, &name),

@@ -42,11 +42,14 @@ impl Cluster {
         std::os::unix::fs::symlink(&binary, &etcd).unwrap();
         let store = Server::start_with(Options::new(etcd)).unwrap();
         let port = harness::free_port().unwrap();
+        let tokens = certificates.path().join("tokens.csv");
+        std::fs::write(&tokens, "admin,admin,1\n").unwrap();
         let api = Command::new(binary)
             .arg("kube-apiserver")
             .arg(format!("--etcd-servers={}", store.client_url()))
             .arg(format!("--secure-port={port}"))
             .arg("--bind-address=127.0.0.1")
+            .arg(format!("--token-auth-file={}", tokens.display()))
             .arg(format!("--cert-dir={}", certificates.path().display()))
             .arg("--authorization-mode=AlwaysAllow")
             .stdout(Stdio::null())
@@ -64,6 +67,7 @@ impl Cluster {
     async fn client(&self) -> Client {
         let mut config = Config::new(self.url.parse().unwrap());
         config.accept_invalid_certs = true;
+        config.auth_info.token = Some("admin".to_owned().into());
         let client = Client::try_from(config).unwrap();
         let ready = eventually_async(LIMIT, async || {
             call::get(&client, "/api/v1/namespaces").await.is_ok()

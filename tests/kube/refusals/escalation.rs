@@ -122,23 +122,13 @@ fn a_service_account_stays_within_its_role() {
         &format!("forbidden: {user} get path \"/metrics\""),
     );
     // As somebody else is as one may be somebody else.
-    for (headers, what, resource, place) in [
-        (
-            &["Impersonate-User: jane"][..],
-            "users \"jane\"",
-            "users",
-            "at the cluster scope",
-        ),
-        (
-            &["Impersonate-User: system:serviceaccount:other:robot"][..],
-            "serviceaccounts \"robot\"",
-            "serviceaccounts",
-            "in the namespace \"other\"",
-        ),
+    for (header, verb) in [
+        ("Impersonate-User: jane", "impersonate-on:user-info:list"),
+        ("Impersonate-User: system:serviceaccount:other:robot", "impersonate-on:serviceaccount:list"),
     ] {
         forbidden(
-            &robot.send("GET", "/api/v1/namespaces", headers, b""),
-            &core(what, "impersonate", resource, place),
+            &robot.send("GET", "/api/v1/namespaces", &[header], b""),
+            &core("namespaces", verb, "namespaces", "at the cluster scope"),
         );
     }
     let groups = robot.send("GET", "/api", &["Impersonate-Group: system:masters"], b"");

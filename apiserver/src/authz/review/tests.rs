@@ -76,7 +76,7 @@ fn reviews_are_checked() {
         json!({"user": "a", "resourceAttributes": {}, "nonResourceAttributes": {"path": "/"}});
     assert!(
         why(json!({"spec": both}))
-            .starts_with("spec: Invalid value: {\"path\":\"/\"}: exactly one")
+            .starts_with("spec: Invalid value: {\"Path\":\"/\",\"Verb\":\"\"}: exactly one")
     );
     let named = json!({"metadata": {"name": "x"}, "spec": {"user": "a", "resourceAttributes": {}}});
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Validation of SubjectAccessReview specs and metadata, as Kubernetes validates `authorization.k8s.io`.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{FieldError, texts};
 
@@ -12,7 +12,7 @@ pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
     if resource.is_null() == path.is_null() {
         wrong.push(FieldError {
             field: "spec",
-            value: path.clone(),
+            value: shown_path(path),
             why: "exactly one of nonResourceAttributes or resourceAttributes must be specified",
         });
     }
@@ -50,6 +50,36 @@ pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
         }
     }
     wrong
+}
+
+/// What is wrong with a LocalSubjectAccessReview in particular.
+pub(super) fn validate_local(review: &Value) -> Vec<FieldError> {
+    let (spec, mut wrong) = (&review["spec"], Vec::new());
+    let requested = spec["resourceAttributes"]["namespace"].as_str().unwrap_or_default();
+    if spec["resourceAttributes"].is_object() && requested != crate::object::namespace(review) {
+        wrong.push(FieldError {
+            field: "spec.resourceAttributes.namespace",
+            value: requested.into(),
+            why: "must match metadata.namespace",
+        });
+    }
+    if !spec["nonResourceAttributes"].is_null() {
+        wrong.push(FieldError {
+            field: "spec.nonResourceAttributes",
+            value: shown_path(&spec["nonResourceAttributes"]),
+            why: "disallowed on this kind of request",
+        });
+    }
+    wrong
+}
+
+/// Messages show `nonResourceAttributes` with the field names of Kubernetes' internal type.
+fn shown_path(attributes: &Value) -> Value {
+    let text = |key: &str| attributes[key].as_str().unwrap_or_default();
+    match attributes {
+        Value::Null => Value::Null,
+        _ => json!({"Path": text("path"), "Verb": text("verb")}),
+    }
 }
 
 /// Reviews have no metadata, or a namespace only.

@@ -46,11 +46,14 @@ impl Cluster {
         std::os::unix::fs::symlink(&binary, &etcd).unwrap();
         let store = Server::start_with(Options::new(etcd)).unwrap();
         let port = harness::free_port().unwrap();
+        let tokens = folder.path().join("tokens.csv");
+        std::fs::write(&tokens, "admin,admin,1\n").unwrap();
         let api = Command::new(binary)
             .arg("kube-apiserver")
             .arg(format!("--etcd-servers={}", store.client_url()))
             .arg(format!("--secure-port={port}"))
             .arg("--bind-address=127.0.0.1")
+            .arg(format!("--token-auth-file={}", tokens.display()))
             .arg(format!("--cert-dir={}", folder.path().display()))
             .args([
                 "--authorization-mode=AlwaysAllow",
@@ -62,6 +65,7 @@ impl Cluster {
             .unwrap();
         let mut config = Config::new(format!("https://127.0.0.1:{port}").parse().unwrap());
         config.accept_invalid_certs = true;
+        config.auth_info.token = Some("admin".to_owned().into());
         let client = Client::try_from(config).unwrap();
         let runtime = Runtime::start(&folder.path().join("cri.sock"));
         let mut settings = Settings::new("n1", runtime.endpoint());

@@ -1,0 +1,59 @@
+//! Feeds an authorizer with the objects of one resource from the watch cache.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::cache::{Bucket, Cache, EventKind};
+
+/// Events that are taken in at once.
+const BATCH: usize = 256;
+
+/// Calls `on_change` for each object of a resource: with its current state, and again when it changes or is deleted.
+pub(super) async fn follow_kind(
+    cache: Arc<Cache>,
+    folder: String,
+    on_change: impl Fn(&str, &str, Option<Value>),
+) {
+    let bucket: Arc<Bucket> = cache.bucket(&folder);
+    // What has been told of, so that what goes while nobody looks is told of, too.
+    let mut told: HashSet<Box<str>> = HashSet::new();
+    loop {
+        let snapshot = cache.snapshot(&folder);
+        told.retain(|key| {
+            let is_there = snapshot.get(key).is_some();
+            if !is_there {
+                let (namespace, name) = key.split_once('/').unwrap_or(("", key));
+                on_change(namespace, name, None);
+            }
+            is_there
+        });
+        for entry in snapshot.from("", "") {
+            told.insert(entry.key.clone());
+            on_change(entry.namespace(), entry.name(), entry.tree().ok());
+        }
+        let mut cursor = bucket.follow_on(&snapshot);
+        // A cursor that was left behind begins anew.
+        while let Ok(events) = cursor.take(BATCH) {
+            if events.is_empty() {
+                cursor.more().await;
+                continue;
+            }
+            for event in events {
+                let entry = &event.object;
+                let object = match event.kind {
+                    EventKind::Deleted => {
+                        told.remove(&entry.key);
+                        None
+                    }
+                    EventKind::Added | EventKind::Modified => {
+                        told.insert(entry.key.clone());
+                        entry.tree().ok()
+                    }
+                };
+                on_change(entry.namespace(), entry.name(), object);
+            }
+        }
+    }
+}
