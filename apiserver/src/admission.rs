@@ -13,6 +13,7 @@
 
 pub mod certificates;
 pub mod chain;
+pub(crate) mod config;
 pub(crate) mod dynamic;
 pub(crate) mod expression;
 pub mod ingress_class;

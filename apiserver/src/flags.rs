@@ -32,6 +32,9 @@ pub struct Options {
     /// External authenticators and authorizers.
     #[command(flatten)]
     pub auth: auth::AuthFlags,
+    /// AdmissionConfiguration file with the settings of admission plugins
+    #[arg(long)]
+    pub admission_control_config_file: Option<PathBuf>,
 }
 
 impl From<Flags> for Options {
@@ -42,6 +45,7 @@ impl From<Flags> for Options {
             apiserver_count: 1,
             type_check_admission_policies: false,
             auth: auth::AuthFlags::default(),
+            admission_control_config_file: None,
         }
     }
 }

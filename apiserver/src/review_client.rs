@@ -1,4 +1,4 @@
-//! The client of an authentication or authorization webhook: posts a review, retries with backoff, and caches its
+//! The client of an authentication, authorization or image policy webhook: posts a review, retries with backoff, and caches its
 //! status.
 
 use std::num::NonZeroUsize;
@@ -33,6 +33,7 @@ const CACHE_ENTRIES: NonZeroUsize = NonZeroUsize::new(8192).expect("it is not ze
 pub(crate) struct ReviewClient<S> {
     client: Client,
     timeout: Duration,
+    first_delay: Duration,
     /// By the digest of the review, so that no token is kept.
     cache: Mutex<LruCache<[u8; 32], (Instant, Arc<S>)>>,
     failures: FailureLog,
@@ -43,9 +44,16 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
         Self {
             client: client.with_response_limit(MAX_RESPONSE_BYTES),
             timeout,
+            first_delay: FIRST_DELAY,
             cache: Mutex::new(LruCache::new(CACHE_ENTRIES)),
             failures: FailureLog::default(),
         }
+    }
+
+    /// Sets the delay before the first retry.
+    pub(crate) fn with_first_delay(mut self, delay: Duration) -> Self {
+        self.first_delay = delay.min(MAX_TIMEOUT);
+        self
     }
 
     /// Returns the status of a review. It is cached for the time that `ttl` returns; failures never are.
@@ -71,7 +79,7 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
     }
 
     async fn post(&self, body: Bytes) -> Result<Bytes, String> {
-        let (start, mut delay, mut attempt) = (Instant::now(), FIRST_DELAY, 1);
+        let (start, mut delay, mut attempt) = (Instant::now(), self.first_delay, 1);
         loop {
             match self.client.post(body.clone(), self.timeout).await {
                 Err(error) if error.is_transient() && attempt < ATTEMPTS && start.elapsed() < MAX_TIMEOUT => {}

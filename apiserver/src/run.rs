@@ -149,10 +149,12 @@ pub async fn serve_on(
     let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, events_last));
     let gate = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
+    let mut plugin_config = crate::admission::config::Config::read(options.admission_control_config_file.as_deref())?;
     let admission = Chain::new(
         &flags.enable_admission_plugins,
         &flags.disable_admission_plugins,
     )?
+    .with_config(&mut plugin_config)?
     .with_privileged(flags.allow_privileged)
     .with_tolerations(DefaultTolerationSeconds {
         not_ready: flags.default_not_ready_toleration_seconds,
@@ -172,6 +174,7 @@ pub async fn serve_on(
         Limits::new(&flags),
         metrics,
     ));
+    plugin_config.finish(&shared.webhooks)?;
     let server = Server::new(cache.clone(), shared, watch_min, stop.clone())
         .with_longest(go::duration(&flags.request_timeout)?);
     let mut tls = serving_tls(&flags)?;

@@ -5,6 +5,7 @@ pub mod health;
 mod index;
 mod own;
 mod presentation;
+mod provision;
 mod request;
 mod route;
 mod swagger;
@@ -321,6 +322,9 @@ impl Server {
             |verb| verbs.has(verb) || (is_custom && matches!(verb, Verb::Update | Verb::Patch));
         write_options::validate(ctx)?;
         let cache = &*self.cache;
+        if self.shared.admission.provisions_namespaces() {
+            Box::pin(self.provision_namespace(ctx)).await?;
+        }
         let is_create = ctx.info.verb == "create" && has(Verb::Create);
         // To the end of the request.
         let mut held = self.bodies.held();

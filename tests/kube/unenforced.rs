@@ -67,7 +67,7 @@ fn the_api_server_warns() {
     expect(
         "kube-apiserver --feature-gates=A=true,B=false --runtime-config=batch/v1=false \
          --enable-bootstrap-token-auth --profiling=false --watch-cache=false --allow-privileged \
-         --enable-admission-plugins=NodeRestriction,PodNodeSelector --tls-cert-file=none --etcd-cafile=none \
+         --enable-admission-plugins=NodeRestriction,PodGroupProtection --tls-cert-file=none --etcd-cafile=none \
          --tls-cipher-suites=TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_CBC_SHA --apiserver-count=3",
         NO_CONFIG,
         "--etcd-servers must be specified",
@@ -75,7 +75,7 @@ fn the_api_server_warns() {
             "--feature-gates=A=true,B=false",
             "--runtime-config=batch/v1=false",
             "--watch-cache=false",
-            "--enable-admission-plugins=PodNodeSelector",
+            "--enable-admission-plugins=PodGroupProtection",
             "--tls-cert-file",
             "--etcd-cafile",
             "--tls-cipher-suites=TLS_RSA_WITH_AES_128_CBC_SHA",

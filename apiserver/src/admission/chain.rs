@@ -3,6 +3,11 @@
 
 use serde_json::Value;
 
+use super::config::Config;
+use super::optional::event_rate_limit::{self, EventRateLimit};
+use super::optional::node_selector::{self, PodNodeSelector};
+use super::optional::toleration_restriction::{self, PodTolerationRestriction};
+use super::optional::{auto_provision, image_policy, owner_references};
 use super::dynamic::{DynamicPlugin, Plugins};
 use super::plugin::{Lookup, Plugin};
 use super::privileged::DenyPrivileged;
@@ -64,6 +69,14 @@ const fn dynamic(name: &'static str, make: MakeDynamic) -> PluginEntry {
     }
 }
 
+/// A plugin that waits for other servers, and is off by default. It runs after all built-in ones.
+const fn dynamic_off(name: &'static str, make: MakeDynamic) -> PluginEntry {
+    PluginEntry {
+        is_default: false,
+        ..dynamic(name, make)
+    }
+}
+
 /// A plugin of upstream that is not there, or whose feature is off by default.
 const fn absent(name: &'static str, is_default: bool) -> PluginEntry {
     PluginEntry {
@@ -79,7 +92,7 @@ static KNOWN: [PluginEntry; 39] = [
     off(optional::always_admit::NAME, || {
         Box::new(optional::always_admit::AlwaysAdmit)
     }),
-    absent("NamespaceAutoProvision", false),
+    off(auto_provision::NAME, || Box::new(auto_provision::NamespaceAutoProvision)),
     on(lifecycle::NAME, || Box::new(lifecycle::NamespaceLifecycle)),
     off(optional::exists::NAME, || {
         Box::new(optional::exists::NamespaceExists)
@@ -100,15 +113,15 @@ static KNOWN: [PluginEntry; 39] = [
     off(optional::always_pull::NAME, || {
         Box::new(optional::always_pull::AlwaysPullImages)
     }),
-    absent("ImagePolicyWebhook", false),
+    dynamic_off(image_policy::NAME, || Box::<image_policy::ImagePolicyWebhook>::default()),
     on(pod_security::NAME, || Box::new(pod_security::PodSecurity)),
-    absent("PodNodeSelector", false),
+    off(node_selector::NAME, || Box::<PodNodeSelector>::default()),
     on(priority::NAME, || Box::new(priority::Priority)),
     on(tolerations::NAME, || {
         Box::<tolerations::DefaultTolerationSeconds>::default()
     }),
-    absent("PodTolerationRestriction", false),
-    absent("EventRateLimit", false),
+    off(toleration_restriction::NAME, || Box::<PodTolerationRestriction>::default()),
+    off(event_rate_limit::NAME, || Box::<EventRateLimit>::default()),
     off(optional::extended_resources::NAME, || {
         Box::new(optional::extended_resources::ExtendedResourceToleration)
     }),
@@ -119,7 +132,7 @@ static KNOWN: [PluginEntry; 39] = [
         Box::new(storage_protection::StorageObjectInUseProtection)
     }),
     absent("PodGroupProtection", true),
-    absent("OwnerReferencesPermissionEnforcement", false),
+    dynamic_off(owner_references::NAME, || Box::new(owner_references::OwnerReferences)),
     on(volume_resize::NAME, || {
         Box::new(volume_resize::PersistentVolumeClaimResize)
     }),
@@ -177,6 +190,7 @@ pub struct Chain {
     plugins: Vec<Box<dyn Plugin>>,
     dynamic: Plugins,
     absent: Vec<&'static str>,
+    provisions_namespaces: bool,
 }
 
 impl Chain {
@@ -211,6 +225,7 @@ impl Chain {
             plugins: Vec::new(),
             dynamic: Plugins::default(),
             absent: Vec::new(),
+            provisions_namespaces: has(enabled, auto_provision::NAME),
         };
         for known in wanted {
             match (known.make, known.make_dynamic) {
@@ -232,6 +247,28 @@ impl Chain {
     /// Returns the enabled policy and webhook plugins.
     pub(crate) fn dynamic(&self) -> &Plugins {
         &self.dynamic
+    }
+
+    /// Configures the plugins from `--admission-control-config-file`.
+    pub(crate) fn with_config(mut self, config: &mut Config) -> std::result::Result<Self, String> {
+        for plugin in &mut self.plugins {
+            *plugin = match plugin.name() {
+                name @ pod_security::NAME => Box::new(config.take(name, pod_security::Configured::new)?),
+                name @ node_selector::NAME => Box::new(config.take(name, PodNodeSelector::new)?),
+                name @ toleration_restriction::NAME => Box::new(config.take(name, PodTolerationRestriction::new)?),
+                name @ event_rate_limit::NAME => Box::new(config.take(name, EventRateLimit::new)?),
+                _ => continue,
+            };
+        }
+        for plugin in &mut self.dynamic.0 {
+            plugin.configure(config)?;
+        }
+        Ok(self)
+    }
+
+    /// Whether `NamespaceAutoProvision` is enabled.
+    pub(crate) fn provisions_namespaces(&self) -> bool {
+        self.provisions_namespaces
     }
 
     /// Sets the default `tolerationSeconds` for the not-ready and unreachable taints.

@@ -41,6 +41,11 @@ pub(crate) struct Scope<'a> {
 ///
 /// The object is null for DELETE, and holds the options for CONNECT.
 pub(crate) trait DynamicPlugin: fmt::Debug + Send + Sync {
+    /// Takes the plugin's entry from `--admission-control-config-file`, before the server starts.
+    fn configure(&mut self, _: &mut super::config::Config) -> std::result::Result<(), String> {
+        Ok(())
+    }
+
     /// Whether the plugin has any configuration. It is asked on every write, so it must be cheap.
     fn is_configured(&self, cache: &Cache) -> bool;
 

@@ -4,9 +4,15 @@ pub mod always_admit;
 pub mod always_deny;
 pub mod always_pull;
 pub mod anti_affinity;
+pub(super) mod auto_provision;
+pub(super) mod event_rate_limit;
 pub mod exists;
 pub mod extended_resources;
 pub mod external_ips;
+pub(super) mod image_policy;
+pub(super) mod node_selector;
+pub(super) mod owner_references;
+pub(super) mod toleration_restriction;
 
 #[cfg(test)]
 mod tests;

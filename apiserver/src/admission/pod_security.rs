@@ -1,8 +1,9 @@
 //! `PodSecurity` admission plugin: enforces the Pod Security Standards that a namespace's labels select (Kubernetes'
-//! `pod-security-admission`). There are no exemptions, and an unlabelled namespace is `privileged`.
+//! `pod-security-admission`). Without a [`config`], nothing is exempt and an unlabelled namespace is `privileged`.
 
 mod baseline;
 mod checks;
+mod config;
 mod namespace;
 mod policy;
 mod restricted;
@@ -16,6 +17,7 @@ use super::unstructured;
 use crate::fault::{Result, Status};
 
 pub use checks::{Pod, Violation, details, violations};
+pub(super) use config::Configured;
 pub use policy::{Level, Policy, Rules, Version};
 
 /// The plugin's name.
@@ -48,25 +50,34 @@ impl Plugin for PodSecurity {
         matches!(operation, Operation::Create | Operation::Update)
     }
 
-    fn validate(
-        &self,
-        request: &Request<'_>,
-        object: Option<&Value>,
-        lookup: &dyn Lookup,
-    ) -> Result<()> {
+    fn validate(&self, request: &Request<'_>, object: Option<&Value>, lookup: &dyn Lookup) -> Result<()> {
+        Configured::DEFAULT.validate(request, object, lookup)
+    }
+}
+
+impl Plugin for Configured {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn handles(&self, operation: Operation) -> bool {
+        PodSecurity.handles(operation)
+    }
+
+    fn validate(&self, request: &Request<'_>, object: Option<&Value>, lookup: &dyn Lookup) -> Result<()> {
         let Some(object) = object else {
             return Ok(());
         };
         if request.is_whole("", "namespaces") {
-            return namespace::validate(request, object, lookup);
+            return namespace::validate(self, request, object, lookup);
         }
         if request.is_of("", "pods") {
-            return validate_pod(request, object, lookup);
+            return validate_pod(self, request, object, lookup);
         }
         if request.subresource.is_empty()
             && let Some(template) = template(request, object)
         {
-            warn_of(request, template, lookup);
+            warn_of(self, request, template, lookup);
         }
         Ok(())
     }
@@ -90,8 +101,14 @@ fn note(request: &Request<'_>, key: &str, text: String) {
     audit.insert(format!("{PREFIX}{key}"), text);
 }
 
-fn validate_pod(request: &Request<'_>, object: &Value, lookup: &dyn Lookup) -> Result<()> {
-    if IGNORED.contains(&request.subresource) {
+/// Returns whether a pod or pod template is exempt, and notes why for the audit log.
+fn is_exempt(config: &Configured, request: &Request<'_>, pod: &Value) -> bool {
+    let exemption = config.exemption(request, pod);
+    exemption.inspect(|reason| note(request, "exempt", (*reason).to_owned())).is_some()
+}
+
+fn validate_pod(config: &Configured, request: &Request<'_>, object: &Value, lookup: &dyn Lookup) -> Result<()> {
+    if IGNORED.contains(&request.subresource) || is_exempt(config, request, object) {
         return Ok(());
     }
     let Some(namespace) = lookup.get("", "namespaces", "", request.namespace) else {
@@ -100,7 +117,7 @@ fn validate_pod(request: &Request<'_>, object: &Value, lookup: &dyn Lookup) -> R
             "failed to lookup namespace {name}"
         )));
     };
-    let (policy, faults) = Policy::of(&namespace["metadata"]["labels"]);
+    let (policy, faults) = config.defaults.with_labels(&namespace["metadata"]["labels"]);
     if faults.is_empty() && policy.is_privileged() {
         note(request, "enforce-policy", Rules::PRIVILEGED.to_string());
         return Ok(());
@@ -129,14 +146,17 @@ fn validate_pod(request: &Request<'_>, object: &Value, lookup: &dyn Lookup) -> R
 }
 
 /// Warns the client that a workload's pods would violate the policy. The workload itself is not rejected.
-fn warn_of(request: &Request<'_>, template: &Value, lookup: &dyn Lookup) {
+fn warn_of(config: &Configured, request: &Request<'_>, template: &Value, lookup: &dyn Lookup) {
+    if is_exempt(config, request, template) {
+        return;
+    }
     let Some(namespace) = lookup.get("", "namespaces", "", request.namespace) else {
         let name = request.namespace;
         let missing = Status::not_found("", "namespaces", name);
         let text = format!("failed to lookup namespace {}: {missing}", quote(name));
         return note(request, "error", text);
     };
-    let (policy, faults) = Policy::of(&namespace["metadata"]["labels"]);
+    let (policy, faults) = config.defaults.with_labels(&namespace["metadata"]["labels"]);
     let is_silent =
         policy.warn.level == Level::Privileged && policy.audit.level == Level::Privileged;
     if faults.is_empty() && is_silent {

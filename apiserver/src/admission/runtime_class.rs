@@ -115,7 +115,7 @@ fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Re
 }
 
 /// Tolerations without those that another one covers; of equal ones the first stays.
-fn merge(all: &[Value]) -> Vec<Value> {
+pub(super) fn merge(all: &[Value]) -> Vec<Value> {
     let mut merged: Vec<Value> = Vec::new();
     for (at, one) in all.iter().enumerate() {
         let later = all.get(at + 1..).unwrap_or_default();
@@ -129,7 +129,7 @@ fn merge(all: &[Value]) -> Vec<Value> {
 }
 
 /// Whether a toleration tolerates all that another one does.
-fn covers(by: &Value, one: &Value) -> bool {
+pub(super) fn covers(by: &Value, one: &Value) -> bool {
     if by == one {
         return true;
     }

@@ -25,7 +25,7 @@ async fn review_token(client: &Client, token: &str) -> Value {
 }
 
 /// Writes the kubeconfig of a webhook that expects the token `hook`, and returns its path.
-fn kubeconfig(environment: &Environment, mock: &Mock) -> String {
+pub(crate) fn kubeconfig(environment: &Environment, mock: &Mock) -> String {
     let file = json!({
         "apiVersion": "v1", "kind": "Config", "current-context": "a",
         "clusters": [{"name": "a", "cluster": {"server": mock.url("/review"), "certificate-authority-data": mock.ca_bundle()}}],

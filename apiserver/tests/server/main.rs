@@ -9,6 +9,7 @@ mod support;
 
 mod admission_webhooks;
 mod conversion_webhooks;
+mod admission_config;
 mod auth;
 mod documents;
 mod health;

@@ -43,8 +43,8 @@ fn the_order_is_that_of_upstream_whatever_that_of_the_flag() {
     );
     assert!(chain.counts());
     assert!(chain.absent().is_empty());
-    let chain = Chain::new(&names(&["EventRateLimit"]), &[]).unwrap();
-    assert_eq!(chain.absent(), ["EventRateLimit"]);
+    let chain = Chain::new(&names(&["PodGroupProtection"]), &[]).unwrap();
+    assert_eq!(chain.absent(), ["PodGroupProtection"]);
 }
 
 #[test]

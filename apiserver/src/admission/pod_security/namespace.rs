@@ -7,7 +7,9 @@ use api::status::text::quote;
 use serde_json::Value;
 
 use super::checks::{Pod, reasons, violations};
-use super::policy::{Policy, Rules};
+use super::PREFIX;
+use super::config::{Configured, MODES};
+use super::policy::{Level, Policy, Rules};
 use crate::admission::plugin::Lookup;
 use crate::admission::request::{Operation, Request};
 use crate::admission::unstructured;
@@ -18,25 +20,48 @@ use crate::object;
 const MAX_PODS_CHECKED: usize = 3000;
 
 pub(super) fn validate(
+    config: &Configured,
     request: &Request<'_>,
     namespace: &Value,
     lookup: &dyn Lookup,
 ) -> Result<()> {
-    let (new, faults) = Policy::of(&namespace["metadata"]["labels"]);
-    let (old, old_faults) = Policy::of(&request.previous()["metadata"]["labels"]);
+    let (new, faults) = config.defaults.with_labels(&namespace["metadata"]["labels"]);
+    let (old, old_faults) = config.defaults.with_labels(&request.previous()["metadata"]["labels"]);
     let is_update = request.operation == Operation::Update;
     let has_been_so = is_update && faults == old_faults;
     if !faults.is_empty() && !has_been_so {
         let (group, kind, name) = (request.group, request.kind, request.name);
         return Err(Status::invalid(group, kind, name, &faults));
     }
-    if is_update && new.is_stricter(&old) {
-        let name = object::name(namespace);
-        for warning in warnings(name, new.enforce, lookup.list("", "pods", name)) {
+    if is_update && !new.is_stricter(&old) {
+        return Ok(());
+    }
+    let name = object::name(namespace);
+    if config.exempts_namespace(name) {
+        if !new.is_privileged() && new != config.defaults {
+            request.warn(ignored_warning(namespace, new));
+        }
+    } else if is_update {
+        let mut pods = lookup.list("", "pods", name);
+        pods.retain(|pod| !config.exempts_runtime_class(pod));
+        for warning in warnings(name, new.enforce, pods) {
             request.warn(warning);
         }
     }
     Ok(())
+}
+
+/// The warning that the labels of an exempt namespace have no effect.
+fn ignored_warning(namespace: &Value, policy: Policy) -> String {
+    let has_label = |name: &str| unstructured::label(namespace, &format!("{PREFIX}{name}")).is_some();
+    let modes = MODES.into_iter().zip([policy.enforce, policy.audit, policy.warn]);
+    let labelled = modes.filter(|(mode, rules)| rules.level != Level::Privileged && (has_label(mode) || has_label(&format!("{mode}-version"))));
+    let labelled: Vec<String> = labelled.map(|(mode, rules)| format!("{mode}={rules}")).collect();
+    format!(
+        "namespace {} is exempt from Pod Security, and the policy ({}) will be ignored",
+        quote(object::name(namespace)),
+        labelled.join(", ")
+    )
 }
 
 /// Returns warnings for the namespace's pods that would violate the policy, grouping identical violations.

@@ -93,17 +93,27 @@ const BAD_LEVEL: &str = "must be one of privileged, baseline, restricted";
 const BAD_VERSION: &str = "must be \"latest\" or \"v1.x\"";
 
 impl Policy {
+    pub(super) const PRIVILEGED: Self = Self {
+        enforce: Rules::PRIVILEGED,
+        audit: Rules::PRIVILEGED,
+        warn: Rules::PRIVILEGED,
+    };
+
     /// That of the labels of a namespace, and what is wrong with them. A malformed level refuses all that
     /// is not restricted, but neither notes down nor warns.
     #[must_use]
     pub fn of(labels: &Value) -> (Self, Vec<Error>) {
+        Self::PRIVILEGED.with_labels(labels)
+    }
+
+    /// As [`Policy::of`], with this policy for what the labels leave out.
+    pub(super) fn with_labels(self, labels: &Value) -> (Self, Vec<Error>) {
         let mut faults = Vec::new();
         let mut fault = |key: &str, value: &str, why: &str| {
             let labels = Path::new("metadata.labels");
             faults.push(Error::invalid(&labels.key(key), value, why));
         };
-        let mut read = |mode: &str, otherwise: Level| {
-            let mut rules = Rules::PRIVILEGED;
+        let mut read = |mode: &str, mut rules: Rules, otherwise: Level| {
             let mut is_good = false;
             let key = format!("pod-security.kubernetes.io/{mode}");
             let level = labels.get(&key).and_then(Value::as_str);
@@ -126,9 +136,9 @@ impl Policy {
             }
             (rules, is_good, level.is_some(), version.is_some())
         };
-        let (enforce, is_enforced, ..) = read("enforce", Level::Restricted);
-        let (audit, ..) = read("audit", Level::Privileged);
-        let (mut warn, _, has_level, has_version) = read("warn", Level::Privileged);
+        let (enforce, is_enforced, ..) = read("enforce", self.enforce, Level::Restricted);
+        let (audit, ..) = read("audit", self.audit, Level::Privileged);
+        let (mut warn, _, has_level, has_version) = read("warn", self.warn, Level::Privileged);
         if !has_level && is_enforced && enforce.level > warn.level {
             warn.level = enforce.level;
             if !has_version {
