@@ -55,12 +55,7 @@ impl<'a> FieldRequirement<'a> {
 impl<'a> Attributes<'a> {
     /// A request for a resource in every namespace and by no name; the rest is for struct updates.
     #[must_use]
-    pub fn of_resource(
-        user: &'a User,
-        verb: &'a str,
-        group: &'a str,
-        resource: &'a str,
-    ) -> Self {
+    pub fn of_resource(user: &'a User, verb: &'a str, group: &'a str, resource: &'a str) -> Self {
         Self {
             user,
             verb,

@@ -114,7 +114,11 @@ impl AuthChain {
     }
 
     /// As [`AuthChain::new`], with OIDC, webhooks and configuration files.
-    pub(crate) fn with_auth_flags(flags: &Flags, auth: &AuthFlags, cache: &Arc<Cache>) -> std::result::Result<Self, Failure> {
+    pub(crate) fn with_auth_flags(
+        flags: &Flags,
+        auth: &AuthFlags,
+        cache: &Arc<Cache>,
+    ) -> std::result::Result<Self, Failure> {
         let lookup: Arc<dyn Lookup> = Arc::new(Found(cache.clone()));
         let (authorizers, authorizer) = Authorizers::new(flags, auth)?;
         let tokens = TokenAuthenticators::new(flags, auth, cache.clone())?;
@@ -201,17 +205,24 @@ impl AuthChain {
             return Ok(());
         }
         let check = |rules: &Rules, authorizer: &dyn Authorizer| {
-            let writer = Writer { rules, authorizer, user };
+            let writer = Writer {
+                rules,
+                authorizer,
+                user,
+            };
             let namespace = crate::object::namespace(new);
             match new["kind"].as_str() {
-                Some("Role" | "ClusterRole") => writer.role(namespace, crate::object::name(new), new, old),
+                Some("Role" | "ClusterRole") => {
+                    writer.role(namespace, crate::object::name(new), new, old)
+                }
                 Some("RoleBinding" | "ClusterRoleBinding") => writer.binding(namespace, new),
                 _ => Ok(()),
             }
         };
         // First by the verbs `escalate` and `bind`, then by the rules that the user holds. The authorizer may wait for
         // a webhook, and so must not be called while the rules are locked.
-        check(&Rules::new(), &self.authorizer).or_else(|_| check(&self.authorizers.rules.read(), &AlwaysDeny))
+        check(&Rules::new(), &self.authorizer)
+            .or_else(|_| check(&self.authorizers.rules.read(), &AlwaysDeny))
     }
 
     /// Keeps the authorizers current from the watch cache, and reloads the configuration files, until `stop` becomes true.

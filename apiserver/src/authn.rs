@@ -23,10 +23,13 @@ mod verified;
 pub(crate) mod webhook;
 mod x509;
 
+pub(crate) use crate::user::common;
+pub use crate::user::{
+    ANONYMOUS, AUTHENTICATED, CREDENTIAL_ID, SERVICE_ACCOUNT_PREFIX, SERVICE_ACCOUNTS,
+    UNAUTHENTICATED, User, service_account,
+};
 pub use anonymous::Anonymous;
 pub(crate) use chain::known;
-pub(crate) use crate::user::common;
-pub use crate::user::{ANONYMOUS, AUTHENTICATED, CREDENTIAL_ID, SERVICE_ACCOUNT_PREFIX, SERVICE_ACCOUNTS, UNAUTHENTICATED, User, service_account};
 pub use chain::{Authenticated, Authenticators, Credentials, bearer, websocket_token};
 pub use error::AuthnError;
 pub(crate) use front_proxy::strip_identity;
@@ -45,9 +48,12 @@ pub(crate) fn extra_key(encoded: &str) -> String {
 
 /// Returns whether the key of an extra is a path below a domain, such as `example.com/team`.
 fn is_domain_path(key: &str) -> bool {
-    let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte);
+    let is_path_byte =
+        |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte);
     key.split_once('/').is_some_and(|(domain, path)| {
-        api::validate::name::subdomain(domain).is_empty() && !path.is_empty() && path.bytes().all(is_path_byte)
+        api::validate::name::subdomain(domain).is_empty()
+            && !path.is_empty()
+            && path.bytes().all(is_path_byte)
     })
 }
 

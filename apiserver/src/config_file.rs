@@ -43,7 +43,9 @@ impl ConfigFile {
                 Ok(content) => {
                     match apply(&content) {
                         Ok(()) => tracing::info!(%path, "reloaded a configuration file"),
-                        Err(error) => tracing::warn!(%path, %error, "failed to reload a configuration file"),
+                        Err(error) => {
+                            tracing::warn!(%path, %error, "failed to reload a configuration file")
+                        }
                     }
                     self.content = content;
                 }
@@ -57,14 +59,23 @@ pub(crate) fn parse(content: &[u8]) -> Result<Value, String> {
     let read = api::wire::yaml::read_any(content).map_err(|error| error.to_string())?;
     match read.problems.is_empty() {
         true => Ok(read.value),
-        false => Err(format!("strict decoding error: {}", read.problems.join(", "))),
+        false => Err(format!(
+            "strict decoding error: {}",
+            read.problems.join(", ")
+        )),
     }
 }
 
 /// Decodes a document of this kind. `T` gets the fields other than `apiVersion` and `kind`, without those that are null.
-pub(crate) fn decode<T: DeserializeOwned>(mut document: Value, kind: &str, versions: &[&str]) -> Result<T, String> {
+pub(crate) fn decode<T: DeserializeOwned>(
+    mut document: Value,
+    kind: &str,
+    versions: &[&str],
+) -> Result<T, String> {
     let [version, found] = ["apiVersion", "kind"].map(|key| {
-        let value = document.as_object_mut().and_then(|fields| fields.remove(key));
+        let value = document
+            .as_object_mut()
+            .and_then(|fields| fields.remove(key));
         value.unwrap_or_default()
     });
     if found != kind || !versions.iter().any(|known| version == *known) {

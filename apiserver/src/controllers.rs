@@ -2,6 +2,6 @@
 
 pub mod crd;
 pub mod kubernetes_service;
-pub(crate) mod policy_status;
 pub(crate) mod legacy_token_usage;
+pub(crate) mod policy_status;
 mod service_repair;

@@ -57,7 +57,11 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
     }
 
     /// Returns the status of a review. It is cached for the time that `ttl` returns; failures never are.
-    pub(crate) async fn review(&self, review: &Value, ttl: impl Fn(&S) -> Duration) -> Result<Arc<S>, String> {
+    pub(crate) async fn review(
+        &self,
+        review: &Value,
+        ttl: impl Fn(&S) -> Duration,
+    ) -> Result<Arc<S>, String> {
         let body = Bytes::from(review.to_string());
         let key: [u8; 32] = Sha256::digest(&body).into();
         let cached = self.cache.lock().get(&key).cloned();
@@ -67,9 +71,11 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
             return Ok(status);
         }
         let response = self.post(body).await;
-        let decoded = response.and_then(|bytes| Ok((decode::<S>(&bytes, &review["kind"])?, bytes.len())));
+        let decoded =
+            response.and_then(|bytes| Ok((decode::<S>(&bytes, &review["kind"])?, bytes.len())));
         let (status, size) = decoded.inspect_err(|error| {
-            self.failures.warn("call a webhook", self.client.url(), error);
+            self.failures
+                .warn("call a webhook", self.client.url(), error);
         })?;
         let status = Arc::new(status);
         if size <= MAX_CACHED_BYTES && !ttl(&status).is_zero() {
@@ -82,7 +88,10 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
         let (start, mut delay, mut attempt) = (Instant::now(), self.first_delay, 1);
         loop {
             match self.client.post(body.clone(), self.timeout).await {
-                Err(error) if error.is_transient() && attempt < ATTEMPTS && start.elapsed() < MAX_TIMEOUT => {}
+                Err(error)
+                    if error.is_transient()
+                        && attempt < ATTEMPTS
+                        && start.elapsed() < MAX_TIMEOUT => {}
                 outcome => return outcome.map_err(|error| error.to_string()),
             }
             let jittered = delay.mul_f64(1.0 + 0.2 * rand::random::<f64>());
@@ -96,8 +105,14 @@ fn decode<S: DeserializeOwned + Default>(body: &[u8], kind: &Value) -> Result<S,
     let invalid = |error: serde_json::Error| format!("invalid webhook response: {error}");
     let mut response: Value = serde_json::from_slice(body).map_err(invalid)?;
     remove_nulls(&mut response);
-    if !response.is_object() || response.get("kind").is_some_and(|found| found != kind && found != "") {
-        return Err(format!("invalid webhook response: expected an object of kind {kind}"));
+    if !response.is_object()
+        || response
+            .get("kind")
+            .is_some_and(|found| found != kind && found != "")
+    {
+        return Err(format!(
+            "invalid webhook response: expected an object of kind {kind}"
+        ));
     }
     match response["status"].take() {
         Value::Null => Ok(S::default()),

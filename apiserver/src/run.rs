@@ -149,7 +149,8 @@ pub async fn serve_on(
     let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, events_last));
     let gate = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
-    let mut plugin_config = crate::admission::config::Config::read(options.admission_control_config_file.as_deref())?;
+    let mut plugin_config =
+        crate::admission::config::Config::read(options.admission_control_config_file.as_deref())?;
     let admission = Chain::new(
         &flags.enable_admission_plugins,
         &flags.disable_admission_plugins,
@@ -189,7 +190,10 @@ pub async fn serve_on(
     let feeding = tokio::spawn(cache::run(cache.clone(), feeding_stopped));
     let server = Arc::new(server);
     let following = tokio::spawn(gate.follow(cache.clone(), stop.clone()));
-    let labelling = tokio::spawn(crate::controllers::legacy_token_usage::run(server.clone(), stop.clone()));
+    let labelling = tokio::spawn(crate::controllers::legacy_token_usage::run(
+        server.clone(),
+        stop.clone(),
+    ));
     let defining = tokio::spawn(custom::run(server.clone(), stop.clone()));
     let aggregating = tokio::spawn(aggregate::run(server.clone(), trust, stop.clone()));
     let publishing = service::run_with(

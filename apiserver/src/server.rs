@@ -216,11 +216,14 @@ impl Server {
         let user = match parts.extensions.get::<Own>() {
             Some(Own(user)) => user.clone(),
             None => {
- let (gate, path) = (&self.shared.gate, parts.uri.path());
- gate.authenticate_request(&peer, &parts.headers, path, warnings).await?
- }
+                let (gate, path) = (&self.shared.gate, parts.uri.path());
+                gate.authenticate_request(&peer, &parts.headers, path, warnings)
+                    .await?
+            }
         };
-        let user = self.impersonated(user, &info, &query, &parts.headers).await?;
+        let user = self
+            .impersonated(user, &info, &query, &parts.headers)
+            .await?;
         // audit and fair queues: not yet.
         let _place = match is_long {
             true => None,

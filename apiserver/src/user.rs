@@ -103,6 +103,9 @@ pub(crate) fn common(first: &[String], second: &[String]) -> Vec<String> {
 
 /// Formats groups or audiences as Go's `%q` does: `["a" "b"]`.
 pub(crate) fn quoted_list<S: AsRef<str>>(texts: &[S]) -> String {
-    let texts: Vec<String> = texts.iter().map(|text| api::status::text::quote(text.as_ref())).collect();
+    let texts: Vec<String> = texts
+        .iter()
+        .map(|text| api::status::text::quote(text.as_ref()))
+        .collect();
     format!("[{}]", texts.join(" "))
 }

@@ -4,11 +4,11 @@
 use serde_json::Value;
 
 use super::config::Config;
+use super::dynamic::{DynamicPlugin, Plugins};
 use super::optional::event_rate_limit::{self, EventRateLimit};
 use super::optional::node_selector::{self, PodNodeSelector};
 use super::optional::toleration_restriction::{self, PodTolerationRestriction};
 use super::optional::{auto_provision, image_policy, owner_references};
-use super::dynamic::{DynamicPlugin, Plugins};
 use super::plugin::{Lookup, Plugin};
 use super::privileged::DenyPrivileged;
 use super::quota::ResourceQuota;
@@ -92,7 +92,9 @@ static KNOWN: [PluginEntry; 39] = [
     off(optional::always_admit::NAME, || {
         Box::new(optional::always_admit::AlwaysAdmit)
     }),
-    off(auto_provision::NAME, || Box::new(auto_provision::NamespaceAutoProvision)),
+    off(auto_provision::NAME, || {
+        Box::new(auto_provision::NamespaceAutoProvision)
+    }),
     on(lifecycle::NAME, || Box::new(lifecycle::NamespaceLifecycle)),
     off(optional::exists::NAME, || {
         Box::new(optional::exists::NamespaceExists)
@@ -113,14 +115,18 @@ static KNOWN: [PluginEntry; 39] = [
     off(optional::always_pull::NAME, || {
         Box::new(optional::always_pull::AlwaysPullImages)
     }),
-    dynamic_off(image_policy::NAME, || Box::<image_policy::ImagePolicyWebhook>::default()),
+    dynamic_off(image_policy::NAME, || {
+        Box::<image_policy::ImagePolicyWebhook>::default()
+    }),
     on(pod_security::NAME, || Box::new(pod_security::PodSecurity)),
     off(node_selector::NAME, || Box::<PodNodeSelector>::default()),
     on(priority::NAME, || Box::new(priority::Priority)),
     on(tolerations::NAME, || {
         Box::<tolerations::DefaultTolerationSeconds>::default()
     }),
-    off(toleration_restriction::NAME, || Box::<PodTolerationRestriction>::default()),
+    off(toleration_restriction::NAME, || {
+        Box::<PodTolerationRestriction>::default()
+    }),
     off(event_rate_limit::NAME, || Box::<EventRateLimit>::default()),
     off(optional::extended_resources::NAME, || {
         Box::new(optional::extended_resources::ExtendedResourceToleration)
@@ -132,7 +138,9 @@ static KNOWN: [PluginEntry; 39] = [
         Box::new(storage_protection::StorageObjectInUseProtection)
     }),
     absent("PodGroupProtection", true),
-    dynamic_off(owner_references::NAME, || Box::new(owner_references::OwnerReferences)),
+    dynamic_off(owner_references::NAME, || {
+        Box::new(owner_references::OwnerReferences)
+    }),
     on(volume_resize::NAME, || {
         Box::new(volume_resize::PersistentVolumeClaimResize)
     }),
@@ -253,9 +261,13 @@ impl Chain {
     pub(crate) fn with_config(mut self, config: &mut Config) -> std::result::Result<Self, String> {
         for plugin in &mut self.plugins {
             *plugin = match plugin.name() {
-                name @ pod_security::NAME => Box::new(config.take(name, pod_security::Configured::new)?),
+                name @ pod_security::NAME => {
+                    Box::new(config.take(name, pod_security::Configured::new)?)
+                }
                 name @ node_selector::NAME => Box::new(config.take(name, PodNodeSelector::new)?),
-                name @ toleration_restriction::NAME => Box::new(config.take(name, PodTolerationRestriction::new)?),
+                name @ toleration_restriction::NAME => {
+                    Box::new(config.take(name, PodTolerationRestriction::new)?)
+                }
                 name @ event_rate_limit::NAME => Box::new(config.take(name, EventRateLimit::new)?),
                 _ => continue,
             };

@@ -13,7 +13,11 @@ use crate::webhook_endpoint::Settings;
 
 const VERSIONS: [&str; 2] = ["apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"];
 /// Plugins that have a configuration in Kubernetes, but not here. Ignoring it would lift restrictions.
-const UNSUPPORTED: [&str; 3] = ["ResourceQuota", "MutatingAdmissionPolicy", "ValidatingAdmissionPolicy"];
+const UNSUPPORTED: [&str; 3] = [
+    "ResourceQuota",
+    "MutatingAdmissionPolicy",
+    "ValidatingAdmissionPolicy",
+];
 
 /// The configuration of each plugin that has one, by the plugin's name.
 #[derive(Debug, Default)]
@@ -49,8 +53,9 @@ impl Config {
             let parsed = config_file::parse(&ConfigFile::read(path)?.content);
             parsed.map_err(|error| format!("{}: {error}", path.display()))
         };
-        let document: Document = config_file::decode(parse(path)?, "AdmissionConfiguration", &VERSIONS)
-            .map_err(|error| format!("{}: {error}", path.display()))?;
+        let document: Document =
+            config_file::decode(parse(path)?, "AdmissionConfiguration", &VERSIONS)
+                .map_err(|error| format!("{}: {error}", path.display()))?;
         let mut plugins = BTreeMap::new();
         for entry in document.plugins {
             let configuration = match entry.configuration {
@@ -59,27 +64,43 @@ impl Config {
                 None => parse(&path.parent().unwrap_or(path).join(&entry.path))?,
             };
             if plugins.insert(entry.name.clone(), configuration).is_some() {
-                return Err(format!("{}: plugin {} is configured twice", path.display(), entry.name));
+                return Err(format!(
+                    "{}: plugin {} is configured twice",
+                    path.display(),
+                    entry.name
+                ));
             }
         }
         Ok(Self(plugins))
     }
 
     /// Removes a plugin's configuration, and builds the plugin from it or from `None`.
-    pub(super) fn take<T>(&mut self, name: &str, build: impl FnOnce(Option<Value>) -> Result<T, String>) -> Result<T, String> {
-        build(self.0.remove(name)).map_err(|error| format!("failed to configure admission plugin {name}: {error}"))
+    pub(super) fn take<T>(
+        &mut self,
+        name: &str,
+        build: impl FnOnce(Option<Value>) -> Result<T, String>,
+    ) -> Result<T, String> {
+        build(self.0.remove(name))
+            .map_err(|error| format!("failed to configure admission plugin {name}: {error}"))
     }
 
     /// Gives admission webhooks their credentials, and reports the entries that no plugin has taken.
     pub(crate) fn finish(mut self, webhooks: &Settings) -> Result<(), String> {
-        for (name, credentials) in [(MUTATING, &webhooks.mutating_credentials), (VALIDATING, &webhooks.validating_credentials)] {
-            if let Some(kubeconfig) = self.take(name, |config| config.map_or(Ok(None), kubeconfig))? {
+        for (name, credentials) in [
+            (MUTATING, &webhooks.mutating_credentials),
+            (VALIDATING, &webhooks.validating_credentials),
+        ] {
+            if let Some(kubeconfig) =
+                self.take(name, |config| config.map_or(Ok(None), kubeconfig))?
+            {
                 credentials.get_or_init(|| kubeconfig);
             }
         }
         for plugin in self.0.keys() {
             if UNSUPPORTED.contains(&plugin.as_str()) {
-                return Err(format!("the configuration of admission plugin {plugin} is not supported"));
+                return Err(format!(
+                    "the configuration of admission plugin {plugin} is not supported"
+                ));
             }
             tracing::warn!(%plugin, "an entry of --admission-control-config-file has no effect: no enabled plugin reads it");
         }
@@ -89,9 +110,15 @@ impl Config {
 
 fn kubeconfig(config: Value) -> Result<Option<Kubeconfig>, String> {
     let decoded: WebhookAdmission = match config["kind"] == "WebhookAdmission" {
-        true => config_file::decode(config, "WebhookAdmission", &["apiserver.config.k8s.io/v1alpha1"])?,
+        true => config_file::decode(
+            config,
+            "WebhookAdmission",
+            &["apiserver.config.k8s.io/v1alpha1"],
+        )?,
         false => config_file::decode(config, "WebhookAdmissionConfiguration", &VERSIONS[..1])?,
     };
     let path = decoded.kube_config_file;
-    (!path.as_os_str().is_empty()).then(|| Kubeconfig::read(&path)).transpose()
+    (!path.as_os_str().is_empty())
+        .then(|| Kubeconfig::read(&path))
+        .transpose()
 }

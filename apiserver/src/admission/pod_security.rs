@@ -50,7 +50,12 @@ impl Plugin for PodSecurity {
         matches!(operation, Operation::Create | Operation::Update)
     }
 
-    fn validate(&self, request: &Request<'_>, object: Option<&Value>, lookup: &dyn Lookup) -> Result<()> {
+    fn validate(
+        &self,
+        request: &Request<'_>,
+        object: Option<&Value>,
+        lookup: &dyn Lookup,
+    ) -> Result<()> {
         Configured::DEFAULT.validate(request, object, lookup)
     }
 }
@@ -64,7 +69,12 @@ impl Plugin for Configured {
         PodSecurity.handles(operation)
     }
 
-    fn validate(&self, request: &Request<'_>, object: Option<&Value>, lookup: &dyn Lookup) -> Result<()> {
+    fn validate(
+        &self,
+        request: &Request<'_>,
+        object: Option<&Value>,
+        lookup: &dyn Lookup,
+    ) -> Result<()> {
         let Some(object) = object else {
             return Ok(());
         };
@@ -104,10 +114,17 @@ fn note(request: &Request<'_>, key: &str, text: String) {
 /// Returns whether a pod or pod template is exempt, and notes why for the audit log.
 fn is_exempt(config: &Configured, request: &Request<'_>, pod: &Value) -> bool {
     let exemption = config.exemption(request, pod);
-    exemption.inspect(|reason| note(request, "exempt", (*reason).to_owned())).is_some()
+    exemption
+        .inspect(|reason| note(request, "exempt", (*reason).to_owned()))
+        .is_some()
 }
 
-fn validate_pod(config: &Configured, request: &Request<'_>, object: &Value, lookup: &dyn Lookup) -> Result<()> {
+fn validate_pod(
+    config: &Configured,
+    request: &Request<'_>,
+    object: &Value,
+    lookup: &dyn Lookup,
+) -> Result<()> {
     if IGNORED.contains(&request.subresource) || is_exempt(config, request, object) {
         return Ok(());
     }
@@ -117,7 +134,9 @@ fn validate_pod(config: &Configured, request: &Request<'_>, object: &Value, look
             "failed to lookup namespace {name}"
         )));
     };
-    let (policy, faults) = config.defaults.with_labels(&namespace["metadata"]["labels"]);
+    let (policy, faults) = config
+        .defaults
+        .with_labels(&namespace["metadata"]["labels"]);
     if faults.is_empty() && policy.is_privileged() {
         note(request, "enforce-policy", Rules::PRIVILEGED.to_string());
         return Ok(());
@@ -156,7 +175,9 @@ fn warn_of(config: &Configured, request: &Request<'_>, template: &Value, lookup:
         let text = format!("failed to lookup namespace {}: {missing}", quote(name));
         return note(request, "error", text);
     };
-    let (policy, faults) = config.defaults.with_labels(&namespace["metadata"]["labels"]);
+    let (policy, faults) = config
+        .defaults
+        .with_labels(&namespace["metadata"]["labels"]);
     let is_silent =
         policy.warn.level == Level::Privileged && policy.audit.level == Level::Privileged;
     if faults.is_empty() && is_silent {

@@ -56,7 +56,9 @@ pub(super) async fn follow(server: &Arc<Server>) {
         let objects = snapshot.from("", "").filter_map(|entry| entry.tree().ok());
         let objects: Vec<Value> = objects.collect();
         let mut steps = autoregister::steps(&autoregister::wanted(&registry), &objects, is_start);
-        let leftovers = objects.iter().filter(|object| is_leftover(object, &inner_now));
+        let leftovers = objects
+            .iter()
+            .filter(|object| is_leftover(object, &inner_now));
         steps.extend(leftovers.map(|object| Step::Delete(object::name(object).to_owned())));
         let mut is_done = true;
         for step in steps {
@@ -92,9 +94,12 @@ pub(super) async fn follow(server: &Arc<Server>) {
 /// Returns whether an APIService is the one that release 565fbf1 stored for an in-process API.
 fn is_leftover(object: &Value, inner: &[Inner]) -> bool {
     let found = Registration::of(object);
-    let is_plain = ["labels", "annotations", "finalizers"].iter().all(|key| object["metadata"][key].is_null());
+    let is_plain = ["labels", "annotations", "finalizers"]
+        .iter()
+        .all(|key| object["metadata"][key].is_null());
     let is_its = |api: &Extension| {
-        (&api.group, &api.version) == (&found.group, &found.version) && (api.group_priority, api.version_priority) == found.priorities
+        (&api.group, &api.version) == (&found.group, &found.version)
+            && (api.group_priority, api.version_priority) == found.priorities
     };
     is_plain && found.service.is_none() && inner.iter().any(|inner| is_its(&inner.api))
 }

@@ -59,10 +59,7 @@ fn own_apiservices_are_kept_and_others_left_alone() {
         ["v1.start", "v1.always"]
     );
     // What somebody deletes of the built-in ones comes back with the next start.
-    assert_eq!(
-        created(steps(&wanted, &[], false)),
-        ["v1.always"]
-    );
+    assert_eq!(created(steps(&wanted, &[], false)), ["v1.always"]);
     let found = [
         registered("v1.start", Some("onstart"), 7),
         registered("v1.always", Some("true"), 100),

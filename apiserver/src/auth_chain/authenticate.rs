@@ -57,15 +57,35 @@ pub(crate) struct UsedSecret {
 }
 
 impl TokenAuthenticators {
-    pub(super) fn new(flags: &Flags, auth: &AuthFlags, cache: Arc<Cache>) -> std::result::Result<Self, Failure> {
+    pub(super) fn new(
+        flags: &Flags,
+        auth: &AuthFlags,
+        cache: Arc<Cache>,
+    ) -> std::result::Result<Self, Failure> {
         let invalid = |error: String| format!("invalid authentication configuration: {error}");
-        let file = auth.authentication_config.as_deref().map(ConfigFile::read).transpose()?;
+        let file = auth
+            .authentication_config
+            .as_deref()
+            .map(ConfigFile::read)
+            .transpose()?;
         let (config, algorithms) = match (&file, auth.oidc.oidc_signing_algs.as_slice()) {
-            (Some(file), _) => (Configuration::parse(&file.content).map_err(invalid)?, ALGORITHMS.map(str::to_owned).into()),
-            (None, []) => (Configuration::of_flags(&auth.oidc)?, vec!["RS256".to_owned()]),
+            (Some(file), _) => (
+                Configuration::parse(&file.content).map_err(invalid)?,
+                ALGORITHMS.map(str::to_owned).into(),
+            ),
+            (None, []) => (
+                Configuration::of_flags(&auth.oidc)?,
+                vec!["RS256".to_owned()],
+            ),
             (None, given) => (Configuration::of_flags(&auth.oidc)?, given.to_vec()),
         };
-        let oidc = (file.is_some() || !config.jwt.is_empty()).then(|| Oidc::new(&config.jwt, algorithms, flags.service_account_issuer.clone()));
+        let oidc = (file.is_some() || !config.jwt.is_empty()).then(|| {
+            Oidc::new(
+                &config.jwt,
+                algorithms,
+                flags.service_account_issuer.clone(),
+            )
+        });
         let (used, unlabelled) = mpsc::channel(USED_SECRETS);
         Ok(Self {
             cache,
@@ -81,8 +101,16 @@ impl TokenAuthenticators {
     }
 
     /// Returns the anonymous authenticator, if there is to be one.
-    pub(super) fn anonymous(&self, flags: &Flags, auth: &AuthFlags) -> std::result::Result<Option<Anonymous>, Failure> {
-        let allows_all = auth.authorization_config.is_none() && flags.authorization_mode.iter().any(|mode| mode == "AlwaysAllow");
+    pub(super) fn anonymous(
+        &self,
+        flags: &Flags,
+        auth: &AuthFlags,
+    ) -> std::result::Result<Option<Anonymous>, Failure> {
+        let allows_all = auth.authorization_config.is_none()
+            && flags
+                .authorization_mode
+                .iter()
+                .any(|mode| mode == "AlwaysAllow");
         match &self.anonymous {
             Some(_) if !flags.anonymous_auth => Err(
                 "anonymous: Forbidden: --anonymous-auth flag cannot be set when anonymous field is configured in authentication configuration file".into(),
@@ -106,7 +134,9 @@ impl TokenAuthenticators {
         let reload = |content: &[u8]| {
             let config = Configuration::parse(content)?;
             if config.anonymous != self.anonymous {
-                return Err("anonymous: Forbidden: changed from initial configuration file".to_owned());
+                return Err(
+                    "anonymous: Forbidden: changed from initial configuration file".to_owned(),
+                );
             }
             oidc.configure(&config.jwt)
         };
@@ -120,19 +150,32 @@ impl TokenAuthenticators {
 
     /// Returns a namespaced object from the watch cache, or null.
     fn object(&self, resource: &str, namespace: &str, name: &str) -> Value {
-        let entry = self.cache.bucket(resource).get(&format!("{namespace}/{name}"));
-        entry.and_then(|entry| entry.tree().ok()).unwrap_or_default()
+        let entry = self
+            .cache
+            .bucket(resource)
+            .get(&format!("{namespace}/{name}"));
+        entry
+            .and_then(|entry| entry.tree().ok())
+            .unwrap_or_default()
     }
 
     fn bootstrap_secret(&self, token: &str) -> Option<String> {
-        self.accepts_bootstrap.then(|| bootstrap::secret_name(token)).flatten()
+        self.accepts_bootstrap
+            .then(|| bootstrap::secret_name(token))
+            .flatten()
     }
 
     fn bootstrap_user(&self, token: &str) -> Option<User> {
         let name = self.bootstrap_secret(token)?;
-        let secret = Some(self.object("secrets", bootstrap::NAMESPACE, &name)).filter(|secret| !object::is_deleting(secret))?;
-        let (name, groups) = bootstrap::Token::of(&name, &secret)?.authenticate(token, Timestamp::now())?;
-        Some(User { name, groups, ..User::default() })
+        let secret = Some(self.object("secrets", bootstrap::NAMESPACE, &name))
+            .filter(|secret| !object::is_deleting(secret))?;
+        let (name, groups) =
+            bootstrap::Token::of(&name, &secret)?.authenticate(token, Timestamp::now())?;
+        Some(User {
+            name,
+            groups,
+            ..User::default()
+        })
     }
 
     fn note_use(&self, secret: &Value) {
@@ -153,35 +196,54 @@ impl TokenAuthenticators {
 
 impl AuthChain {
     /// Authenticates a request.
-    pub(crate) async fn authenticate_request(&self, peer: &Peer, headers: &HeaderMap, path: &str, warnings: &mut Vec<String>) -> Result<User> {
+    pub(crate) async fn authenticate_request(
+        &self,
+        peer: &Peer,
+        headers: &HeaderMap,
+        path: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<User> {
         let outcome = self.authenticate(peer, headers, path);
         if outcome.as_ref().is_ok_and(|user| user.name != ANONYMOUS) {
             return outcome;
         }
-        let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+        let header = headers
+            .get(AUTHORIZATION)
+            .and_then(|value| value.to_str().ok());
         let subprotocol = websocket_token(headers).ok().flatten();
         let tokens = [header.and_then(bearer), subprotocol.as_deref()];
         for token in tokens.into_iter().flatten() {
             // Boxed, so that the future of every request does not grow by that of a webhook call.
-            match Box::pin(self.authenticate_token(token, &self.authenticators.audiences, warnings)).await {
+            match Box::pin(self.authenticate_token(token, &self.authenticators.audiences, warnings))
+                .await
+            {
                 Ok(Some(found)) => return Ok(found.user),
                 Ok(None) => {}
                 Err(error) => tracing::debug!(%error, "failed to authenticate a bearer token"),
             }
         }
         let more = &self.tokens;
-        match tokens != [None, None] && (more.accepts_bootstrap || more.oidc.is_some() || more.webhook.is_some()) {
+        match tokens != [None, None]
+            && (more.accepts_bootstrap || more.oidc.is_some() || more.webhook.is_some())
+        {
             true => Err(Status::unauthorized("Unauthorized")),
             false => outcome,
         }
     }
 
     /// Authenticates the token of a TokenReview. As in Kubernetes, it is read like the end of an `Authorization` header.
-    pub(crate) async fn review_token(&self, token: &str, audiences: &[String], warnings: &mut Vec<String>) -> Outcome {
+    pub(crate) async fn review_token(
+        &self,
+        token: &str,
+        audiences: &[String],
+        warnings: &mut Vec<String>,
+    ) -> Outcome {
         const INVALID: &str = "invalid bearer token";
         let header = format!("Bearer {token}");
         let Some(token) = bearer(&header) else {
-            let anonymous = self.authenticators.authenticate_token("", audiences, SystemTime::now());
+            let anonymous =
+                self.authenticators
+                    .authenticate_token("", audiences, SystemTime::now());
             return anonymous.map_err(|error| error.to_string());
         };
         match self.authenticate_token(token, audiences, warnings).await {
@@ -196,26 +258,56 @@ impl AuthChain {
         self.tokens.unlabelled.lock().await.recv().await
     }
 
-    async fn authenticate_token(&self, token: &str, audiences: &[String], warnings: &mut Vec<String>) -> Outcome {
+    async fn authenticate_token(
+        &self,
+        token: &str,
+        audiences: &[String],
+        warnings: &mut Vec<String>,
+    ) -> Outcome {
         let more = &self.tokens;
         let mut outcome = self.local_token(token, audiences, warnings);
-        let may_be_new = outcome.as_ref().map_or(true, |found| found.is_none() && more.bootstrap_secret(token).is_some());
+        let may_be_new = outcome.as_ref().map_or(true, |found| {
+            found.is_none() && more.bootstrap_secret(token).is_some()
+        });
         // The Secret, or the object that the token is bound to, may be newer than the cache.
         if may_be_new && more.cache.catch_up().await.is_ok() {
             outcome = self.local_token(token, audiences, warnings);
         }
-        if let Some(oidc) = more.oidc.as_ref().filter(|_| !matches!(outcome, Ok(Some(_)))) {
+        if let Some(oidc) = more
+            .oidc
+            .as_ref()
+            .filter(|_| !matches!(outcome, Ok(Some(_))))
+        {
             let user = oidc.authenticate(token, Timestamp::now()).await;
-            outcome = either(outcome, user.map(|user| self.authenticators.agnostic(user?, audiences)));
+            outcome = either(
+                outcome,
+                user.map(|user| self.authenticators.agnostic(user?, audiences)),
+            );
         }
-        if let Some(webhook) = more.webhook.as_ref().filter(|_| !matches!(outcome, Ok(Some(_)))) {
-            outcome = either(outcome, webhook.authenticate(token, audiences, &self.authenticators.audiences).await);
+        if let Some(webhook) = more
+            .webhook
+            .as_ref()
+            .filter(|_| !matches!(outcome, Ok(Some(_))))
+        {
+            outcome = either(
+                outcome,
+                webhook
+                    .authenticate(token, audiences, &self.authenticators.audiences)
+                    .await,
+            );
         }
         outcome.map(|found| found.map(known))
     }
 
-    fn local_token(&self, token: &str, audiences: &[String], warnings: &mut Vec<String>) -> Outcome {
-        let basic = self.authenticators.find_token(token, audiences, SystemTime::now());
+    fn local_token(
+        &self,
+        token: &str,
+        audiences: &[String],
+        warnings: &mut Vec<String>,
+    ) -> Outcome {
+        let basic = self
+            .authenticators
+            .find_token(token, audiences, SystemTime::now());
         let basic = basic.map_err(|error| error.to_string());
         if matches!(basic, Ok(Some(_))) {
             return basic;
@@ -227,16 +319,27 @@ impl AuthChain {
         either(basic, other)
     }
 
-    fn legacy_token(&self, token: &str, audiences: &[String], warnings: &mut Vec<String>) -> Outcome {
-        let (Some(verifier), Some(jwt)) = (&self.authenticators.service_accounts, Jwt::parse(token)) else {
+    fn legacy_token(
+        &self,
+        token: &str,
+        audiences: &[String],
+        warnings: &mut Vec<String>,
+    ) -> Outcome {
+        let (Some(verifier), Some(jwt)) =
+            (&self.authenticators.service_accounts, Jwt::parse(token))
+        else {
             return Ok(None);
         };
         let Some((claims, audiences)) = verifier.verify_legacy(&jwt, audiences)? else {
             return Ok(None);
         };
         if self.tokens.looks_up_legacy {
-            let secret = self.tokens.object("secrets", claims.namespace, claims.secret);
-            let account = self.tokens.object("serviceaccounts", claims.namespace, claims.account);
+            let secret = self
+                .tokens
+                .object("secrets", claims.namespace, claims.secret);
+            let account = self
+                .tokens
+                .object("serviceaccounts", claims.namespace, claims.account);
             legacy::check_objects(token, &claims, &secret, &account)?;
             self.tokens.note_use(&secret);
             legacy::check_not_marked(&claims, &secret)?;

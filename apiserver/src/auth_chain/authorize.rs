@@ -44,20 +44,36 @@ pub(super) struct Authorizers {
 }
 
 impl Authorizers {
-    pub(super) fn new(flags: &Flags, auth: &AuthFlags) -> std::result::Result<(Self, Union), Failure> {
-        let file = auth.authorization_config.as_deref().map(ConfigFile::read).transpose()?;
+    pub(super) fn new(
+        flags: &Flags,
+        auth: &AuthFlags,
+    ) -> std::result::Result<(Self, Union), Failure> {
+        let file = auth
+            .authorization_config
+            .as_deref()
+            .map(ConfigFile::read)
+            .transpose()?;
         let entries = match &file {
-            Some(file) => config::parse(&file.content).map_err(|error| format!("invalid authorization configuration: {error}"))?,
+            Some(file) => config::parse(&file.content)
+                .map_err(|error| format!("invalid authorization configuration: {error}"))?,
             None => config::of_flags(&flags.authorization_mode, auth)?,
         };
         let modes = local_modes(&entries);
         let abac = match (&auth.authorization_policy_file, modes.contains("ABAC")) {
             (None, false) => None,
-            (None, true) => return Err("authorization-mode ABAC's authorization policy file not passed".into()),
-            (Some(_), false) => return Err("cannot specify --authorization-policy-file without mode ABAC".into()),
+            (None, true) => {
+                return Err(
+                    "authorization-mode ABAC's authorization policy file not passed".into(),
+                );
+            }
+            (Some(_), false) => {
+                return Err("cannot specify --authorization-policy-file without mode ABAC".into());
+            }
             (Some(path), true) => {
                 let abac = Abac::parse(&read(path)?);
-                Some(Arc::new(abac.map_err(|error| format!("error reading policy file {}, {error}", path.display()))?))
+                Some(Arc::new(abac.map_err(|error| {
+                    format!("error reading policy file {}, {error}", path.display())
+                })?))
             }
         };
         let mut this = Self {
@@ -95,7 +111,10 @@ impl Authorizers {
         let reload = |content: &[u8]| {
             let entries = config::parse(content)?;
             if local_modes(&entries) != self.modes {
-                return Err("only authorizers of type Webhook can be added or removed without a restart".to_owned());
+                return Err(
+                    "only authorizers of type Webhook can be added or removed without a restart"
+                        .to_owned(),
+                );
             }
             chain.replace(self.links(entries));
             Ok(())
@@ -143,7 +162,11 @@ impl AuthChain {
 
     /// Parses a label selector if an authorizer may look at it. One that is invalid requires nothing.
     pub(crate) fn label_requirements(&self, selector: &str) -> Vec<Requirement> {
-        let parsed = self.authorizers.chain.as_ref().and_then(|_| LabelSelector::parse(selector).ok());
+        let parsed = self
+            .authorizers
+            .chain
+            .as_ref()
+            .and_then(|_| LabelSelector::parse(selector).ok());
         parsed.map_or_else(Vec::new, |selector| selector.requirements().to_vec())
     }
 
@@ -158,7 +181,10 @@ impl AuthChain {
     ) -> Result<User> {
         let (name, remembered) = (&request.user.name, &self.authorizers.impersonators);
         let mut attempts = attempts(request.user, wanted, headers);
-        let last = remembered.lock().as_mut().and_then(|modes| modes.get(name).copied());
+        let last = remembered
+            .lock()
+            .as_mut()
+            .and_then(|modes| modes.get(name).copied());
         attempts.sort_by_key(|attempt| Some(attempt.mode) != last);
         let mut first_error = None;
         for attempt in attempts {
@@ -175,18 +201,40 @@ impl AuthChain {
         Err(first_error.unwrap_or_else(|| Status::internal("all impersonation modes failed")))
     }
 
-    async fn try_mode(&self, attempt: &Attempt, request: &Attributes<'_>, labels: &[Requirement]) -> Result<()> {
-        let Attempt { mode, requester: user, .. } = attempt;
+    async fn try_mode(
+        &self,
+        attempt: &Attempt,
+        request: &Attributes<'_>,
+        labels: &[Requirement],
+    ) -> Result<()> {
+        let Attempt {
+            mode,
+            requester: user,
+            ..
+        } = attempt;
         let mut verb = "impersonate".to_owned();
         if !mode.is_empty() {
             let on_request = format!("impersonate-on:{mode}:{}", request.verb);
-            self.require(&Attributes { user, verb: &on_request, ..*request }, labels).await?;
+            self.require(
+                &Attributes {
+                    user,
+                    verb: &on_request,
+                    ..*request
+                },
+                labels,
+            )
+            .await?;
             verb = format!("impersonate:{mode}");
         }
         for check in &attempt.impersonation.checks {
-            let what = Attributes { verb: &verb, ..check.attributes(user) };
+            let what = Attributes {
+                verb: &verb,
+                ..check.attributes(user)
+            };
             match &attempt.excluded {
-                Some((excluded, reason)) if excluded == check => return Err(forbidden(&what, reason)),
+                Some((excluded, reason)) if excluded == check => {
+                    return Err(forbidden(&what, reason));
+                }
                 _ => self.require(&what, &[]).await?,
             }
         }

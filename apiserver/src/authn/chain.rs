@@ -186,7 +186,9 @@ impl Authenticators {
             return Ok(None);
         }
         let found = self.find_token(token, audiences, now)?;
-        found.map(Some).ok_or_else(|| AuthnError::Rejected("invalid bearer token".into()))
+        found
+            .map(Some)
+            .ok_or_else(|| AuthnError::Rejected("invalid bearer token".into()))
     }
 
     /// Authenticates a static token or a bound service account token; `None` if the token is neither.

@@ -89,10 +89,15 @@ pub(super) struct UserRule {
 impl Configuration {
     pub(crate) fn parse(content: &[u8]) -> Result<Self, String> {
         let document = config_file::parse(content)?;
-        let config: Self = config_file::decode(document, "AuthenticationConfiguration", &APISERVER_VERSIONS)?;
+        let config: Self =
+            config_file::decode(document, "AuthenticationConfiguration", &APISERVER_VERSIONS)?;
         let anonymous = config.anonymous.as_ref();
-        if anonymous.is_some_and(|anonymous| !anonymous.enabled && !anonymous.conditions.is_empty()) {
-            return Err("anonymous.conditions: enabled should be set to true when conditions are defined".to_owned());
+        if anonymous.is_some_and(|anonymous| !anonymous.enabled && !anonymous.conditions.is_empty())
+        {
+            return Err(
+                "anonymous.conditions: enabled should be set to true when conditions are defined"
+                    .to_owned(),
+            );
         }
         Ok(config)
     }
@@ -118,7 +123,9 @@ impl Configuration {
             expression: String::new(),
         };
         let rule = |pair: &String| {
-            let (claim, value) = pair.split_once('=').ok_or_else(|| format!("--oidc-required-claim={pair}: expected name=value"))?;
+            let (claim, value) = pair
+                .split_once('=')
+                .ok_or_else(|| format!("--oidc-required-claim={pair}: expected name=value"))?;
             Ok(ClaimRule {
                 claim: claim.trim().to_owned(),
                 required_value: value.trim().to_owned(),
@@ -135,10 +142,17 @@ impl Configuration {
                 certificate_authority: ca.transpose()?.unwrap_or_default(),
                 ..Issuer::default()
             },
-            claim_validation_rules: flags.oidc_required_claim.iter().map(rule).collect::<Result<_, String>>()?,
+            claim_validation_rules: flags
+                .oidc_required_claim
+                .iter()
+                .map(rule)
+                .collect::<Result<_, String>>()?,
             claim_mappings: ClaimMappings {
                 username: mapping(claim.to_owned(), prefix),
-                groups: mapping(text(&flags.oidc_groups_claim), text(&flags.oidc_groups_prefix)),
+                groups: mapping(
+                    text(&flags.oidc_groups_claim),
+                    text(&flags.oidc_groups_prefix),
+                ),
                 ..ClaimMappings::default()
             },
             user_validation_rules: Vec::new(),

@@ -166,7 +166,9 @@ fn without_user(groups: &[String], extra: &BTreeMap<String, Vec<String>>, uid: &
         false => format!("{go_type}{{{}}}", items.join(", ")),
     };
     let strings = |texts: &[String]| literal("[]string", texts.iter().map(quote).collect());
-    let extra = extra.iter().map(|(key, values)| format!("{}:{}", quote(key), strings(values)));
+    let extra = extra
+        .iter()
+        .map(|(key, values)| format!("{}:{}", quote(key), strings(values)));
     format!(
         "requested &user.DefaultInfo{{Name:\"\", UID:{}, Groups:{}, Extra:{}}} without impersonating a user name",
         quote(uid),

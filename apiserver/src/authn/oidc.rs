@@ -49,8 +49,15 @@ struct Issuer {
 }
 
 impl Oidc {
-    pub(crate) fn new(configs: &[JwtAuthenticator], algorithms: Vec<String>, reserved: Vec<String>) -> Result<Self, String> {
-        if let Some(unknown) = algorithms.iter().find(|name| !ALGORITHMS.contains(&name.as_str())) {
+    pub(crate) fn new(
+        configs: &[JwtAuthenticator],
+        algorithms: Vec<String>,
+        reserved: Vec<String>,
+    ) -> Result<Self, String> {
+        if let Some(unknown) = algorithms
+            .iter()
+            .find(|name| !ALGORITHMS.contains(&name.as_str()))
+        {
             return Err(format!("oidc: unsupported signing alg: {}", quote(unknown)));
         }
         let oidc = Self {
@@ -71,7 +78,13 @@ impl Oidc {
         let (mut errors, mut mappers) = (Vec::new(), Vec::new());
         for (index, config) in configs.iter().enumerate() {
             let (path, earlier) = (root.index(index), &configs[..index]);
-            validation::issuer(&config.issuer, earlier, &self.reserved, &path.child("issuer"), &mut errors);
+            validation::issuer(
+                &config.issuer,
+                earlier,
+                &self.reserved,
+                &path.child("issuer"),
+                &mut errors,
+            );
             mappers.push(Mapper::compile(config, &path, &mut errors));
         }
         if let Some(message) = field::aggregate(&errors) {
@@ -97,7 +110,11 @@ impl Oidc {
     }
 
     /// Returns the user of an ID token; `None` if it is not from a configured issuer.
-    pub(crate) async fn authenticate(&self, token: &str, now: Timestamp) -> Result<Option<User>, String> {
+    pub(crate) async fn authenticate(
+        &self,
+        token: &str,
+        now: Timestamp,
+    ) -> Result<Option<User>, String> {
         let Some(jwt) = Jwt::parse(token) else {
             return Ok(None);
         };
@@ -106,7 +123,12 @@ impl Oidc {
             "accounts.google.com" => "https://accounts.google.com",
             url => url,
         };
-        let issuer = self.issuers.read().iter().find(|issuer| issuer.provider.config.url == url).cloned();
+        let issuer = self
+            .issuers
+            .read()
+            .iter()
+            .find(|issuer| issuer.provider.config.url == url)
+            .cloned();
         let Some(issuer) = issuer else {
             return Ok(None);
         };
@@ -116,7 +138,11 @@ impl Oidc {
             .and_then(|()| self.check_algorithm(&jwt.algorithm))
             .map_err(|error| format!("oidc: verify token: oidc: {error}"))?;
         issuer.provider.verify(&jwt).await?;
-        issuer.mapper.user(jwt.claims).map(Some).map_err(|error| format!("oidc: {error}"))
+        issuer
+            .mapper
+            .user(jwt.claims)
+            .map(Some)
+            .map_err(|error| format!("oidc: {error}"))
     }
 
     fn check_algorithm(&self, algorithm: &str) -> Result<(), String> {
@@ -124,7 +150,9 @@ impl Oidc {
             return Ok(());
         }
         let (expected, found) = (quoted_list(&self.algorithms), quote(algorithm));
-        Err(format!("id token signed with unsupported algorithm, expected {expected} got {found}"))
+        Err(format!(
+            "id token signed with unsupported algorithm, expected {expected} got {found}"
+        ))
     }
 }
 
@@ -141,7 +169,10 @@ fn check_audience(claims: &Value, accepted: &[String]) -> Result<(), String> {
             format!("in {}", quoted_list(&sorted))
         }
     };
-    Err(format!("expected audience {expected} got {}", quoted_list(&found)))
+    Err(format!(
+        "expected audience {expected} got {}",
+        quoted_list(&found)
+    ))
 }
 
 fn check_times(claims: &Value, now: Timestamp) -> Result<(), String> {
@@ -161,7 +192,9 @@ fn check_times(claims: &Value, now: Timestamp) -> Result<(), String> {
     }
     if not_before.as_second() > now.as_second() + NOT_BEFORE_LEEWAY {
         let (now, not_before) = (show(now), show(not_before));
-        return Err(format!("current time {now} before the nbf (not before) time: {not_before}"));
+        return Err(format!(
+            "current time {now} before the nbf (not before) time: {not_before}"
+        ));
     }
     Ok(())
 }

@@ -48,7 +48,9 @@ impl TokenWebhook {
         Ok(Some(Self {
             client: ReviewClient::new(Client::from_kubeconfig(kubeconfig)?, MAX_TIMEOUT),
             api_version: format!("authentication.k8s.io/{}", version.unwrap_or("v1beta1")),
-            ttl: flags.authentication_token_webhook_cache_ttl.unwrap_or(DEFAULT_TTL),
+            ttl: flags
+                .authentication_token_webhook_cache_ttl
+                .unwrap_or(DEFAULT_TTL),
         }))
     }
 
@@ -74,7 +76,11 @@ impl TokenWebhook {
             false => Duration::ZERO,
         };
         let status = self.client.review(&review, ttl).await?;
-        let granted = if status.audiences.is_empty() { own } else { &status.audiences };
+        let granted = if status.audiences.is_empty() {
+            own
+        } else {
+            &status.audiences
+        };
         let audiences = common(wanted, granted);
         if !wanted.is_empty() && audiences.is_empty() {
             return Ok(None);

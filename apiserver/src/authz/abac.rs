@@ -35,29 +35,41 @@ impl Abac {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let lines = text.lines().map(str::trim).zip(1..);
         let lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
-        let policies = lines.map(|(line, number)| Policy::parse(line).map_err(|error| format!("line {number}: {error}")));
+        let policies = lines.map(|(line, number)| {
+            Policy::parse(line).map_err(|error| format!("line {number}: {error}"))
+        });
         policies.collect::<Result<_, _>>().map(Self)
     }
 
     fn of_user<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Policy> {
-        self.0.iter().filter(|policy| match (policy.user.as_str(), policy.group.as_str()) {
-            ("", "") => false,
-            ("*", _) | (_, "*") => user.is_in(AUTHENTICATED),
-            (name, group) => (name.is_empty() || name == user.name) && (group.is_empty() || user.is_in(group)),
-        })
+        self.0.iter().filter(
+            |policy| match (policy.user.as_str(), policy.group.as_str()) {
+                ("", "") => false,
+                ("*", _) | (_, "*") => user.is_in(AUTHENTICATED),
+                (name, group) => {
+                    (name.is_empty() || name == user.name)
+                        && (group.is_empty() || user.is_in(group))
+                }
+            },
+        )
     }
 }
 
 impl Authorizer for Abac {
     fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
-        match self.of_user(attributes.user).any(|policy| policy.allows(attributes)) {
+        match self
+            .of_user(attributes.user)
+            .any(|policy| policy.allows(attributes))
+        {
             true => Decision::Allow(String::new()),
             false => Decision::NoOpinion("No policy matched.".to_owned()),
         }
     }
 
     fn rules(&self, user: &User, namespace: &str) -> UserRules {
-        let applying = self.of_user(user).filter(|policy| fits(&policy.namespace, namespace));
+        let applying = self
+            .of_user(user)
+            .filter(|policy| fits(&policy.namespace, namespace));
         UserRules {
             rules: applying.map(Policy::rule).collect(),
             ..UserRules::default()
@@ -80,7 +92,9 @@ impl Policy {
             return false;
         }
         if what.is_resource {
-            return fits(&self.namespace, what.namespace) && fits(&self.api_group, what.group) && fits(&self.resource, what.resource);
+            return fits(&self.namespace, what.namespace)
+                && fits(&self.api_group, what.group)
+                && fits(&self.resource, what.resource);
         }
         match self.non_resource_path.as_str() {
             prefix if prefix.ends_with('*') => what.path.starts_with(prefix.trim_end_matches('*')),
@@ -90,7 +104,12 @@ impl Policy {
 
     fn rule(&self) -> Rule {
         let verbs: &[&str] = if self.readonly { &READ_VERBS } else { &["*"] };
-        let unless_empty = |text: &String| (!text.is_empty()).then(|| text.clone()).into_iter().collect();
+        let unless_empty = |text: &String| {
+            (!text.is_empty())
+                .then(|| text.clone())
+                .into_iter()
+                .collect()
+        };
         Rule {
             verbs: verbs.iter().map(|verb| (*verb).to_owned()).collect(),
             groups: vec![self.api_group.clone()],

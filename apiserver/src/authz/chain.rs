@@ -39,7 +39,10 @@ pub(crate) struct Chain(RwLock<Arc<[(String, Link)]>>);
 
 impl From<Decision> for Verdict {
     fn from(decision: Decision) -> Self {
-        Self { decision, error: None }
+        Self {
+            decision,
+            error: None,
+        }
     }
 }
 
@@ -136,6 +139,8 @@ pub(crate) fn wait<T>(future: impl Future<Output = T>) -> Result<T, &'static str
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return Err(NO_RUNTIME);
     }
-    let _permit = BLOCKED_THREADS.try_acquire().map_err(|_| "too many requests are waiting for authorization webhooks")?;
+    let _permit = BLOCKED_THREADS
+        .try_acquire()
+        .map_err(|_| "too many requests are waiting for authorization webhooks")?;
     Ok(tokio::task::block_in_place(|| runtime.block_on(future)))
 }

@@ -16,7 +16,14 @@ use crate::flags::auth::AuthFlags;
 use crate::review_client::{MAX_TIMEOUT, ReviewClient};
 use crate::webhook::Client;
 
-const TYPES: [&str; 6] = ["ABAC", "AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook"];
+const TYPES: [&str; 6] = [
+    "ABAC",
+    "AlwaysAllow",
+    "AlwaysDeny",
+    "Node",
+    "RBAC",
+    "Webhook",
+];
 const AUTHORIZED_TTL: Duration = Duration::from_secs(300);
 const UNAUTHORIZED_TTL: Duration = Duration::from_secs(30);
 
@@ -77,7 +84,9 @@ struct MatchCondition {
 pub(crate) fn of_flags(modes: &[String], flags: &AuthFlags) -> Result<Vec<Entry>, String> {
     let kubeconfig = flags.authorization_webhook_config_file.as_deref();
     if kubeconfig.is_some() && !modes.iter().any(|mode| mode == "Webhook") {
-        return Err("cannot specify --authorization-webhook-config-file without mode Webhook".to_owned());
+        return Err(
+            "cannot specify --authorization-webhook-config-file without mode Webhook".to_owned(),
+        );
     }
     let entry = |mode: &String| {
         if !TYPES.contains(&mode.as_str()) {
@@ -85,18 +94,35 @@ pub(crate) fn of_flags(modes: &[String], flags: &AuthFlags) -> Result<Vec<Entry>
         }
         let (name, mode) = (mode.to_lowercase(), mode.clone());
         if mode != "Webhook" {
-            return Ok(Entry { name, mode, webhook: None });
+            return Ok(Entry {
+                name,
+                mode,
+                webhook: None,
+            });
         }
-        let kubeconfig = kubeconfig.ok_or("authorization-mode Webhook's authorization config file not passed")?;
+        let kubeconfig = kubeconfig
+            .ok_or("authorization-mode Webhook's authorization config file not passed")?;
         let webhook = Webhook {
             client: ReviewClient::new(Client::from_kubeconfig(kubeconfig)?, MAX_TIMEOUT),
-            version: flags.authorization_webhook_version.as_deref().unwrap_or("v1beta1").to_owned(),
-            authorized_ttl: flags.authorization_webhook_cache_authorized_ttl.unwrap_or(AUTHORIZED_TTL),
-            unauthorized_ttl: flags.authorization_webhook_cache_unauthorized_ttl.unwrap_or(UNAUTHORIZED_TTL),
+            version: flags
+                .authorization_webhook_version
+                .as_deref()
+                .unwrap_or("v1beta1")
+                .to_owned(),
+            authorized_ttl: flags
+                .authorization_webhook_cache_authorized_ttl
+                .unwrap_or(AUTHORIZED_TTL),
+            unauthorized_ttl: flags
+                .authorization_webhook_cache_unauthorized_ttl
+                .unwrap_or(UNAUTHORIZED_TTL),
             denies_on_failure: false,
             conditions: MatchConditions::default(),
         };
-        Ok(Entry { name: "default".to_owned(), mode, webhook: Some(webhook) })
+        Ok(Entry {
+            name: "default".to_owned(),
+            mode,
+            webhook: Some(webhook),
+        })
     };
     modes.iter().map(entry).collect()
 }
@@ -104,10 +130,14 @@ pub(crate) fn of_flags(modes: &[String], flags: &AuthFlags) -> Result<Vec<Entry>
 /// Returns the authorizers of an `AuthorizationConfiguration`.
 pub(crate) fn parse(content: &[u8]) -> Result<Vec<Entry>, String> {
     let document = config_file::parse(content)?;
-    let config: Configuration = config_file::decode(document, "AuthorizationConfiguration", &APISERVER_VERSIONS)?;
+    let config: Configuration =
+        config_file::decode(document, "AuthorizationConfiguration", &APISERVER_VERSIONS)?;
     let (root, mut errors, mut entries) = (Path::new("authorizers"), Vec::new(), Vec::new());
     if config.authorizers.is_empty() {
-        errors.push(Error::required(&root, "at least one authorization mode must be defined"));
+        errors.push(Error::required(
+            &root,
+            "at least one authorization mode must be defined",
+        ));
     }
     for (index, authorizer) in config.authorizers.iter().enumerate() {
         let entry = authorizer.entry(&entries, &root.index(index), &mut errors);
@@ -129,16 +159,28 @@ impl AuthorizerConfig {
         } else if earlier.iter().any(|other| other.name == name) {
             errors.push(Error::duplicate(&at, name));
         } else if !problems.is_empty() {
-            errors.push(Error::invalid(&at, name, format!("authorizer name is invalid: {}", problems.join(", "))));
+            errors.push(Error::invalid(
+                &at,
+                name,
+                format!("authorizer name is invalid: {}", problems.join(", ")),
+            ));
         }
         let (at, mut webhook) = (path.child("webhook"), None);
         match (mode == "Webhook", &self.webhook) {
             (true, Some(config)) => webhook = config.webhook(&at, errors),
             (true, None) => errors.push(Error::required(&at, "required when type=Webhook")),
-            (false, Some(_)) => errors.push(Error::invalid(&at, "non-null", "may only be specified when type=Webhook")),
+            (false, Some(_)) => errors.push(Error::invalid(
+                &at,
+                "non-null",
+                "may only be specified when type=Webhook",
+            )),
             (false, None) => {}
         }
-        Entry { name: name.to_owned(), mode: mode.to_owned(), webhook }
+        Entry {
+            name: name.to_owned(),
+            mode: mode.to_owned(),
+            webhook,
+        }
     }
 }
 
@@ -148,26 +190,64 @@ impl WebhookConfig {
         let timeout = duration(self.timeout.as_deref(), &at, errors);
         match timeout {
             None => errors.push(Error::required(&at, "")),
-            Some(timeout) if timeout > MAX_TIMEOUT => errors.push(Error::invalid(&at, self.timeout.clone(), "must be > 0s and <= 30s")),
+            Some(timeout) if timeout > MAX_TIMEOUT => errors.push(Error::invalid(
+                &at,
+                self.timeout.clone(),
+                "must be > 0s and <= 30s",
+            )),
             Some(_) => {}
         }
-        let mut ttl = |name: &str, text: &Option<String>, default: Duration, is_cached: Option<bool>| {
-            let ttl = duration(text.as_deref(), &path.child(name), errors).unwrap_or(default);
-            if is_cached == Some(false) { Duration::ZERO } else { ttl }
-        };
-        let authorized_ttl = ttl("authorizedTTL", &self.authorized_ttl, AUTHORIZED_TTL, self.cache_authorized_requests);
-        let unauthorized_ttl = ttl("unauthorizedTTL", &self.unauthorized_ttl, UNAUTHORIZED_TTL, self.cache_unauthorized_requests);
+        let mut ttl =
+            |name: &str, text: &Option<String>, default: Duration, is_cached: Option<bool>| {
+                let ttl = duration(text.as_deref(), &path.child(name), errors).unwrap_or(default);
+                if is_cached == Some(false) {
+                    Duration::ZERO
+                } else {
+                    ttl
+                }
+            };
+        let authorized_ttl = ttl(
+            "authorizedTTL",
+            &self.authorized_ttl,
+            AUTHORIZED_TTL,
+            self.cache_authorized_requests,
+        );
+        let unauthorized_ttl = ttl(
+            "unauthorizedTTL",
+            &self.unauthorized_ttl,
+            UNAUTHORIZED_TTL,
+            self.cache_unauthorized_requests,
+        );
         let version = &self.subject_access_review_version;
-        one_of(version, &["v1", "v1beta1"], &path.child("subjectAccessReviewVersion"), errors);
+        one_of(
+            version,
+            &["v1", "v1beta1"],
+            &path.child("subjectAccessReviewVersion"),
+            errors,
+        );
         let at = path.child("matchConditionSubjectAccessReviewVersion");
         match self.match_condition_subject_access_review_version.as_str() {
             "" if self.match_conditions.is_empty() => {}
-            "" => errors.push(Error::required(&at, "required if match conditions are specified")),
+            "" => errors.push(Error::required(
+                &at,
+                "required if match conditions are specified",
+            )),
             version => one_of(version, &["v1"], &at, errors),
         }
-        one_of(&self.failure_policy, &["NoOpinion", "Deny"], &path.child("failurePolicy"), errors);
-        let client = self.connection_info.client(&path.child("connectionInfo"), errors);
-        let sources: Vec<&str> = self.match_conditions.iter().map(|condition| condition.expression.as_str()).collect();
+        one_of(
+            &self.failure_policy,
+            &["NoOpinion", "Deny"],
+            &path.child("failurePolicy"),
+            errors,
+        );
+        let client = self
+            .connection_info
+            .client(&path.child("connectionInfo"), errors);
+        let sources: Vec<&str> = self
+            .match_conditions
+            .iter()
+            .map(|condition| condition.expression.as_str())
+            .collect();
         let conditions = MatchConditions::compile(&sources, &path.child("matchConditions"), errors);
         Some(Webhook {
             client: ReviewClient::new(client?, timeout?),
@@ -183,7 +263,12 @@ impl WebhookConfig {
 impl ConnectionInfo {
     /// `InClusterConfig` is for extension API servers; kube-apiserver rejects it, too.
     fn client(&self, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<Client> {
-        one_of(&self.r#type, &["KubeConfigFile"], &path.child("type"), errors);
+        one_of(
+            &self.r#type,
+            &["KubeConfigFile"],
+            &path.child("type"),
+            errors,
+        );
         let (at, file) = (path.child("kubeConfigFile"), &self.kube_config_file);
         let shown = file.display().to_string();
         errors.push(if shown.is_empty() {
@@ -202,7 +287,8 @@ impl ConnectionInfo {
 
 /// Parses a duration; `None` if it is absent, zero or invalid.
 fn duration(text: Option<&str>, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<Duration> {
-    let parsed = crate::go::duration(text?).map_err(|error| errors.push(Error::invalid(path, text, error)));
+    let parsed =
+        crate::go::duration(text?).map_err(|error| errors.push(Error::invalid(path, text, error)));
     parsed.ok().filter(|duration| !duration.is_zero())
 }
 

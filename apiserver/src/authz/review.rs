@@ -164,7 +164,10 @@ pub fn token(
 }
 
 /// Returns a TokenReview's token and audiences, which default to `own`.
-pub(crate) fn token_spec<'a>(review: &'a Value, own: &[String]) -> Result<(&'a str, Vec<String>), ReviewError> {
+pub(crate) fn token_spec<'a>(
+    review: &'a Value,
+    own: &[String],
+) -> Result<(&'a str, Vec<String>), ReviewError> {
     let spec = &review["spec"];
     let token = spec["token"].as_str().unwrap_or_default();
     if token.is_empty() {
@@ -172,7 +175,14 @@ pub(crate) fn token_spec<'a>(review: &'a Value, own: &[String]) -> Result<(&'a s
         return Err(ReviewError::BadRequest(why.into()));
     }
     let requested = texts(&spec["audiences"]);
-    Ok((token, if requested.is_empty() { own.to_vec() } else { requested }))
+    Ok((
+        token,
+        if requested.is_empty() {
+            own.to_vec()
+        } else {
+            requested
+        },
+    ))
 }
 
 /// Returns a TokenReview with the outcome of authenticating its token for these audiences.

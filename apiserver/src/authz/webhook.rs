@@ -68,7 +68,10 @@ impl Webhook {
         Ok(match (status.allowed, status.denied) {
             (true, true) => Verdict {
                 decision: Decision::Deny(reason),
-                error: Some("webhook subject access review returned both allow and deny response".to_owned()),
+                error: Some(
+                    "webhook subject access review returned both allow and deny response"
+                        .to_owned(),
+                ),
             },
             (true, false) => Decision::Allow(reason).into(),
             (false, true) => Decision::Deny(reason).into(),
@@ -80,7 +83,8 @@ impl Webhook {
 /// Builds the spec of a `v1` review as match conditions see it: with its empty fields.
 fn spec(what: &Attributes<'_>, labels: &[Requirement]) -> Value {
     let user = what.user;
-    let mut spec = json!({"user": user.name, "uid": user.uid, "groups": user.groups, "extra": user.extra});
+    let mut spec =
+        json!({"user": user.name, "uid": user.uid, "groups": user.groups, "extra": user.extra});
     if !what.is_resource {
         spec["nonResourceAttributes"] = json!({"path": what.path, "verb": what.verb});
         return spec;
@@ -109,7 +113,10 @@ fn spec(what: &Attributes<'_>, labels: &[Requirement]) -> Value {
         };
         Some(json!({"key": label.key, "operator": operator, "values": label.values}))
     });
-    let selectors: [(&str, Vec<Value>); 2] = [("fieldSelector", fields.collect()), ("labelSelector", labels.collect())];
+    let selectors: [(&str, Vec<Value>); 2] = [
+        ("fieldSelector", fields.collect()),
+        ("labelSelector", labels.collect()),
+    ];
     for (name, requirements) in selectors {
         if !requirements.is_empty() {
             spec["resourceAttributes"][name] = json!({"requirements": requirements});

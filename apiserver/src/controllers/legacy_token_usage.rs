@@ -15,15 +15,28 @@ use crate::tokens::legacy::LAST_USED;
 pub(crate) async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
     let labelling = async {
         let failures = FailureLog::default();
-        while let Some(UsedSecret { namespace, name, uid, day }) = server.shared().gate.next_used_secret().await {
+        while let Some(UsedSecret {
+            namespace,
+            name,
+            uid,
+            day,
+        }) = server.shared().gate.next_used_secret().await
+        {
             let label = |secret: &mut Value| {
                 if object::text(secret, "uid") == uid {
                     secret["metadata"]["labels"][LAST_USED] = day.as_str().into();
                 }
             };
             let secrets = Gvr::new("", "v1", "secrets");
-            if let Err(error) = server.change_own(secrets, &namespace, &name, "", label).await {
-                failures.warn("label a token's Secret", format_args!("{namespace}/{name}"), error);
+            if let Err(error) = server
+                .change_own(secrets, &namespace, &name, "", label)
+                .await
+            {
+                failures.warn(
+                    "label a token's Secret",
+                    format_args!("{namespace}/{name}"),
+                    error,
+                );
             }
         }
     };

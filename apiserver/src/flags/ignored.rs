@@ -66,7 +66,11 @@ pub(crate) fn check(options: &Options, warnings: &mut Warnings) {
             "without --requestheader-client-ca-file no front proxy is trusted",
         );
     }
-    if options.auth.authentication_token_webhook_config_file.is_none() {
+    if options
+        .auth
+        .authentication_token_webhook_config_file
+        .is_none()
+    {
         warnings.add_given(
             "authentication-token-webhook-cache-ttl authentication-token-webhook-version",
             "without --authentication-token-webhook-config-file there is no token webhook",

@@ -18,14 +18,25 @@ const REASON: &str = "authorization.k8s.io/reason";
 
 impl Server {
     /// Returns the effective user after impersonation (`Impersonate-User` and related headers).
-    pub(super) async fn impersonated(&self, user: User, info: &Info, query: &Query, headers: &HeaderMap) -> Result<User> {
+    pub(super) async fn impersonated(
+        &self,
+        user: User,
+        info: &Info,
+        query: &Query,
+        headers: &HeaderMap,
+    ) -> Result<User> {
         let Some(wanted) = impersonation(headers).map_err(Status::bad_request)? else {
             return Ok(user);
         };
         let (fields, labels) = self.selectors(info, query);
         let fields = FieldRequirement::list_of(&fields);
         let request = attributes(&user, info, &fields);
-        Box::pin(self.shared.gate.impersonate(&request, &labels, wanted, headers)).await
+        Box::pin(
+            self.shared
+                .gate
+                .impersonate(&request, &labels, wanted, headers),
+        )
+        .await
     }
 
     /// Authorizes a request. If an authorizer failed and none allowed the request, the error is internal.
@@ -37,19 +48,30 @@ impl Server {
         annotate(&verdict);
         match verdict {
             Verdict { decision, .. } if decision.is_allowed() => Ok(()),
-            Verdict { error: Some(error), .. } => Err(Status::internal(error)),
+            Verdict {
+                error: Some(error), ..
+            } => Err(Status::internal(error)),
             Verdict { decision, .. } => Err(forbidden(&what, decision.reason())),
         }
     }
 
     /// Returns the field and label requirements of a request. An invalid selector requires nothing here, and is
     /// rejected when it is used.
-    fn selectors(&self, info: &Info, query: &Query) -> (Vec<(String, bool, String)>, Vec<Requirement>) {
+    fn selectors(
+        &self,
+        info: &Info,
+        query: &Query,
+    ) -> (Vec<(String, bool, String)>, Vec<Requirement>) {
         if !info.takes_selectors {
             return Default::default();
         }
         let fields = api::selector::requirements(query.text("fieldSelector")).unwrap_or_default();
-        (fields, self.shared.gate.label_requirements(query.text("labelSelector")))
+        (
+            fields,
+            self.shared
+                .gate
+                .label_requirements(query.text("labelSelector")),
+        )
     }
 }
 
@@ -58,12 +80,20 @@ fn annotate(Verdict { decision, error }: &Verdict) {
     if error.is_some() && !decision.is_allowed() {
         return annotations::add(REASON, || "internal error".to_owned());
     }
-    let word = if decision.is_allowed() { "allow" } else { "forbid" };
+    let word = if decision.is_allowed() {
+        "allow"
+    } else {
+        "forbid"
+    };
     annotations::add("authorization.k8s.io/decision", || word.to_owned());
     annotations::add(REASON, || decision.reason().to_owned());
 }
 
-fn attributes<'a>(user: &'a User, info: &'a Info, fields: &'a [FieldRequirement<'a>]) -> Attributes<'a> {
+fn attributes<'a>(
+    user: &'a User,
+    info: &'a Info,
+    fields: &'a [FieldRequirement<'a>],
+) -> Attributes<'a> {
     Attributes {
         user,
         verb: info.verb,

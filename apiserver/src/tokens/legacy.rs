@@ -19,7 +19,11 @@ pub(crate) const WARNING: &str = "Use tokens from the TokenRequest API or manual
 impl Verifier {
     /// Verifies the signature of a legacy token, and returns its claims and which of the requested audiences it is
     /// valid for. Returns `None` if it is not a legacy token.
-    pub(crate) fn verify_legacy<'a>(&self, jwt: &'a Jwt<'_>, audiences: &[String]) -> Result<Option<(Claims<'a>, Vec<String>)>, String> {
+    pub(crate) fn verify_legacy<'a>(
+        &self,
+        jwt: &'a Jwt<'_>,
+        audiences: &[String],
+    ) -> Result<Option<(Claims<'a>, Vec<String>)>, String> {
         if jwt.issuer() != ISSUER {
             return Ok(None);
         }
@@ -31,8 +35,18 @@ impl Verifier {
 
 /// Checks that a token's Secret still holds it, and that its ServiceAccount still exists. Objects that are missing are
 /// null.
-pub(crate) fn check_objects(token: &str, claims: &Claims<'_>, secret: &Value, account: &Value) -> Result<(), String> {
-    let Claims { namespace, account: name, uid, .. } = claims;
+pub(crate) fn check_objects(
+    token: &str,
+    claims: &Claims<'_>,
+    secret: &Value,
+    account: &Value,
+) -> Result<(), String> {
+    let Claims {
+        namespace,
+        account: name,
+        uid,
+        ..
+    } = claims;
     if secret.is_null() || object::is_deleting(secret) {
         return Err("Token has been invalidated".to_owned());
     }
@@ -43,20 +57,32 @@ pub(crate) fn check_objects(token: &str, claims: &Claims<'_>, secret: &Value, ac
         return Err(format!("serviceaccounts {} not found", quote(name)));
     }
     if object::is_deleting(account) {
-        return Err(format!("ServiceAccount {namespace}/{name} has been deleted"));
+        return Err(format!(
+            "ServiceAccount {namespace}/{name} has been deleted"
+        ));
     }
     match object::text(account, "uid") {
         found if found == *uid => Ok(()),
-        found => Err(format!("ServiceAccount UID ({found}) does not match claim ({uid})")),
+        found => Err(format!(
+            "ServiceAccount UID ({found}) does not match claim ({uid})"
+        )),
     }
 }
 
 /// Checks that a token's Secret has not been marked invalid for lack of use.
 pub(crate) fn check_not_marked(claims: &Claims<'_>, secret: &Value) -> Result<(), String> {
-    if secret["metadata"]["labels"][INVALID_SINCE].as_str().is_none_or(str::is_empty) {
+    if secret["metadata"]["labels"][INVALID_SINCE]
+        .as_str()
+        .is_none_or(str::is_empty)
+    {
         return Ok(());
     }
-    let Claims { namespace, secret, account, .. } = claims;
+    let Claims {
+        namespace,
+        secret,
+        account,
+        ..
+    } = claims;
     Err(format!(
         "the token in secret {namespace}/{secret} for service account {namespace}/{account} has been marked invalid. \
          Use tokens from the TokenRequest API or manually created secret-based tokens, or remove the \

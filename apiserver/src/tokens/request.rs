@@ -197,7 +197,9 @@ impl Issuer {
         let (group, version) = version.rsplit_once('/').unwrap_or(("", version));
         let (found, resource) = match (group, kind) {
             ("", "Pod" | "Node" | "Secret") if bound.is_empty() => {
-                return Err(RequestError::BadRequest("Name parameter required.".to_owned()));
+                return Err(RequestError::BadRequest(
+                    "Name parameter required.".to_owned(),
+                ));
             }
             ("", "Pod") => (self.lookup.pod(namespace, bound), "pods"),
             ("", "Node") => (self.lookup.node(bound), "nodes"),

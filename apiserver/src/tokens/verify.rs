@@ -49,7 +49,9 @@ impl Verifier {
         }
         self.check_signature(&jwt).map_err(TokenError::Invalid)?;
         let claims = Claims::of(&jwt.claims).map_err(TokenError::Invalid)?;
-        let fitting = self.match_audiences(&claims.audiences, audiences).map_err(TokenError::Invalid)?;
+        let fitting = self
+            .match_audiences(&claims.audiences, audiences)
+            .map_err(TokenError::Invalid)?;
         check_times(&claims, now).map_err(|why| TokenError::Invalid(why.into()))?;
         let user = self.user(&claims, now).map_err(TokenError::Invalid)?;
         Ok(Some((user, fitting)))
@@ -57,7 +59,9 @@ impl Verifier {
 
     pub(super) fn check_signature(&self, jwt: &Jwt<'_>) -> Result<(), String> {
         let keys = self.keys.iter();
-        let mut keys = keys.filter(|key| jwt.key_id.is_empty() || key.id() == jwt.key_id).peekable();
+        let mut keys = keys
+            .filter(|key| jwt.key_id.is_empty() || key.id() == jwt.key_id)
+            .peekable();
         if keys.peek().is_none() {
             return Err("invalid signature, no keys found".into());
         }
@@ -68,7 +72,11 @@ impl Verifier {
     }
 
     /// Returns the requested audiences that a token has. An empty list of either stands for the server's own.
-    pub(super) fn match_audiences(&self, of_token: &[String], requested: &[String]) -> Result<Vec<String>, String> {
+    pub(super) fn match_audiences(
+        &self,
+        of_token: &[String],
+        requested: &[String],
+    ) -> Result<Vec<String>, String> {
         let [of_token, requested] = [of_token, requested].map(|list| match list {
             [] => self.audiences.as_slice(),
             list => list,
@@ -76,7 +84,9 @@ impl Verifier {
         let fitting = common(requested, of_token);
         if fitting.is_empty() && !self.audiences.is_empty() {
             let (of_token, requested) = (quoted_list(of_token), quoted_list(requested));
-            return Err(format!("token audiences {of_token} is invalid for the target audiences {requested}"));
+            return Err(format!(
+                "token audiences {of_token} is invalid for the target audiences {requested}"
+            ));
         }
         Ok(fitting)
     }

@@ -60,29 +60,49 @@ pub(crate) async fn evaluate(ctx: &RequestContext, body: &Bytes) -> Result<Respo
     let gate = &ctx.shared.gate;
     let mut reviewed = match &*ctx.endpoint.plural {
         "subjectaccessreviews" => review_access(ctx, &review, Subject::Named).await?,
-        "localsubjectaccessreviews" => review_access(ctx, &review, Subject::NamedIn(&ctx.info.namespace)).await?,
-        "selfsubjectaccessreviews" => review_access(ctx, &review, Subject::Requester(&ctx.user)).await?,
-        "selfsubjectrulesreviews" => review::self_subject_rules(&gate.authorizer, &ctx.user, &review).map_err(|error| refuse(ctx, error))?,
+        "localsubjectaccessreviews" => {
+            review_access(ctx, &review, Subject::NamedIn(&ctx.info.namespace)).await?
+        }
+        "selfsubjectaccessreviews" => {
+            review_access(ctx, &review, Subject::Requester(&ctx.user)).await?
+        }
+        "selfsubjectrulesreviews" => {
+            review::self_subject_rules(&gate.authorizer, &ctx.user, &review)
+                .map_err(|error| refuse(ctx, error))?
+        }
         "selfsubjectreviews" => review::self_subject(&ctx.user, SystemTime::now()),
-        "tokenreviews" => review_token(ctx, &review).await.map_err(|error| refuse(ctx, error))?,
+        "tokenreviews" => review_token(ctx, &review)
+            .await
+            .map_err(|error| refuse(ctx, error))?,
         _ => return Err(Status::method_not_allowed()),
     };
     normalize(&expected, &mut reviewed)?;
     response::object(ctx, 201, &reviewed)
 }
 
-async fn review_access(ctx: &RequestContext, review: &Value, subject: Subject<'_>) -> Result<Value> {
+async fn review_access(
+    ctx: &RequestContext,
+    review: &Value,
+    subject: Subject<'_>,
+) -> Result<Value> {
     let access = AccessReview::new(review, subject).map_err(|error| refuse(ctx, error))?;
     let errors = review::validate_selectors(review);
     if !errors.is_empty() {
         return Err(invalid(ctx, &errors));
     }
     let fields = access.fields();
-    let verdict = ctx.shared.gate.decide(&access.attributes(&fields), access.labels()).await;
+    let verdict = ctx
+        .shared
+        .gate
+        .decide(&access.attributes(&fields), access.labels())
+        .await;
     Ok(access.with_verdict(verdict))
 }
 
-async fn review_token(ctx: &RequestContext, review: &Value) -> std::result::Result<Value, ReviewError> {
+async fn review_token(
+    ctx: &RequestContext,
+    review: &Value,
+) -> std::result::Result<Value, ReviewError> {
     let (gate, mut warnings) = (&ctx.shared.gate, Vec::new());
     let (token, audiences) = review::token_spec(review, &gate.authenticators.audiences)?;
     let outcome = gate.review_token(token, &audiences, &mut warnings).await;
@@ -168,7 +188,11 @@ fn refuse_token(account: &str, error: RequestError) -> Status {
     match error {
         RequestError::Invalid { field, value, why } => {
             let error = Error::invalid(&Path::new(field), value, why);
-            let name = if field.starts_with("metadata.") { account } else { "" };
+            let name = if field.starts_with("metadata.") {
+                account
+            } else {
+                ""
+            };
             Status::invalid(GROUP, "TokenRequest", name, &[error])
         }
         RequestError::BadRequest(why) => Status::bad_request(why),

@@ -15,7 +15,10 @@ const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 
 async fn whoami(client: &Client, token: &str) -> Response {
-    client.with_token(token).post(SELF_REVIEWS, &json!({})).await
+    client
+        .with_token(token)
+        .post(SELF_REVIEWS, &json!({}))
+        .await
 }
 
 /// The status of a TokenReview.
@@ -44,5 +47,8 @@ fn replace(environment: &Environment, name: &str, content: &Value) -> String {
 
 #[track_caller]
 fn assert_contains(text: &Value, part: &str) {
-    assert!(text.as_str().unwrap_or_default().contains(part), "{text} lacks {part}");
+    assert!(
+        text.as_str().unwrap_or_default().contains(part),
+        "{text} lacks {part}"
+    );
 }

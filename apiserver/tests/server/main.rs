@@ -7,10 +7,10 @@
 
 mod support;
 
-mod admission_webhooks;
-mod conversion_webhooks;
 mod admission_config;
+mod admission_webhooks;
 mod auth;
+mod conversion_webhooks;
 mod documents;
 mod health;
 mod websocket;

@@ -124,7 +124,10 @@ fn a_service_account_stays_within_its_role() {
     // As somebody else is as one may be somebody else.
     for (header, verb) in [
         ("Impersonate-User: jane", "impersonate-on:user-info:list"),
-        ("Impersonate-User: system:serviceaccount:other:robot", "impersonate-on:serviceaccount:list"),
+        (
+            "Impersonate-User: system:serviceaccount:other:robot",
+            "impersonate-on:serviceaccount:list",
+        ),
     ] {
         forbidden(
             &robot.send("GET", "/api/v1/namespaces", &[header], b""),

@@ -4,6 +4,7 @@ use cel::AccessCheck;
 
 use crate::admission::dynamic::Attributes;
 use crate::authn::User;
+use crate::authz::chain::Verdict;
 use crate::authz::{self, FieldRequirement};
 
 /// Checks permissions of the user of a request, or of a service account.
@@ -39,18 +40,9 @@ impl cel::Authorizer for Authorizer<'_> {
             });
         let user = account.as_ref().unwrap_or(self.0.user);
         // A malformed selector is left out, which asks for more access.
-        let requirements =
-            api::selector::requirements(&check.field_selector).unwrap_or_default();
-        let fields =
-            Vec::from_iter(
-                requirements
-                    .iter()
-                    .map(|(field, is_equal, value)| FieldRequirement {
-                        field,
-                        is_equal: *is_equal,
-                        value,
-                    }),
-            );
+        let requirements = api::selector::requirements(&check.field_selector).unwrap_or_default();
+        let fields = FieldRequirement::list_of(&requirements);
+        let labels = self.0.auth.label_requirements(&check.label_selector);
         let attributes = match &check.path {
             Some(path) => authz::Attributes::of_path(user, &check.verb, path),
             None => authz::Attributes {
@@ -61,11 +53,11 @@ impl cel::Authorizer for Authorizer<'_> {
                 ..authz::Attributes::of_resource(user, &check.verb, &check.group, &check.resource)
             },
         };
-        let decision = self.0.auth.authorize(&attributes);
+        let Verdict { decision, error } = self.0.auth.decide_blocking(&attributes, &labels);
         cel::Decision {
             allowed: decision.is_allowed(),
             reason: decision.reason().to_owned(),
-            error: None,
+            error,
         }
     }
 }

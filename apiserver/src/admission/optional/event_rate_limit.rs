@@ -55,7 +55,8 @@ struct Bucket {
 
 impl EventRateLimit {
     pub(in crate::admission) fn new(config: Option<Value>) -> std::result::Result<Self, String> {
-        let document = config.map(|config| config_file::decode::<Document>(config, "Configuration", &VERSIONS));
+        let document = config
+            .map(|config| config_file::decode::<Document>(config, "Configuration", &VERSIONS));
         let limits = document.transpose()?.unwrap_or_default().limits;
         if limits.is_empty() {
             return Err("limits must not be empty".to_owned());
@@ -80,7 +81,8 @@ impl Plugin for EventRateLimit {
     }
 
     fn validate(&self, request: &Request<'_>, event: Option<&Value>, _: &dyn Lookup) -> Result<()> {
-        let is_event = request.is_whole("", "events") || request.is_whole("events.k8s.io", "events");
+        let is_event =
+            request.is_whole("", "events") || request.is_whole("events.k8s.io", "events");
         let Some(event) = event.filter(|_| is_event && !request.is_dry) else {
             return Ok(());
         };
@@ -90,18 +92,28 @@ impl Plugin for EventRateLimit {
             let key = limit.r#type.key(request, event);
             let (rate, burst) = (f64::from(limit.qps.get()), f64::from(limit.burst.get()));
             let mut buckets = buckets.lock();
-            let bucket = buckets.get_or_insert_mut(key.clone(), || Bucket { tokens: burst, at: now });
-            bucket.tokens = burst.min(bucket.tokens + rate * now.duration_since(bucket.at).as_secs_f64());
+            let bucket = buckets.get_or_insert_mut(key.clone(), || Bucket {
+                tokens: burst,
+                at: now,
+            });
+            bucket.tokens =
+                burst.min(bucket.tokens + rate * now.duration_since(bucket.at).as_secs_f64());
             bucket.at = bucket.at.max(now);
             if bucket.tokens < 1.0 {
-                return Some(format!("limit reached on type {:?} for key {key}", limit.r#type));
+                return Some(format!(
+                    "limit reached on type {:?} for key {key}",
+                    limit.r#type
+                ));
             }
             bucket.tokens -= 1.0;
             None
         });
         match api::status::aggregate(exceeded) {
             None => Ok(()),
-            Some(message) => Err(Status::failure(api::status::Reason::TooManyRequests, format!("Too many requests: {message}"))),
+            Some(message) => Err(Status::failure(
+                api::status::Reason::TooManyRequests,
+                format!("Too many requests: {message}"),
+            )),
         }
     }
 }
@@ -118,7 +130,8 @@ impl Scope {
                     _ => (&event["deprecatedSource"], &event["regarding"]),
                 };
                 let source = ["component", "host"].map(|field| text(&source[field]));
-                let object = ["kind", "namespace", "name", "uid", "apiVersion"].map(|field| text(&object[field]));
+                let object = ["kind", "namespace", "name", "uid", "apiVersion"]
+                    .map(|field| text(&object[field]));
                 source.concat() + &object.concat()
             }
         }

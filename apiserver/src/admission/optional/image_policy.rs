@@ -84,7 +84,11 @@ impl DynamicPlugin for ImagePolicyWebhook {
             && matches!(scope.operation, Operation::Create | Operation::Update)
     }
 
-    fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, pod: &'a Value) -> BoxFuture<'a, Result<()>> {
+    fn validate<'a>(
+        &'a self,
+        attributes: &'a Attributes<'a>,
+        pod: &'a Value,
+    ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let reviewed = match &self.0 {
                 Some(backend) => backend.review(attributes, pod).await,
@@ -98,7 +102,9 @@ impl DynamicPlugin for ImagePolicyWebhook {
 impl Backend {
     fn new(config: Option<Value>) -> std::result::Result<Self, String> {
         let document = serde_json::from_value(config.ok_or("no config specified")?);
-        let Document { image_policy: settings } = document.map_err(|error| error.to_string())?;
+        let Document {
+            image_policy: settings,
+        } = document.map_err(|error| error.to_string())?;
         // 0 stands for the default, and -1 for none.
         let amount = |name: &str, value: i64, default: u64, max: i64| match value {
             0 => Ok(default),
@@ -106,8 +112,16 @@ impl Backend {
             _ if (1..=max).contains(&value) => Ok(value.unsigned_abs()),
             _ => Err(format!("{name} must be between 1 and {max}, or -1")),
         };
-        let backoff = Duration::from_millis(amount("retryBackoff", settings.retry_backoff, 500, 300_000)?);
-        let client = ReviewClient::new(Client::from_kubeconfig(&settings.kube_config_file)?, MAX_TIMEOUT);
+        let backoff = Duration::from_millis(amount(
+            "retryBackoff",
+            settings.retry_backoff,
+            500,
+            300_000,
+        )?);
+        let client = ReviewClient::new(
+            Client::from_kubeconfig(&settings.kube_config_file)?,
+            MAX_TIMEOUT,
+        );
         Ok(Self {
             client: client.with_first_delay(backoff),
             allow_ttl: Duration::from_secs(amount("allowTTL", settings.allow_ttl, 300, 1800)?),
@@ -116,8 +130,18 @@ impl Backend {
         })
     }
 
-    async fn review(&self, request: &Attributes<'_>, pod: &Value) -> std::result::Result<(), String> {
-        let ttl = |status: &ReviewStatus| if status.allowed { self.allow_ttl } else { self.deny_ttl };
+    async fn review(
+        &self,
+        request: &Attributes<'_>,
+        pod: &Value,
+    ) -> std::result::Result<(), String> {
+        let ttl = |status: &ReviewStatus| {
+            if status.allowed {
+                self.allow_ttl
+            } else {
+                self.deny_ttl
+            }
+        };
         let status = match self.client.review(&image_review(request, pod), ttl).await {
             Ok(status) => status,
             Err(_) if self.default_allow => {
@@ -132,7 +156,9 @@ impl Backend {
         match (status.allowed, status.reason.as_str()) {
             (true, _) => Ok(()),
             (false, "") => Err("one or more images rejected by webhook backend".to_owned()),
-            (false, reason) => Err(format!("image policy webhook backend denied one or more images: {reason}")),
+            (false, reason) => Err(format!(
+                "image policy webhook backend denied one or more images: {reason}"
+            )),
         }
     }
 }
@@ -143,10 +169,15 @@ fn image_review(request: &Attributes<'_>, pod: &Value) -> Value {
         _ => &["ephemeralContainers"],
     };
     let containers = lists.iter().flat_map(|list| items(&pod["spec"][*list]));
-    let containers: Vec<Value> = containers.map(|container| json!({"image": container["image"]})).collect();
+    let containers: Vec<Value> = containers
+        .map(|container| json!({"image": container["image"]}))
+        .collect();
     let mut spec = json!({"containers": containers, "namespace": request.namespace});
-    let annotations = entries(&pod["metadata"]["annotations"]).filter(|(key, _)| key.contains(".image-policy.k8s.io/"));
-    let annotations: Map<String, Value> = annotations.map(|(key, value)| (key.clone(), value.clone())).collect();
+    let annotations = entries(&pod["metadata"]["annotations"])
+        .filter(|(key, _)| key.contains(".image-policy.k8s.io/"));
+    let annotations: Map<String, Value> = annotations
+        .map(|(key, value)| (key.clone(), value.clone()))
+        .collect();
     if !annotations.is_empty() {
         spec["annotations"] = annotations.into();
     }

@@ -38,7 +38,8 @@ impl PodNodeSelector {
         let Some(config) = config else {
             return Ok(Self::default());
         };
-        let document: Document = serde_json::from_value(config).map_err(|error| error.to_string())?;
+        let document: Document =
+            serde_json::from_value(config).map_err(|error| error.to_string())?;
         let mut allowed = BTreeMap::new();
         for (namespace, selector) in document.pod_node_selector_plugin_config {
             allowed.insert(namespace, parse(&selector.unwrap_or_default())?);
@@ -48,16 +49,25 @@ impl PodNodeSelector {
     }
 
     /// Returns the selector of a pod's namespace, which the pod's own must not contradict.
-    fn of_namespace(&self, request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Labels> {
+    fn of_namespace(
+        &self,
+        request: &Request<'_>,
+        pod: &Value,
+        lookup: &dyn Lookup,
+    ) -> Result<Labels> {
         let namespace = lookup.get("", "namespaces", "", request.namespace);
-        let namespace = namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))?;
+        let namespace =
+            namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))?;
         let selector = match annotation(&namespace, ANNOTATION) {
             Some(text) => parse(text).map_err(|error| Status::failure(Reason::Unknown, error))?,
             None => self.default.clone(),
         };
         let mut own = entries(&pod["spec"]["nodeSelector"]);
         if own.any(|(key, value)| selector.get(key).is_some_and(|wanted| value != wanted)) {
-            return Err(forbidden(pod, "pod node label selector conflicts with its namespace node label selector"));
+            return Err(forbidden(
+                pod,
+                "pod node label selector conflicts with its namespace node label selector",
+            ));
         }
         Ok(selector)
     }
@@ -75,24 +85,37 @@ impl Plugin for PodNodeSelector {
     fn admit(&self, request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if request.is_whole("", "pods") {
             for (key, value) in self.of_namespace(request, pod, lookup)? {
-                unstructured::map(unstructured::field(pod, "spec"), "nodeSelector").insert(key, value.into());
+                unstructured::map(unstructured::field(pod, "spec"), "nodeSelector")
+                    .insert(key, value.into());
             }
         }
         Ok(())
     }
 
-    fn validate(&self, request: &Request<'_>, pod: Option<&Value>, lookup: &dyn Lookup) -> Result<()> {
+    fn validate(
+        &self,
+        request: &Request<'_>,
+        pod: Option<&Value>,
+        lookup: &dyn Lookup,
+    ) -> Result<()> {
         let Some(pod) = pod.filter(|_| request.is_whole("", "pods")) else {
             return Ok(());
         };
         self.of_namespace(request, pod, lookup)?;
-        let Some(allowed) = self.allowed.get(request.namespace).filter(|allowed| !allowed.is_empty()) else {
+        let Some(allowed) = self
+            .allowed
+            .get(request.namespace)
+            .filter(|allowed| !allowed.is_empty())
+        else {
             return Ok(());
         };
         let mut own = entries(&pod["spec"]["nodeSelector"]);
         match own.all(|(key, value)| allowed.get(key).is_some_and(|allowed| value == allowed)) {
             true => Ok(()),
-            false => Err(forbidden(pod, "pod node label selector labels conflict with its namespace whitelist")),
+            false => Err(forbidden(
+                pod,
+                "pod node label selector labels conflict with its namespace whitelist",
+            )),
         }
     }
 }
@@ -104,8 +127,12 @@ fn forbidden(pod: &Value, reason: &str) -> Status {
 /// Parses `key=value,key=value`.
 fn parse(selector: &str) -> std::result::Result<Labels, String> {
     let label = |pair: &str| {
-        let parts = pair.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
-        let valid = parts.filter(|(key, value)| name::qualified(key).is_empty() && name::label_value(value).is_empty());
+        let parts = pair
+            .split_once('=')
+            .map(|(key, value)| (key.trim(), value.trim()));
+        let valid = parts.filter(|(key, value)| {
+            name::qualified(key).is_empty() && name::label_value(value).is_empty()
+        });
         let (key, value) = valid.ok_or_else(|| format!("invalid selector: [{pair}]"))?;
         Ok((key.to_owned(), value.to_owned()))
     };

@@ -24,17 +24,30 @@ impl DynamicPlugin for OwnerReferences {
 
     /// An update of a pod's status cannot change its owners.
     fn applies(&self, _: &Cache, scope: Scope<'_>) -> bool {
-        let is_pod_status = (&*scope.resource.group, &*scope.resource.plural, scope.subresource) == ("", "pods", "status");
+        let is_pod_status = (
+            &*scope.resource.group,
+            &*scope.resource.plural,
+            scope.subresource,
+        ) == ("", "pods", "status");
         matches!(scope.operation, Operation::Create | Operation::Update) && !is_pod_status
     }
 
-    fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move { check(attributes, object).await.map_err(|reason| attributes.forbidden(object, reason)) })
+    fn validate<'a>(
+        &'a self,
+        attributes: &'a Attributes<'a>,
+        object: &'a Value,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            check(attributes, object)
+                .await
+                .map_err(|reason| attributes.forbidden(object, reason))
+        })
     }
 }
 
 async fn check(request: &Attributes<'_>, object: &Value) -> std::result::Result<(), String> {
-    let [new, old] = [object, request.old].map(|object| items(&object["metadata"]["ownerReferences"]));
+    let [new, old] =
+        [object, request.old].map(|object| items(&object["metadata"]["ownerReferences"]));
     if new == old {
         return Ok(());
     }
@@ -47,11 +60,20 @@ async fn check(request: &Attributes<'_>, object: &Value) -> std::result::Result<
             name: request.name,
             ..authz::Attributes::of_resource(user, "delete", &resource.group, &resource.plural)
         };
-        require(request, &delete, "cannot set an ownerRef on a resource you can't delete").await?;
+        require(
+            request,
+            &delete,
+            "cannot set an ownerRef on a resource you can't delete",
+        )
+        .await?;
     }
     let blocks = |owner: &Value| owner["blockOwnerDeletion"] == true;
     for owner in new {
-        if !blocks(owner) || old.iter().any(|before| before["uid"] == owner["uid"] && blocks(before)) {
+        if !blocks(owner)
+            || old
+                .iter()
+                .any(|before| before["uid"] == owner["uid"] && blocks(before))
+        {
             continue;
         }
         let (api_version, kind) = (text(&owner["apiVersion"]), text(&owner["kind"]));
@@ -73,12 +95,24 @@ async fn check(request: &Attributes<'_>, object: &Value) -> std::result::Result<
                 format!("cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {api_version} Kind {kind}"),
             ),
         };
-        require(request, &authz::Attributes { subresource: "finalizers", ..finalizers }, &failure).await?;
+        require(
+            request,
+            &authz::Attributes {
+                subresource: "finalizers",
+                ..finalizers
+            },
+            &failure,
+        )
+        .await?;
     }
     Ok(())
 }
 
-async fn require(request: &Attributes<'_>, what: &authz::Attributes<'_>, failure: &str) -> std::result::Result<(), String> {
+async fn require(
+    request: &Attributes<'_>,
+    what: &authz::Attributes<'_>,
+    failure: &str,
+) -> std::result::Result<(), String> {
     let verdict = request.auth.decide(what, &[]).await;
     if verdict.decision.is_allowed() {
         return Ok(());

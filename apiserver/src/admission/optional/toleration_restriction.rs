@@ -43,7 +43,10 @@ struct Toleration {
 
 impl PodTolerationRestriction {
     pub(in crate::admission) fn new(config: Option<Value>) -> std::result::Result<Self, String> {
-        config.map_or_else(|| Ok(Self::default()), |config| config_file::decode(config, "Configuration", &VERSIONS))
+        config.map_or_else(
+            || Ok(Self::default()),
+            |config| config_file::decode(config, "Configuration", &VERSIONS),
+        )
     }
 }
 
@@ -62,7 +65,8 @@ impl Plugin for PodTolerationRestriction {
         }
         let mut added = Vec::new();
         if request.operation == Operation::Create {
-            added = of_namespace(request, DEFAULTS, lookup)?.unwrap_or_else(|| values(&self.default));
+            added =
+                of_namespace(request, DEFAULTS, lookup)?.unwrap_or_else(|| values(&self.default));
         }
         if qos_class(&pod["spec"]) != "BestEffort" {
             added.push(json!({"key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule"}));
@@ -75,7 +79,12 @@ impl Plugin for PodTolerationRestriction {
         Ok(())
     }
 
-    fn validate(&self, request: &Request<'_>, pod: Option<&Value>, lookup: &dyn Lookup) -> Result<()> {
+    fn validate(
+        &self,
+        request: &Request<'_>,
+        pod: Option<&Value>,
+        lookup: &dyn Lookup,
+    ) -> Result<()> {
         let Some(pod) = pod.filter(|_| request.is_whole("", "pods")) else {
             return Ok(());
         };
@@ -83,29 +92,45 @@ impl Plugin for PodTolerationRestriction {
             Some(allowed) => ("namespace", allowed),
             None => ("cluster", values(&self.whitelist)),
         };
-        let is_allowed = |toleration: &Value| allowed.iter().any(|allowed| covers(allowed, toleration));
+        let is_allowed =
+            |toleration: &Value| allowed.iter().any(|allowed| covers(allowed, toleration));
         if allowed.is_empty() || items(&pod["spec"]["tolerations"]).all(is_allowed) {
             return Ok(());
         }
         Err(Status::failure(
             Reason::Unknown,
-            format!("pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist"),
+            format!(
+                "pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist"
+            ),
         ))
     }
 }
 
 /// Returns the tolerations in an annotation of the request's namespace; `None` if it has no such annotation.
-fn of_namespace(request: &Request<'_>, key: &str, lookup: &dyn Lookup) -> Result<Option<Vec<Value>>> {
+fn of_namespace(
+    request: &Request<'_>,
+    key: &str,
+    lookup: &dyn Lookup,
+) -> Result<Option<Vec<Value>>> {
     let namespace = lookup.get("", "namespaces", "", request.namespace);
-    let namespace = namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))?;
+    let namespace =
+        namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))?;
     let parse = |text: &str| match text {
         "" => Ok(Vec::new()),
         _ => serde_json::from_str::<Vec<Toleration>>(text).map(|tolerations| values(&tolerations)),
     };
     let parsed = annotation(&namespace, key).map(parse).transpose();
-    parsed.map_err(|error| Status::failure(Reason::Unknown, format!("invalid annotation {key}: {error}")))
+    parsed.map_err(|error| {
+        Status::failure(
+            Reason::Unknown,
+            format!("invalid annotation {key}: {error}"),
+        )
+    })
 }
 
 fn values(tolerations: &[Toleration]) -> Vec<Value> {
-    tolerations.iter().map(|toleration| json!(toleration)).collect()
+    tolerations
+        .iter()
+        .map(|toleration| json!(toleration))
+        .collect()
 }

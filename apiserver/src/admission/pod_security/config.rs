@@ -52,7 +52,10 @@ impl Configured {
         let Some(config) = config else {
             return Ok(Self::DEFAULT);
         };
-        let Document { defaults, exemptions } = config_file::decode(config, "PodSecurityConfiguration", &VERSIONS)?;
+        let Document {
+            defaults,
+            exemptions,
+        } = config_file::decode(config, "PodSecurityConfiguration", &VERSIONS)?;
         // The defaults have the names and values of a namespace's labels. `warn` does not follow `enforce` here.
         let mut labels = serde_json::json!({format!("{PREFIX}warn"): "privileged"});
         for (key, value) in defaults {
@@ -67,11 +70,23 @@ impl Configured {
         if let Some(errors) = api::status::field::aggregate(&errors) {
             return Err(errors.replace(&format!("metadata.labels[{PREFIX}"), "defaults["));
         }
-        let Exemptions { usernames, namespaces, runtime_classes } = &exemptions;
-        if usernames.iter().chain(namespaces).chain(runtime_classes).any(String::is_empty) {
+        let Exemptions {
+            usernames,
+            namespaces,
+            runtime_classes,
+        } = &exemptions;
+        if usernames
+            .iter()
+            .chain(namespaces)
+            .chain(runtime_classes)
+            .any(String::is_empty)
+        {
             return Err("exemptions must not be empty strings".to_owned());
         }
-        Ok(Self { defaults, exemptions })
+        Ok(Self {
+            defaults,
+            exemptions,
+        })
     }
 
     /// Returns what exempts a pod or pod template, if anything does.
@@ -86,11 +101,17 @@ impl Configured {
     }
 
     pub(super) fn exempts_namespace(&self, name: &str) -> bool {
-        self.exemptions.namespaces.iter().any(|exempt| exempt == name)
+        self.exemptions
+            .namespaces
+            .iter()
+            .any(|exempt| exempt == name)
     }
 
     pub(super) fn exempts_runtime_class(&self, pod: &Value) -> bool {
         let class = text(&pod["spec"]["runtimeClassName"]);
-        self.exemptions.runtime_classes.iter().any(|exempt| exempt == class)
+        self.exemptions
+            .runtime_classes
+            .iter()
+            .any(|exempt| exempt == class)
     }
 }

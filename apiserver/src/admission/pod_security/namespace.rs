@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, HashSet};
 use api::status::text::quote;
 use serde_json::Value;
 
-use super::checks::{Pod, reasons, violations};
 use super::PREFIX;
+use super::checks::{Pod, reasons, violations};
 use super::config::{Configured, MODES};
 use super::policy::{Level, Policy, Rules};
 use crate::admission::plugin::Lookup;
@@ -25,8 +25,12 @@ pub(super) fn validate(
     namespace: &Value,
     lookup: &dyn Lookup,
 ) -> Result<()> {
-    let (new, faults) = config.defaults.with_labels(&namespace["metadata"]["labels"]);
-    let (old, old_faults) = config.defaults.with_labels(&request.previous()["metadata"]["labels"]);
+    let (new, faults) = config
+        .defaults
+        .with_labels(&namespace["metadata"]["labels"]);
+    let (old, old_faults) = config
+        .defaults
+        .with_labels(&request.previous()["metadata"]["labels"]);
     let is_update = request.operation == Operation::Update;
     let has_been_so = is_update && faults == old_faults;
     if !faults.is_empty() && !has_been_so {
@@ -53,10 +57,18 @@ pub(super) fn validate(
 
 /// The warning that the labels of an exempt namespace have no effect.
 fn ignored_warning(namespace: &Value, policy: Policy) -> String {
-    let has_label = |name: &str| unstructured::label(namespace, &format!("{PREFIX}{name}")).is_some();
-    let modes = MODES.into_iter().zip([policy.enforce, policy.audit, policy.warn]);
-    let labelled = modes.filter(|(mode, rules)| rules.level != Level::Privileged && (has_label(mode) || has_label(&format!("{mode}-version"))));
-    let labelled: Vec<String> = labelled.map(|(mode, rules)| format!("{mode}={rules}")).collect();
+    let has_label =
+        |name: &str| unstructured::label(namespace, &format!("{PREFIX}{name}")).is_some();
+    let modes = MODES
+        .into_iter()
+        .zip([policy.enforce, policy.audit, policy.warn]);
+    let labelled = modes.filter(|(mode, rules)| {
+        rules.level != Level::Privileged
+            && (has_label(mode) || has_label(&format!("{mode}-version")))
+    });
+    let labelled: Vec<String> = labelled
+        .map(|(mode, rules)| format!("{mode}={rules}"))
+        .collect();
     format!(
         "namespace {} is exempt from Pod Security, and the policy ({}) will be ignored",
         quote(object::name(namespace)),

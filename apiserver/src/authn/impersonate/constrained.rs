@@ -22,7 +22,11 @@ pub(crate) struct Attempt {
 }
 
 /// Returns the ways that apply to an impersonation, from the narrowest to the plain verb `impersonate`.
-pub(crate) fn attempts(requester: &User, wanted: Impersonation, headers: &HeaderMap) -> Vec<Attempt> {
+pub(crate) fn attempts(
+    requester: &User,
+    wanted: Impersonation,
+    headers: &HeaderMap,
+) -> Vec<Attempt> {
     let user = &wanted.user;
     let is_name_only = user.uid.is_empty() && user.extra.is_empty() && !headers.contains_key(GROUP);
     let node = user.name.strip_prefix(NODE_PREFIX);
@@ -47,7 +51,10 @@ fn constrained(mode: &'static str, requester: &User, wanted: &Impersonation) -> 
     for check in &mut impersonation.checks {
         check.group = AUTHENTICATION;
     }
-    let excluded = impersonation.checks.iter().find_map(|check| Some((check.clone(), exclusion(check)?)));
+    let excluded = impersonation
+        .checks
+        .iter()
+        .find_map(|check| Some((check.clone(), exclusion(check)?)));
     Attempt {
         mode,
         requester: requester.clone(),
@@ -89,11 +96,18 @@ fn as_node(requester: &User, node: &str) -> Vec<Attempt> {
         excluded: None,
     };
     let mut attempts = Vec::new();
-    let runs_there = requester.extra.get(NODE_NAME).is_some_and(|names| *names == [node]);
+    let runs_there = requester
+        .extra
+        .get(NODE_NAME)
+        .is_some_and(|names| *names == [node]);
     if runs_there && service_account(&requester.name).is_some() {
         // The permission is the same on every node, so authorizers see neither the node nor the pod.
         let requester = User {
-            extra: [(NODE_KEYS.to_owned(), requester.extra.keys().cloned().collect())].into(),
+            extra: [(
+                NODE_KEYS.to_owned(),
+                requester.extra.keys().cloned().collect(),
+            )]
+            .into(),
             ..requester.clone()
         };
         attempts.push(attempt("associated-node", requester, "*"));

@@ -20,7 +20,12 @@ pub(super) struct Expression {
 
 impl Expression {
     /// Compiles an expression, or adds the reason why not to `errors`.
-    pub(super) fn compile(source: &str, role: Role, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<Self> {
+    pub(super) fn compile(
+        source: &str,
+        role: Role,
+        path: &Path<'_>,
+        errors: &mut Vec<Error>,
+    ) -> Option<Self> {
         if source.is_empty() {
             errors.push(Error::required(path, ""));
             return None;
@@ -29,7 +34,11 @@ impl Expression {
             Role::UserRule => ("user", user_type()),
             Role::Mapping | Role::ClaimRule => ("claims", Type::map(Type::String, Type::Any)),
         };
-        let detail = match Env::new().stored().variable(variable, variable_type).compile(source) {
+        let detail = match Env::new()
+            .stored()
+            .variable(variable, variable_type)
+            .compile(source)
+        {
             Err(error) => format!("compilation failed: {error}"),
             Ok(program) if role != Role::Mapping && *program.output_type() != Type::Bool => {
                 "must evaluate to bool".to_owned()
@@ -56,7 +65,10 @@ impl Expression {
                 Some(elements) => elements.iter().map(scalar).collect(),
                 None => scalar(&value),
             }),
-            Err(error) => Err(format!("expression '{}' resulted in error: {error}", self.source)),
+            Err(error) => Err(format!(
+                "expression '{}' resulted in error: {error}",
+                self.source
+            )),
         }
     }
 
@@ -65,7 +77,10 @@ impl Expression {
         self.source.split("claims").skip(1).any(|rest| {
             let field = rest.trim_start().strip_prefix('.').unwrap_or_default();
             let field = field.trim_start_matches(|c: char| c == '?' || c.is_whitespace());
-            field.split(|c: char| !c.is_alphanumeric() && c != '_').next() == Some(claim)
+            field
+                .split(|c: char| !c.is_alphanumeric() && c != '_')
+                .next()
+                == Some(claim)
         })
     }
 }

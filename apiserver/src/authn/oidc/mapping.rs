@@ -47,16 +47,24 @@ impl Mapper {
             extra: self.extra(&claims)?.into_iter().collect(),
         };
         for (name, wanted) in &self.required {
-            let found = claims.get(name).ok_or_else(|| format!("required claim {name} not present in ID token"))?;
-            let found = found.as_str().ok_or_else(|| format!("parse claim {name}: not a string"))?;
+            let found = claims
+                .get(name)
+                .ok_or_else(|| format!("required claim {name} not present in ID token"))?;
+            let found = found
+                .as_str()
+                .ok_or_else(|| format!("parse claim {name}: not a string"))?;
             if found != wanted {
-                return Err(format!("required claim {name} value does not match. Got = {found}, want = {wanted}"));
+                return Err(format!(
+                    "required claim {name} value does not match. Got = {found}, want = {wanted}"
+                ));
             }
         }
-        check(&self.claim_rules, &claims).map_err(|error| format!("error evaluating claim validation expression: {error}"))?;
+        check(&self.claim_rules, &claims)
+            .map_err(|error| format!("error evaluating claim validation expression: {error}"))?;
         if !self.user_rules.is_empty() {
             let info = json!({"username": user.name, "uid": user.uid, "groups": user.groups, "extra": user.extra});
-            check(&self.user_rules, &info).map_err(|error| format!("error evaluating user info validation rule: {error}"))?;
+            check(&self.user_rules, &info)
+                .map_err(|error| format!("error evaluating user info validation rule: {error}"))?;
         }
         Ok(user)
     }
@@ -64,10 +72,16 @@ impl Mapper {
     fn username(&self, claims: &Value) -> Result<String, String> {
         let source = self.username.as_ref().ok_or("no username mapping")?;
         let username = source.text(claims, "username", "claims")?;
-        let is_unverified = claims.get("email_verified").is_some_and(|verified| *verified != true);
+        let is_unverified = claims
+            .get("email_verified")
+            .is_some_and(|verified| *verified != true);
         match source {
-            Source::Expression(_) if username.is_empty() => Err("empty username via CEL expression is not allowed".to_owned()),
-            Source::Claim { name, .. } if name == "email" && is_unverified => Err("email not verified".to_owned()),
+            Source::Expression(_) if username.is_empty() => {
+                Err("empty username via CEL expression is not allowed".to_owned())
+            }
+            Source::Claim { name, .. } if name == "email" && is_unverified => {
+                Err("email not verified".to_owned())
+            }
             _ => Ok(username),
         }
     }
@@ -75,18 +89,28 @@ impl Mapper {
     fn groups(&self, claims: &Value) -> Result<Vec<String>, String> {
         match &self.groups {
             None => Ok(Vec::new()),
-            Some(Source::Expression(expression)) => {
-                list(expression, claims).map_err(|error| format!("error evaluating group claim expression: {error}"))
-            }
+            Some(Source::Expression(expression)) => list(expression, claims)
+                .map_err(|error| format!("error evaluating group claim expression: {error}")),
             // Going on without the groups could slip past a rule that denies one of them.
-            Some(Source::Claim { name, .. }) if claims.get(name).is_none() && claims["_claim_names"].get(name).is_some() => {
-                Err(format!("claim {} is a distributed claim, which is not supported", quote(name)))
+            Some(Source::Claim { name, .. })
+                if claims.get(name).is_none() && claims["_claim_names"].get(name).is_some() =>
+            {
+                Err(format!(
+                    "claim {} is a distributed claim, which is not supported",
+                    quote(name)
+                ))
             }
             Some(Source::Claim { name, prefix }) => {
                 let groups = strings(&claims[name]).ok_or_else(|| {
-                    format!("parse groups claim {}: not a string or a list of strings", quote(name))
+                    format!(
+                        "parse groups claim {}: not a string or a list of strings",
+                        quote(name)
+                    )
                 })?;
-                Ok(groups.iter().map(|group| format!("{prefix}{group}")).collect())
+                Ok(groups
+                    .iter()
+                    .map(|group| format!("{prefix}{group}"))
+                    .collect())
             }
         }
     }
@@ -97,7 +121,8 @@ impl Mapper {
             extra.push((CREDENTIAL_ID.to_owned(), vec![format!("JTI={id}")]));
         }
         for (key, expression) in &self.extra {
-            let values = list(expression, claims).map_err(|error| format!("error evaluating extra claim expression: {error}"))?;
+            let values = list(expression, claims)
+                .map_err(|error| format!("error evaluating extra claim expression: {error}"))?;
             if !values.is_empty() {
                 extra.push((key.clone(), values));
             }
@@ -113,7 +138,9 @@ impl Source {
             Self::Claim { name, prefix } => {
                 let found = claims.get(name).ok_or("claim not present");
                 let found = found.and_then(|found| found.as_str().ok_or("not a string"));
-                let found = found.map_err(|error| format!("parse {attribute} {noun} {}: {error}", quote(name)))?;
+                let found = found.map_err(|error| {
+                    format!("parse {attribute} {noun} {}: {error}", quote(name))
+                })?;
                 Ok(format!("{prefix}{found}"))
             }
             Self::Expression(expression) => {
@@ -121,7 +148,9 @@ impl Source {
                     Value::String(text) => Ok(text),
                     _ => Err(format!("{attribute} claim expression must return a string")),
                 });
-                text.map_err(|error| format!("error evaluating {attribute} claim expression: {error}"))
+                text.map_err(|error| {
+                    format!("error evaluating {attribute} claim expression: {error}")
+                })
             }
         }
     }
@@ -132,7 +161,10 @@ pub(super) fn strings(value: &Value) -> Option<Vec<String>> {
     match value {
         Value::Null => Some(Vec::new()),
         Value::String(text) => Some(vec![text.clone()]),
-        Value::Array(items) => items.iter().map(|item| item.as_str().map(str::to_owned)).collect(),
+        Value::Array(items) => items
+            .iter()
+            .map(|item| item.as_str().map(str::to_owned))
+            .collect(),
         _ => None,
     }
 }
@@ -145,9 +177,16 @@ fn list(expression: &Expression, claims: &Value) -> Result<Vec<String>, String> 
 }
 
 fn check(rules: &[Rule], input: &Value) -> Result<(), String> {
-    for Rule { expression, message } in rules {
+    for Rule {
+        expression,
+        message,
+    } in rules
+    {
         if expression.eval(input)? != true {
-            return Err(format!("validation expression '{}' failed: {message}", expression.source));
+            return Err(format!(
+                "validation expression '{}' failed: {message}",
+                expression.source
+            ));
         }
     }
     Ok(())

@@ -41,7 +41,10 @@ struct State {
 impl Provider {
     pub(super) fn new(config: &Issuer) -> Result<Self, String> {
         let url = match config.discovery_url.as_str() {
-            "" => format!("{}/.well-known/openid-configuration", config.url.trim_end_matches('/')),
+            "" => format!(
+                "{}/.well-known/openid-configuration",
+                config.url.trim_end_matches('/')
+            ),
             url => url.to_owned(),
         };
         Ok(Self {
@@ -63,7 +66,10 @@ impl Provider {
             return Ok(());
         }
         refreshed?;
-        Err("oidc: verify token: failed to verify signature: failed to verify id token signature".to_owned())
+        Err(
+            "oidc: verify token: failed to verify signature: failed to verify id token signature"
+                .to_owned(),
+        )
     }
 
     /// Fetches the keys. Concurrent callers share any fetch that began after they were called.
@@ -79,10 +85,13 @@ impl Provider {
         (state.began, state.outcome) = (Some(Instant::now()), None);
         let fetched = self.fetch(&mut state.jwks).await;
         let outcome = fetched.map_err(|error| {
-            self.failures.warn("fetch the keys of an OIDC issuer", &self.config.url, &error);
+            self.failures
+                .warn("fetch the keys of an OIDC issuer", &self.config.url, &error);
             match self.keys.read().is_empty() {
                 true => "oidc: authenticator not initialized".to_owned(),
-                false => format!("oidc: verify token: failed to verify signature: fetching keys {error}"),
+                false => {
+                    format!("oidc: verify token: failed to verify signature: fetching keys {error}")
+                }
             }
         });
         state.outcome = Some(outcome.clone());
@@ -91,7 +100,8 @@ impl Provider {
 
     fn has_signed(&self, jwt: &Jwt<'_>) -> bool {
         let keys = self.keys.read();
-        keys.iter().any(|(id, key)| (jwt.key_id.is_empty() || *id == jwt.key_id) && jwt.is_signed_by(key))
+        keys.iter()
+            .any(|(id, key)| (jwt.key_id.is_empty() || *id == jwt.key_id) && jwt.is_signed_by(key))
     }
 
     /// After a failure `jwks` is unset, so that discovery runs again in case the keys have moved.
@@ -101,7 +111,9 @@ impl Provider {
             None => self.discover().await?,
         };
         let set = get(&client).await?;
-        let keys = set["keys"].as_array().ok_or("the response is not a JSON web key set")?;
+        let keys = set["keys"]
+            .as_array()
+            .ok_or("the response is not a JSON web key set")?;
         let keys = keys.iter().filter_map(|jwk| {
             let id = jwk["kid"].as_str().unwrap_or_default();
             Some((id.to_owned(), PublicKey::from_jwk(jwk)?))
@@ -114,9 +126,14 @@ impl Provider {
     async fn discover(&self) -> Result<Client, String> {
         let document = get(&self.discovery).await?;
         if document["issuer"] != self.config.url.as_str() {
-            return Err(format!("the discovery document names another issuer, {}", document["issuer"]));
+            return Err(format!(
+                "the discovery document names another issuer, {}",
+                document["issuer"]
+            ));
         }
-        let url = document["jwks_uri"].as_str().ok_or("the discovery document has no jwks_uri")?;
+        let url = document["jwks_uri"]
+            .as_str()
+            .ok_or("the discovery document has no jwks_uri")?;
         client(url, &self.config)
     }
 }
@@ -130,6 +147,9 @@ fn client(url: &str, issuer: &Issuer) -> Result<Client, String> {
 }
 
 async fn get(client: &Client) -> Result<Value, String> {
-    let body = client.get(TIMEOUT).await.map_err(|error| error.to_string())?;
+    let body = client
+        .get(TIMEOUT)
+        .await
+        .map_err(|error| error.to_string())?;
     serde_json::from_slice(&body).map_err(|error| format!("{}: {error}", client.url()))
 }

@@ -15,17 +15,44 @@ fn invalid_files_are_rejected() {
     let condition = |source: &str| webhook(json!({"matchConditions": [{"expression": source}]}));
     for (authorizers, expected) in [
         (json!([]), "at least one authorization mode must be defined"),
-        (json!([rbac, rbac]), r#"authorizers[1].type: Duplicate value: "RBAC""#),
-        (json!([{"type": "Rbac", "name": "a"}]), "type: Unsupported value"),
-        (json!([{"type": "RBAC", "name": "A"}]), "authorizer name is invalid"),
-        (json!([{"type": "RBAC", "name": "a", "webhook": {}}]), "may only be specified when type=Webhook"),
+        (
+            json!([rbac, rbac]),
+            r#"authorizers[1].type: Duplicate value: "RBAC""#,
+        ),
+        (
+            json!([{"type": "Rbac", "name": "a"}]),
+            "type: Unsupported value",
+        ),
+        (
+            json!([{"type": "RBAC", "name": "A"}]),
+            "authorizer name is invalid",
+        ),
+        (
+            json!([{"type": "RBAC", "name": "a", "webhook": {}}]),
+            "may only be specified when type=Webhook",
+        ),
         (webhook(Value::Null), "required when type=Webhook"),
         (webhook(json!({})), "failurePolicy: Required value"),
-        (webhook(json!({"failurePolicies": "Deny"})), "unknown field `failurePolicies`"),
-        (webhook(json!({"timeout": "31s"})), "must be > 0s and <= 30s"),
-        (webhook(json!({"authorizedTTL": "-1s"})), "authorizedTTL: Invalid value"),
-        (webhook(json!({"connectionInfo": {"kubeConfigFile": "a"}})), "must be an absolute path"),
-        (condition("request.user"), "must evaluate to bool but got string"),
+        (
+            webhook(json!({"failurePolicies": "Deny"})),
+            "unknown field `failurePolicies`",
+        ),
+        (
+            webhook(json!({"timeout": "31s"})),
+            "must be > 0s and <= 30s",
+        ),
+        (
+            webhook(json!({"authorizedTTL": "-1s"})),
+            "authorizedTTL: Invalid value",
+        ),
+        (
+            webhook(json!({"connectionInfo": {"kubeConfigFile": "a"}})),
+            "must be an absolute path",
+        ),
+        (
+            condition("request.user"),
+            "must evaluate to bool but got string",
+        ),
         (condition("request.name == ''"), "undefined field 'name'"),
     ] {
         let found = error(authorizers);

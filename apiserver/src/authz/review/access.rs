@@ -51,7 +51,11 @@ impl<'a> AccessReview<'a> {
             Subject::Requester(user) => Cow::Borrowed(user),
         };
         let selectors = Selectors::of(&review["spec"]["resourceAttributes"]);
-        Ok(Self { review, user, selectors })
+        Ok(Self {
+            review,
+            user,
+            selectors,
+        })
     }
 
     /// The field selector's requirements, for [`AccessReview::attributes`].
@@ -72,7 +76,9 @@ impl<'a> AccessReview<'a> {
         let field = |key: &str| text(resource, key);
         Attributes {
             namespace: field("namespace"),
-            version: Some(field("version")).filter(|version| !version.is_empty()).unwrap_or("*"),
+            version: Some(field("version"))
+                .filter(|version| !version.is_empty())
+                .unwrap_or("*"),
             subresource: field("subresource"),
             name: field("name"),
             fields,
@@ -90,7 +96,10 @@ impl<'a> AccessReview<'a> {
         if !decision.reason().is_empty() {
             status["reason"] = decision.reason().into();
         }
-        let errors: Vec<String> = error.into_iter().chain(self.selectors.errors.iter().cloned()).collect();
+        let errors: Vec<String> = error
+            .into_iter()
+            .chain(self.selectors.errors.iter().cloned())
+            .collect();
         if !errors.is_empty() {
             status["evaluationError"] = errors.join("; ").into();
         }
@@ -98,7 +107,11 @@ impl<'a> AccessReview<'a> {
     }
 
     pub(super) fn evaluate(&self, authorizer: &dyn Authorizer) -> Value {
-        self.with_verdict(authorizer.authorize(&self.attributes(&self.fields())).into())
+        self.with_verdict(
+            authorizer
+                .authorize(&self.attributes(&self.fields()))
+                .into(),
+        )
     }
 }
 
@@ -112,6 +125,8 @@ fn named_user(spec: &Value) -> User {
         name: text(spec, "user").to_owned(),
         uid: text(spec, "uid").to_owned(),
         groups: texts(&spec["groups"]),
-        extra: extra.map(|(key, values)| (key.clone(), texts(values))).collect(),
+        extra: extra
+            .map(|(key, values)| (key.clone(), texts(values)))
+            .collect(),
     }
 }

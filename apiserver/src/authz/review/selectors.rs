@@ -44,9 +44,14 @@ pub(crate) fn validate(review: &Value) -> Vec<Error> {
     for key in [FIELDS, LABELS] {
         let (selector, at) = (&review["spec"]["resourceAttributes"][key], root.child(key));
         let path = at.child("requirements");
-        let has_raw = selector["rawSelector"].as_str().is_some_and(|raw| !raw.is_empty());
+        let has_raw = selector["rawSelector"]
+            .as_str()
+            .is_some_and(|raw| !raw.is_empty());
         if selector.is_object() && !has_raw && requirements(selector).is_empty() {
-            errors.push(Error::required(&path, format!("when {at} is specified, requirements or rawSelector is required")));
+            errors.push(Error::required(
+                &path,
+                format!("when {at} is specified, requirements or rawSelector is required"),
+            ));
         }
         for (index, requirement) in requirements(selector).iter().enumerate() {
             validate_requirement(requirement, key == LABELS, &path.index(index), &mut errors);
@@ -55,14 +60,22 @@ pub(crate) fn validate(review: &Value) -> Vec<Error> {
     errors
 }
 
-fn validate_requirement(requirement: &Value, is_label: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn validate_requirement(
+    requirement: &Value,
+    is_label: bool,
+    path: &Path<'_>,
+    errors: &mut Vec<Error>,
+) {
     let (key, operator, values) = parts(requirement);
     let (key_path, values_path) = (path.child("key"), path.child("values"));
     if !is_label && key.is_empty() {
         errors.push(Error::required(&key_path, "must be specified"));
     }
     match (operator, values.is_empty()) {
-        ("In" | "NotIn", true) => errors.push(Error::required(&values_path, "must be specified when `operator` is 'In' or 'NotIn'")),
+        ("In" | "NotIn", true) => errors.push(Error::required(
+            &values_path,
+            "must be specified when `operator` is 'In' or 'NotIn'",
+        )),
         ("Exists" | "DoesNotExist", false) => errors.push(Error::forbidden(
             &values_path,
             "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
@@ -72,13 +85,23 @@ fn validate_requirement(requirement: &Value, is_label: bool, path: &Path<'_>, er
     if is_label {
         errors.extend(invalid_each(name::qualified(key), &key_path, key));
         for (index, value) in values.iter().enumerate() {
-            errors.extend(invalid_each(name::label_value(value), &values_path.index(index), value));
+            errors.extend(invalid_each(
+                name::label_value(value),
+                &values_path.index(index),
+                value,
+            ));
         }
     }
 }
 
 /// Joins the parsed `rawSelector`, which is `None` if it is invalid, and the selector's `requirements`.
-fn read<T>(key: &str, raw: Option<Vec<T>>, selector: &Value, convert: fn(&Value) -> Option<T>, errors: &mut Vec<String>) -> Vec<T> {
+fn read<T>(
+    key: &str,
+    raw: Option<Vec<T>>,
+    selector: &Value,
+    convert: fn(&Value) -> Option<T>,
+    errors: &mut Vec<String>,
+) -> Vec<T> {
     let mut is_complete = raw.is_some();
     let mut found = raw.unwrap_or_default();
     for requirement in requirements(selector).iter().map(convert) {
@@ -86,8 +109,14 @@ fn read<T>(key: &str, raw: Option<Vec<T>>, selector: &Value, convert: fn(&Value)
         found.extend(requirement);
     }
     if !is_complete {
-        let how = if found.is_empty() { "ignored" } else { "partially ignored" };
-        errors.push(format!("spec.resourceAttributes.{key} {how} due to parse error"));
+        let how = if found.is_empty() {
+            "ignored"
+        } else {
+            "partially ignored"
+        };
+        errors.push(format!(
+            "spec.resourceAttributes.{key} {how} due to parse error"
+        ));
     }
     found
 }
@@ -115,7 +144,9 @@ fn label(requirement: &Value) -> Option<Requirement> {
 }
 
 fn requirements(selector: &Value) -> &[Value] {
-    selector["requirements"].as_array().map_or(&[], Vec::as_slice)
+    selector["requirements"]
+        .as_array()
+        .map_or(&[], Vec::as_slice)
 }
 
 /// The key, operator and values of a requirement.

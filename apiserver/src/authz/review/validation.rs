@@ -55,7 +55,9 @@ pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
 /// What is wrong with a LocalSubjectAccessReview in particular.
 pub(super) fn validate_local(review: &Value) -> Vec<FieldError> {
     let (spec, mut wrong) = (&review["spec"], Vec::new());
-    let requested = spec["resourceAttributes"]["namespace"].as_str().unwrap_or_default();
+    let requested = spec["resourceAttributes"]["namespace"]
+        .as_str()
+        .unwrap_or_default();
     if spec["resourceAttributes"].is_object() && requested != crate::object::namespace(review) {
         wrong.push(FieldError {
             field: "spec.resourceAttributes.namespace",

@@ -12,7 +12,11 @@ pub(in crate::authz) struct MatchConditions(Vec<(String, Program)>);
 
 impl MatchConditions {
     /// Compiles the list at `path`. The result is incomplete if anything was added to `errors`.
-    pub(in crate::authz) fn compile(sources: &[&str], path: &Path<'_>, errors: &mut Vec<Error>) -> Self {
+    pub(in crate::authz) fn compile(
+        sources: &[&str],
+        path: &Path<'_>,
+        errors: &mut Vec<Error>,
+    ) -> Self {
         let mut compiled = Self::default();
         if sources.len() > MAX_CONDITIONS {
             errors.push(Error::too_many(path, Some(sources.len()), MAX_CONDITIONS));
@@ -26,9 +30,11 @@ impl MatchConditions {
                 _ if source.trim().is_empty() => Error::required(&path, ""),
                 _ if sources[..index].contains(&source) => Error::duplicate(&path, source),
                 Err(error) => Error::invalid(&path, source, format!("compilation failed: {error}")),
-                Ok(program) if *program.output_type() != Type::Bool => {
-                    Error::invalid(&path, source, format!("must evaluate to bool but got {}", program.output_type()))
-                }
+                Ok(program) if *program.output_type() != Type::Bool => Error::invalid(
+                    &path,
+                    source,
+                    format!("must evaluate to bool but got {}", program.output_type()),
+                ),
                 Ok(program) => {
                     compiled.0.push((source.to_owned(), program));
                     continue;
@@ -47,7 +53,9 @@ impl MatchConditions {
             match program.eval(&activation, PER_CALL_LIMIT).result {
                 Ok(value) if value.as_bool() == Some(false) => return Ok(false),
                 Ok(_) => {}
-                Err(error) => errors.push(format!("cel evaluation error: expression '{source}' resulted in error: {error}")),
+                Err(error) => errors.push(format!(
+                    "cel evaluation error: expression '{source}' resulted in error: {error}"
+                )),
             }
         }
         api::status::aggregate(errors).map_or(Ok(true), Err)
@@ -60,11 +68,29 @@ fn request_type() -> Type {
         let texts = texts.iter().map(|field| (*field, Type::String));
         Type::object(&format!("kubernetes.{name}"), texts.chain(others))
     };
-    let requirement = object("SelectorRequirement", &["key", "operator"], vec![("values", strings())]);
-    let selector = |name: &str| object(name, &["rawSelector"], vec![("requirements", Type::list(requirement.clone()))]);
+    let requirement = object(
+        "SelectorRequirement",
+        &["key", "operator"],
+        vec![("values", strings())],
+    );
+    let selector = |name: &str| {
+        object(
+            name,
+            &["rawSelector"],
+            vec![("requirements", Type::list(requirement.clone()))],
+        )
+    };
     let resource = object(
         "ResourceAttributes",
-        &["namespace", "verb", "group", "version", "resource", "subresource", "name"],
+        &[
+            "namespace",
+            "verb",
+            "group",
+            "version",
+            "resource",
+            "subresource",
+            "name",
+        ],
         vec![
             ("fieldSelector", selector("FieldSelectorAttributes")),
             ("labelSelector", selector("LabelSelectorAttributes")),
@@ -72,7 +98,10 @@ fn request_type() -> Type {
     );
     let others = vec![
         ("resourceAttributes", resource),
-        ("nonResourceAttributes", object("NonResourceAttributes", &["path", "verb"], Vec::new())),
+        (
+            "nonResourceAttributes",
+            object("NonResourceAttributes", &["path", "verb"], Vec::new()),
+        ),
         ("groups", strings()),
         ("extra", Type::map(Type::String, strings())),
     ];

@@ -20,7 +20,8 @@ async fn webhook(decide: fn(&str, &str) -> Value) -> (Mock, Log) {
         seen.lock().push(review.clone());
         async move {
             let attributes = review["spec"]["resourceAttributes"].clone();
-            let [verb, name] = ["verb", "name"].map(|key| attributes[key].as_str().unwrap_or_default());
+            let [verb, name] =
+                ["verb", "name"].map(|key| attributes[key].as_str().unwrap_or_default());
             if name == "hang" {
                 std::future::pending::<()>().await;
             }
@@ -37,55 +38,110 @@ async fn the_webhook_is_consulted_by_every_check() {
     let (mock, log) = webhook(|verb, name| match (verb, name) {
         (_, "garbage") => json!("garbage"),
         (_, "secret") => json!({"denied": true, "reason": "classified"}),
-        ("list" | "update", _) | ("create", "" | "yes") | ("bind", "view") | ("impersonate", "bob") => json!({"allowed": true}),
+        ("list" | "update", _)
+        | ("create", "" | "yes")
+        | ("bind", "view")
+        | ("impersonate", "bob") => json!({"allowed": true}),
         _ => json!({"reason": "unsure"}),
     })
     .await;
     let environment = Environment::new();
-    let flag = format!("--authorization-webhook-config-file={}", kubeconfig(&environment, &mock));
-    let server = environment.start(&[&flag, "--authorization-mode=RBAC,Webhook"]).await.unwrap();
+    let flag = format!(
+        "--authorization-webhook-config-file={}",
+        kubeconfig(&environment, &mock)
+    );
+    let server = environment
+        .start(&[&flag, "--authorization-mode=RBAC,Webhook"])
+        .await
+        .unwrap();
     let (admin, alice) = (&server.client, server.client.with_token("alice"));
     let pods = "/api/v1/namespaces/default/pods";
 
     for _ in 0..2 {
-        alice.get(&format!("{pods}?labelSelector=app&fieldSelector=spec.nodeName!=n")).await.ok();
+        alice
+            .get(&format!(
+                "{pods}?labelSelector=app&fieldSelector=spec.nodeName!=n"
+            ))
+            .await
+            .ok();
     }
     let sent = log.lock().clone();
-    assert_eq!((sent.len(), &sent[0]["apiVersion"]), (1, &json!("authorization.k8s.io/v1beta1")));
+    assert_eq!(
+        (sent.len(), &sent[0]["apiVersion"]),
+        (1, &json!("authorization.k8s.io/v1beta1"))
+    );
     let attributes = json!({
         "namespace": "default", "verb": "list", "version": "v1", "resource": "pods",
         "fieldSelector": {"requirements": [{"key": "spec.nodeName", "operator": "NotIn", "values": ["n"]}]},
         "labelSelector": {"requirements": [{"key": "app", "operator": "Exists"}]},
     });
     let groups = ["developers", "system:authenticated"];
-    assert_eq!(sent[0]["spec"], json!({"user": "alice", "uid": "2", "group": groups, "resourceAttributes": attributes}));
-    for (name, code, end) in [("secret", 403, "\"default\": classified"), ("other", 403, "default: unsure"), ("garbage", 500, "")] {
+    assert_eq!(
+        sent[0]["spec"],
+        json!({"user": "alice", "uid": "2", "group": groups, "resourceAttributes": attributes})
+    );
+    for (name, code, end) in [
+        ("secret", 403, "\"default\": classified"),
+        ("other", 403, "default: unsure"),
+        ("garbage", 500, ""),
+    ] {
         let response = alice.get(&format!("{pods}/{name}")).await;
-        assert!(response.code == code && response.message().ends_with(end), "{response:?}");
+        assert!(
+            response.code == code && response.message().ends_with(end),
+            "{response:?}"
+        );
     }
 
     let review = async |name: &str| {
         let spec = json!({"user": "bob", "resourceAttributes": {"verb": "get", "resource": "pods", "name": name}});
-        admin.post(ACCESS_REVIEWS, &json!({"spec": spec})).await.ok()["status"].take()
+        admin
+            .post(ACCESS_REVIEWS, &json!({"spec": spec}))
+            .await
+            .ok()["status"]
+            .take()
     };
-    assert_eq!(review("secret").await, json!({"allowed": false, "denied": true, "reason": "classified"}));
+    assert_eq!(
+        review("secret").await,
+        json!({"allowed": false, "denied": true, "reason": "classified"})
+    );
     assert!(review("garbage").await["evaluationError"].is_string());
     let rules = "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews";
-    let rules = alice.post(rules, &json!({"spec": {"namespace": "default"}})).await.ok();
+    let rules = alice
+        .post(rules, &json!({"spec": {"namespace": "default"}}))
+        .await
+        .ok();
     assert_eq!(rules["status"]["incomplete"], true);
-    assert_contains(&rules["status"]["evaluationError"], "webhook authorizer does not support user rule resolution");
+    assert_contains(
+        &rules["status"]["evaluationError"],
+        "webhook authorizer does not support user rule resolution",
+    );
 
     for (name, code) in [("bob", 201), ("eve", 403)] {
-        let request = alice.request(Method::POST, SELF_REVIEWS).header("impersonate-user", name);
+        let request = alice
+            .request(Method::POST, SELF_REVIEWS)
+            .header("impersonate-user", name);
         assert_eq!(Response::of(request.json(&json!({}))).await.code, code);
     }
     for (role, code) in [("view", 201), ("cluster-admin", 403)] {
-        let binding = json!({"metadata": {"name": role}, "roleRef": {"kind": "ClusterRole", "name": role}});
-        assert_eq!(alice.post(&format!("{RBAC}/namespaces/default/rolebindings"), &binding).await.code, code);
+        let binding =
+            json!({"metadata": {"name": role}, "roleRef": {"kind": "ClusterRole", "name": role}});
+        assert_eq!(
+            alice
+                .post(&format!("{RBAC}/namespaces/default/rolebindings"), &binding)
+                .await
+                .code,
+            code
+        );
     }
     for (name, code) in [("yes", 201), ("no", 403)] {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/default/leases/{name}");
-        assert_eq!(alice.put(&path, &json!({"metadata": {"name": name}})).await.code, code);
+        assert_eq!(
+            alice
+                .put(&path, &json!({"metadata": {"name": name}}))
+                .await
+                .code,
+            code
+        );
     }
 }
 
@@ -94,7 +150,10 @@ async fn the_file_has_conditions_and_failure_policies_and_is_reloaded() {
     let (mock, log) = webhook(|_, _| json!({"denied": true})).await;
     let environment = Environment::new();
     let write = |policy: &str| {
-        let conditions = ["has(request.resourceAttributes)", "request.resourceAttributes.resource == 'secrets'"];
+        let conditions = [
+            "has(request.resourceAttributes)",
+            "request.resourceAttributes.resource == 'secrets'",
+        ];
         let webhook = json!({
             "timeout": "300ms", "failurePolicy": policy, "subjectAccessReviewVersion": "v1",
             "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig(&environment, &mock)},
@@ -115,24 +174,41 @@ async fn the_file_has_conditions_and_failure_policies_and_is_reloaded() {
     let flags = [
         "authorization-mode",
         &format!("--authorization-config={}", write("Deny")),
-        &format!("--authorization-policy-file={}", environment.write("abac.jsonl", policies.join("\n"))),
+        &format!(
+            "--authorization-policy-file={}",
+            environment.write("abac.jsonl", policies.join("\n"))
+        ),
     ];
     let server = environment.start(&flags).await.unwrap();
     let [alice, bob] = ["alice", "bob"].map(|token| server.client.with_token(token));
-    let (maps, secrets) = ("/api/v1/namespaces/default/configmaps", "/api/v1/namespaces/default/secrets");
+    let (maps, secrets) = (
+        "/api/v1/namespaces/default/configmaps",
+        "/api/v1/namespaces/default/secrets",
+    );
 
     assert_eq!(alice.get(maps).await.code, 200);
     assert_eq!(alice.delete(maps).await.code, 403);
     assert_eq!(alice.get("/api/v1/configmaps").await.code, 403);
-    assert!(bob.get(maps).await.message().ends_with("abac: No policy matched."));
+    assert!(
+        bob.get(maps)
+            .await
+            .message()
+            .ends_with("abac: No policy matched.")
+    );
     assert_eq!(bob.get("/version").await.code, 200);
     assert_eq!(bob.anonymous().get("/version").await.code, 403);
     assert_eq!(log.lock().len(), 0);
 
-    until("the webhook denies", async || alice.get(secrets).await.code == 403).await;
+    until("the webhook denies", async || {
+        alice.get(secrets).await.code == 403
+    })
+    .await;
     assert_eq!(log.lock()[0]["spec"]["groups"][0], "developers");
     let hang = format!("{secrets}/hang");
     assert_eq!(alice.get(&hang).await.code, 500);
     write("NoOpinion");
-    until("the file is reloaded", async || alice.get(&hang).await.code == 404).await;
+    until("the file is reloaded", async || {
+        alice.get(&hang).await.code == 404
+    })
+    .await;
 }

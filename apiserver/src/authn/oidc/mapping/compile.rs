@@ -13,7 +13,11 @@ const WITH_EXPRESSION: &str = "may not be specified when expression is set";
 
 impl Mapper {
     /// Compiles an authenticator's mappings and rules. The result is incomplete if anything was added to `errors`.
-    pub(in crate::authn::oidc) fn compile(config: &JwtAuthenticator, path: &Path<'_>, errors: &mut Vec<Error>) -> Self {
+    pub(in crate::authn::oidc) fn compile(
+        config: &JwtAuthenticator,
+        path: &Path<'_>,
+        errors: &mut Vec<Error>,
+    ) -> Self {
         let mut mapper = Self::default();
         let rules = path.child("claimValidationRules");
         for (index, rule) in config.claim_validation_rules.iter().enumerate() {
@@ -41,7 +45,13 @@ impl Mapper {
         let rules = path.child("userValidationRules");
         for (index, rule) in config.user_validation_rules.iter().enumerate() {
             let texts = (rule.expression.as_str(), rule.message.as_str());
-            add_rule(&mut mapper.user_rules, texts, Role::UserRule, &rules.index(index), errors);
+            add_rule(
+                &mut mapper.user_rules,
+                texts,
+                Role::UserRule,
+                &rules.index(index),
+                errors,
+            );
         }
         mapper
     }
@@ -52,18 +62,33 @@ impl Mapper {
             (claim, "") => {
                 if !rule.message.is_empty() {
                     let detail = "may not be specified when claim is set";
-                    errors.push(Error::invalid(&path.child("message"), rule.message.as_str(), detail));
+                    errors.push(Error::invalid(
+                        &path.child("message"),
+                        rule.message.as_str(),
+                        detail,
+                    ));
                 }
                 if self.required.iter().any(|(name, _)| name == claim) {
                     errors.push(Error::duplicate(&path.child("claim"), claim));
                 }
-                self.required.push((claim.to_owned(), rule.required_value.clone()));
+                self.required
+                    .push((claim.to_owned(), rule.required_value.clone()));
             }
             ("", expression) => {
                 if !rule.required_value.is_empty() {
-                    errors.push(Error::invalid(&path.child("requiredValue"), rule.required_value.as_str(), WITH_EXPRESSION));
+                    errors.push(Error::invalid(
+                        &path.child("requiredValue"),
+                        rule.required_value.as_str(),
+                        WITH_EXPRESSION,
+                    ));
                 }
-                add_rule(&mut self.claim_rules, (expression, &rule.message), Role::ClaimRule, path, errors);
+                add_rule(
+                    &mut self.claim_rules,
+                    (expression, &rule.message),
+                    Role::ClaimRule,
+                    path,
+                    errors,
+                );
             }
             (claim, _) => errors.push(Error::invalid(path, claim, BOTH)),
         }
@@ -73,16 +98,30 @@ impl Mapper {
         let (key, at) = (mapping.key.as_str(), path.child("key"));
         let domain = format!(".{}", key.split('/').next().unwrap_or_default());
         if !is_domain_path(key) {
-            errors.push(Error::invalid(&at, key, "must be a domain-prefixed path (such as \"acme.io/foo\")"));
+            errors.push(Error::invalid(
+                &at,
+                key,
+                "must be a domain-prefixed path (such as \"acme.io/foo\")",
+            ));
         } else if key != key.to_lowercase() {
             errors.push(Error::invalid(&at, key, "must be lowercase"));
         } else if domain.ends_with(".k8s.io") || domain.ends_with(".kubernetes.io") {
-            errors.push(Error::invalid(&at, key, "k8s.io, kubernetes.io and their subdomains are reserved for Kubernetes use"));
+            errors.push(Error::invalid(
+                &at,
+                key,
+                "k8s.io, kubernetes.io and their subdomains are reserved for Kubernetes use",
+            ));
         } else if self.extra.iter().any(|(known, _)| known == key) {
             errors.push(Error::duplicate(&at, key));
         }
-        let compiled = Expression::compile(&mapping.value_expression, Role::Mapping, &path.child("valueExpression"), errors);
-        self.extra.extend(compiled.map(|expression| (key.to_owned(), expression)));
+        let compiled = Expression::compile(
+            &mapping.value_expression,
+            Role::Mapping,
+            &path.child("valueExpression"),
+            errors,
+        );
+        self.extra
+            .extend(compiled.map(|expression| (key.to_owned(), expression)));
     }
 
     fn trusts_unverified_email(&self) -> bool {
@@ -96,13 +135,23 @@ impl Mapper {
     }
 }
 
-fn source(mapping: &Mapping, takes_prefix: bool, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<Source> {
+fn source(
+    mapping: &Mapping,
+    takes_prefix: bool,
+    path: &Path<'_>,
+    errors: &mut Vec<Error>,
+) -> Option<Source> {
     let prefix = path.child("prefix");
-    let error = match (mapping.claim.as_str(), mapping.expression.as_str(), &mapping.prefix) {
+    let error = match (
+        mapping.claim.as_str(),
+        mapping.expression.as_str(),
+        &mapping.prefix,
+    ) {
         (_, _, Some(_)) if !takes_prefix => Error::forbidden(&prefix, "unknown field"),
         ("", "", _) => return None,
         ("", expression, None) => {
-            let compiled = Expression::compile(expression, Role::Mapping, &path.child("expression"), errors);
+            let compiled =
+                Expression::compile(expression, Role::Mapping, &path.child("expression"), errors);
             return compiled.map(|expression| Source::Expression(Box::new(expression)));
         }
         ("", _, Some(given)) => Error::invalid(&prefix, given.as_str(), WITH_EXPRESSION),
@@ -122,12 +171,21 @@ fn source(mapping: &Mapping, takes_prefix: bool, path: &Path<'_>, errors: &mut V
     None
 }
 
-fn add_rule(rules: &mut Vec<Rule>, (source, message): (&str, &str), role: Role, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn add_rule(
+    rules: &mut Vec<Rule>,
+    (source, message): (&str, &str),
+    role: Role,
+    path: &Path<'_>,
+    errors: &mut Vec<Error>,
+) {
     let path = path.child("expression");
     if rules.iter().any(|rule| rule.expression.source == source) {
         errors.push(Error::duplicate(&path, source));
     } else if let Some(expression) = Expression::compile(source, role, &path, errors) {
         let message = message.to_owned();
-        rules.push(Rule { expression, message });
+        rules.push(Rule {
+            expression,
+            message,
+        });
     }
 }
