@@ -25,6 +25,7 @@ pub mod scale;
 pub mod store;
 pub mod strategy;
 mod unenforced;
+mod unsafe_delete;
 pub mod update;
 pub mod watch;
 pub(crate) mod write_options;

@@ -10,8 +10,8 @@ use super::deletion::{self, DeleteStrategy, FOREGROUND, ORPHAN, Options, Step, U
 use super::list::{self, Selector};
 use super::options::ListOptions;
 use super::store::{Attempts, Change, Written};
-use super::write_options;
 pub use super::write_options::read_delete as read_options;
+use super::{strategy, unsafe_delete, write_options};
 use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -24,7 +24,11 @@ use crate::{kind, object, response};
 /// # Errors
 /// The object does not exist, or a precondition fails.
 pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let options = options(ctx, body)?;
+    let (options, is_unsafe) = write_options::delete(ctx, body)?;
+    if is_unsafe {
+        return Box::pin(unsafe_delete::delete(cache, ctx)).await;
+    }
+    warn_of_default_policy(ctx, &options);
     let (endpoint, name) = (&ctx.endpoint, &ctx.info.name);
     let mut written = remove(cache, ctx, &ctx.rest(), name, &options).await?;
     if written.is_deleted && !kind::of(endpoint).deletion.returns_object {
@@ -50,7 +54,8 @@ pub async fn delete_collection(
 ) -> Result<Response<Body>> {
     let listing = ListOptions::read(&ctx.query, false)?;
     let selector = Selector::of(ctx, &listing)?;
-    let options = options(ctx, body)?;
+    let (options, _) = write_options::delete(ctx, body)?;
+    warn_of_default_policy(ctx, &options);
     let listed = list::list(cache, ctx, &listing, &selector).await?;
     let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
     for entry in &listed.items {
@@ -110,7 +115,7 @@ pub(super) fn check_preconditions(
     let endpoint = &ctx.endpoint;
     deletion::check(stored, options).map_err(|unmet| {
         let Some(termination) = &kind::of(endpoint).deletion.termination else {
-            return Status::conflict(&endpoint.group, &endpoint.kind, name, unmet);
+            return Status::conflict(strategy::kind_group(ctx), &endpoint.kind, name, unmet);
         };
         let (field, asked, found) = match unmet {
             Unmet::Uid { asked, found } => ("UID", asked, found),
@@ -123,15 +128,13 @@ pub(super) fn check_preconditions(
     })
 }
 
-fn options(ctx: &RequestContext, body: &Bytes) -> Result<Options> {
-    let options = write_options::delete(ctx, body)?;
+fn warn_of_default_policy(ctx: &RequestContext, options: &Options) {
     if let Some(warning) = kind::of(&ctx.endpoint).deletion.default_propagation_warning
         && options.propagation.is_none()
         && options.orphans.is_none()
     {
         ctx.warn(warning);
     }
-    Ok(options)
 }
 
 async fn remove_if(

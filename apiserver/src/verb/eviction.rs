@@ -1,6 +1,7 @@
 //! The pod subresource `eviction`, which deletes a pod if its PodDisruptionBudget allows that.
 
 use api::schema::Gvk;
+use api::status::field::{Error, Path};
 use bytes::Bytes;
 use http::Response;
 use serde_json::json;
@@ -9,7 +10,7 @@ use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::deletion::Options;
 use super::store::{self, Change};
-use super::{bind, create, delete, disruption, write_options};
+use super::{bind, create, delete, disruption, unsafe_delete, write_options};
 use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -32,6 +33,19 @@ pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     if object::name(&eviction) != ctx.info.name {
         let why = "name in URL does not match name in Eviction object";
         return Err(Status::bad_request(why));
+    }
+    if eviction["deleteOptions"][unsafe_delete::OPTION] == true {
+        let (options, detail) = (
+            Path::new("deleteOptions"),
+            "can not be set for pod eviction, try after removing the option",
+        );
+        let error = Error::invalid(&options.child(unsafe_delete::OPTION), true, detail);
+        return Err(Status::invalid(
+            "policy",
+            "Eviction",
+            &ctx.info.name,
+            &[error],
+        ));
     }
     // Before admission, because these options can make the request a dry run.
     let sent = write_options::read_delete(&eviction["deleteOptions"], ctx);

@@ -178,28 +178,30 @@ pub(super) fn check_precondition(
     if sent.is_empty() || sent == stored {
         return Ok(());
     }
-    let endpoint = &ctx.endpoint;
-    let prefix = if ctx.query.is_dry_run() {
-        "/"
-    } else {
-        cache.prefix()
-    };
-    let key = format!("{prefix}{}/{}", endpoint.folder, ctx.rest());
     let field = if field == "uid" {
         "UID"
     } else {
         "ResourceVersion"
     };
     let why = format!(
-        "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: \
-         Precondition failed: {field} in precondition: {sent}, {field} in object meta: {stored}"
+        "Precondition failed: {field} in precondition: {sent}, {field} in object meta: {stored}"
     );
-    Err(Status::conflict(
-        &endpoint.group,
-        &endpoint.plural,
-        &ctx.info.name,
-        why,
-    ))
+    let prefix = if ctx.query.is_dry_run() {
+        "/"
+    } else {
+        cache.prefix()
+    };
+    Err(storage_conflict(ctx, prefix, &why))
+}
+
+/// The conflict that Kubernetes' storage layer reports for the addressed object, whose key has this prefix.
+pub(super) fn storage_conflict(ctx: &RequestContext, prefix: &str, why: &str) -> Status {
+    let endpoint = &ctx.endpoint;
+    let key = format!("{prefix}{}/{}", endpoint.folder, ctx.rest());
+    let why = format!(
+        "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: {why}"
+    );
+    Status::conflict(&endpoint.group, &endpoint.plural, &ctx.info.name, why)
 }
 
 /// The group by which errors name a kind: that of its storage version.

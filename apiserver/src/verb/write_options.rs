@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::decode::{self, Expected};
 use super::deletion::{Options, Propagation};
 use super::patch;
+use super::unsafe_delete::OPTION as UNSAFE;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
@@ -59,13 +60,27 @@ pub(crate) fn validate(ctx: &RequestContext) -> Result<()> {
     reject(kind, &errors)
 }
 
-/// The options of a deletion: those of the body, or those of the query if there is no body.
-pub(super) fn delete(ctx: &RequestContext, body: &Bytes) -> Result<Options> {
-    if body.is_empty() {
-        return read_delete(&from_query(&ctx.query)?, ctx);
+/// The options of a deletion, from the body or else from the query, and whether they request an unsafe deletion.
+pub(super) fn delete(ctx: &RequestContext, body: &Bytes) -> Result<(Options, bool)> {
+    let value = if body.is_empty() {
+        from_query(&ctx.query)?
+    } else {
+        decode::options(
+            ctx,
+            body,
+            &Expected::builtin(Gvk::new("", "v1", "DeleteOptions"))?,
+        )?
+    };
+    let options = read_delete(&value, ctx)?;
+    let is_unsafe = value[UNSAFE] == true;
+    if is_unsafe && ctx.info.verb == "deletecollection" {
+        let detail = "is not allowed with DELETECOLLECTION, try again after removing the option";
+        reject(
+            "DeleteOptions",
+            &[Error::invalid(&Path::new(UNSAFE), true, detail)],
+        )?;
     }
-    let expected = Expected::builtin(Gvk::new("", "v1", "DeleteOptions"))?;
-    read_delete(&decode::options(ctx, body, &expected)?, ctx)
+    Ok((options, is_unsafe))
 }
 
 /// Validates decoded `DeleteOptions`. If they ask for a dry run, the whole request becomes one.
@@ -104,6 +119,17 @@ pub fn read_delete(value: &Value, ctx: &RequestContext) -> Result<Options> {
         ctx.query.set_dry_run();
     }
     errors.extend(check_dry_run(dry_run));
+    for other in [
+        "propagationPolicy",
+        "orphanDependents",
+        "gracePeriodSeconds",
+        "preconditions",
+    ] {
+        if value[UNSAFE] == true && !value[other].is_null() {
+            let detail = format!("cannot be set together with .{other}");
+            errors.push(Error::invalid(&Path::new(UNSAFE), true, detail));
+        }
+    }
     reject("DeleteOptions", &errors)?;
     let precondition = |field: &str| value["preconditions"][field].as_str().map(str::to_owned);
     Ok(Options {
@@ -120,11 +146,13 @@ pub fn read_delete(value: &Value, ctx: &RequestContext) -> Result<Options> {
 fn from_query(query: &Query) -> Result<Value> {
     let grace = query.number("gracePeriodSeconds");
     let precondition = |name: &str| query.get(name).filter(|value| !value.is_empty());
+    let (uid, version) = (precondition("uid"), precondition("resourceVersion"));
     Ok(json!({
+        UNSAFE: query.flag(UNSAFE),
         "gracePeriodSeconds": grace.map_err(Status::bad_request)?,
         "propagationPolicy": query.get("propagationPolicy"),
         "orphanDependents": query.get("orphanDependents").map(|_| query.flag("orphanDependents")),
-        "preconditions": {"uid": precondition("uid"), "resourceVersion": precondition("resourceVersion")},
+        "preconditions": uid.or(version).map(|_| json!({"uid": uid, "resourceVersion": version})),
     }))
 }
 

@@ -24,6 +24,7 @@ async fn generic_verbs() {
     deletion::the_last_finalizer_deletes(client).await;
     deletion::namespaces_terminate_first(client).await;
     deletion::custom_resources_go_before_their_crd(client).await;
+    deletion::only_unreadable_objects_are_deleted_unsafely(&server).await;
     scale::apply_owns_the_replicas(client).await;
 }
 

@@ -91,7 +91,7 @@ fn evictions_are_charged_to_the_budget() {
     // No controller runs: the first eviction alone has used the budget up.
     assert!(status("case-0")["disruptedPods"]["case-0"].is_string());
     pod(session, "second", "case-0", "Running", "True");
-    let message = "The disruption budget case-0 needs 2 healthy pods and has 3 currently";
+    let message = "The disruption budget case-0 does not allow evicting pods currently";
     let causes = json!([{"reason": "DisruptionBudget", "message": message}]);
     assert_eq!(
         evict(session, "second", "").value()["details"],

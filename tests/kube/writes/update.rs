@@ -56,7 +56,11 @@ fn every_resource_follows_the_table() {
     let samples = session.populate(|sample| {
         // kube-apiserver tries to create a Service on a PUT to its status. Pintle does not copy that.
         for subresource in sample.with_verb("update").into_iter().skip(1) {
-            let body = json!({"metadata": sample.object["metadata"]});
+            let body = if subresource == "scale" {
+                json!({"metadata": sample.object["metadata"]})
+            } else {
+                sample.object.clone()
+            };
             let reply = session.json("PUT", &sample.at(subresource), &body);
             assert_eq!(reply.code, 404, "{}", sample.at(subresource));
         }

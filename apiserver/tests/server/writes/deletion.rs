@@ -1,9 +1,11 @@
 //! Finalizers, and the kinds that terminate before they go.
 
+use apiserver::storage::{Store, route};
+use reqwest::Method;
 use serde_json::json;
 
 use super::{CORE, merge};
-use crate::support::{Client, until};
+use crate::support::{ApiServer, Client, Response, until};
 
 pub(super) async fn the_last_finalizer_deletes(client: &Client) {
     let (all, path) = (format!("{CORE}/secrets"), format!("{CORE}/secrets/held"));
@@ -73,4 +75,41 @@ pub(super) async fn custom_resources_go_before_their_crd(client: &Client) {
         client.get(path).await.code == 404
     })
     .await;
+}
+
+pub(super) async fn only_unreadable_objects_are_deleted_unsafely(server: &ApiServer) {
+    let client = &server.client;
+    let delete = async |name: &str| {
+        let options = json!({"ignoreStoreReadErrorWithClusterBreakingPotential": true});
+        let request = client.request(Method::DELETE, &format!("{CORE}/secrets/{name}"));
+        Response::of(
+            request
+                .header("content-type", "application/json")
+                .body(options.to_string()),
+        )
+        .await
+    };
+    let readable = json!({"metadata": {"name": "readable"}});
+    client
+        .post(&format!("{CORE}/secrets"), &readable)
+        .await
+        .ok();
+    assert_eq!(delete("readable").await.code, 409);
+
+    let etcd = [server.environment.etcd.client_url()];
+    let store = Store::new(route::to_servers(&etcd, None).unwrap());
+    let key = b"/registry/secrets/default/damaged";
+    assert!(
+        store
+            .create(key, "damaged".into(), 0)
+            .await
+            .unwrap()
+            .is_ok()
+    );
+    assert_eq!(
+        client.delete(&format!("{CORE}/secrets/damaged")).await.code,
+        500
+    );
+    assert_eq!(delete("damaged").await.ok()["status"], "Success");
+    assert!(store.get(key).await.unwrap().0.is_none());
 }
