@@ -15,6 +15,7 @@ pub(super) const EVENT: Strategy = Strategy {
 };
 
 pub(super) const LEASE: Strategy = Strategy {
+    disabled: &[&["/spec/strategy"], &["/spec/preferredHolder"]],
     create_on_update: true,
     unconditional_update: false,
     ..Strategy::DEFAULT

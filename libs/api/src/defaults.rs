@@ -103,6 +103,9 @@ fn object_of(schema: &Schema, id: TypeId, object: &mut Value, depth: usize) {
             if is_resource_list(of, field) {
                 round_to_milli(value);
             }
+            if is_stored_as_null(of, field, value) {
+                *value = Value::Null;
+            }
             within(schema, &field.slot, value, depth);
         }
     }
@@ -132,6 +135,15 @@ fn set_default(fields: &mut Fields, field: &Field, default: &Value) {
     if fields.get(&*field.json).is_none_or(is_unset) {
         fields.insert(field.json.to_string(), default.clone());
     }
+}
+
+/// Protobuf cannot tell an empty list from none. Were it kept, an unchanged spec would differ from the stored one.
+fn is_stored_as_null(of: &Type, field: &Field, value: &Value) -> bool {
+    value.as_array().is_some_and(Vec::is_empty)
+        && !field.omit
+        && &*field.json != "items"
+        && of.name.starts_with("io.k8s.api.")
+        && matches!(field.slot.shape, Shape::List(_))
 }
 
 fn is_resource_list(of: &Type, field: &Field) -> bool {

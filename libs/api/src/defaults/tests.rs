@@ -130,3 +130,12 @@ fn services_jobs_and_autoscalers() {
         0
     );
 }
+
+#[test]
+fn an_empty_list_is_null_as_in_the_stored_object() {
+    let role = defaulted(
+        ("rbac.authorization.k8s.io", "v1", "Role"),
+        json!({"rules": []}),
+    );
+    assert_eq!(role.get("rules"), Some(&Value::Null));
+}

@@ -86,7 +86,7 @@ pub(super) fn status(object: &Value) -> Vec<Error> {
     for (at, condition) in items(&object["status"]["conditions"]).iter().enumerate() {
         let status = text(&condition["status"]);
         if !matches!(status, "True" | "False" | "Unknown") {
-            let (at, known) = (path.index(at), ["False", "True", "Unknown"]);
+            let (at, known) = (path.index(at), ["True", "False", "Unknown"]);
             errors.push(Error::not_supported(&at.child("status"), status, known));
         }
     }

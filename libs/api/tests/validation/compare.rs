@@ -225,6 +225,8 @@ fn first_difference(ours: &Value, theirs: &Value) -> Option<String> {
         |step: &str, ours, theirs| Some(format!(".{step}{}", first_difference(ours, theirs)?));
     match (ours, theirs) {
         _ if ours == theirs => None,
+        // Kubernetes loses an empty list later, when it stores the object.
+        (Value::Null, Value::Array(items)) if items.is_empty() => None,
         (Value::Object(a), Value::Object(b)) => {
             let mut keys = a.keys().chain(b.keys()).filter(|key| !is_prepared(key));
             keys.find_map(|key| below(key, &ours[key], &theirs[key]))

@@ -65,7 +65,7 @@ fn conditions() {
     assert_eq!(
         told(&status(&of("yes"))),
         [
-            "status.conditions[0].status: Unsupported value: \"yes\": supported values: \"False\", \"True\", \"Unknown\""
+            "status.conditions[0].status: Unsupported value: \"yes\": supported values: \"True\", \"False\", \"Unknown\""
         ]
     );
 }
