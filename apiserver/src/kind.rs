@@ -20,6 +20,7 @@ mod rbac;
 pub mod service;
 mod storage;
 pub(crate) mod strategy;
+mod validation_host;
 mod workload;
 
 use self::strategy::Strategy;

@@ -278,8 +278,8 @@ pub(super) fn items_mut<'a>(
 
 fn validate_builtin(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Vec<Error> {
     match old {
-        None => validate::create(subject(ctx), new),
-        Some(old) => validate::update(subject(ctx), new, old),
+        None => validate::create_on(ctx, subject(ctx), new),
+        Some(old) => validate::update_on(ctx, subject(ctx), new, old),
     }
 }
 

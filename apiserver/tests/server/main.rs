@@ -13,5 +13,6 @@ mod auth;
 mod conversion_webhooks;
 mod documents;
 mod health;
+mod validation;
 mod websocket;
 mod writes;

@@ -122,7 +122,7 @@ pub fn update_on(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> 
     });
     declarative::extend(of.group, of.kind, new, old, &mut errors);
     if !errors.is_empty() {
-        let stored = create(Subject { part: "", ..of }, old);
+        let stored = create_on(host, Subject { part: "", ..of }, old);
         let stored: HashSet<String> = stored.iter().map(Error::to_string).collect();
         errors.retain(|error| !stored.contains(&error.to_string()));
     }

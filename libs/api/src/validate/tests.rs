@@ -266,3 +266,21 @@ fn services() {
     let named = json!({"type": "ExternalName", "externalName": "a.b.", "sessionAffinity": "None"});
     assert_eq!(made("", "Service", json!({"spec": named})), NONE);
 }
+
+#[test]
+fn an_update_may_keep_an_error_of_the_stored_object_but_not_add_one() {
+    let with = |data: Value| json!({ "data": data });
+    let stored = with(json!({"a b": "1"}));
+    let kept = with(json!({"a b": "1", "c": "2"}));
+    assert_eq!(changed("", "ConfigMap", stored.clone(), kept), NONE);
+    let added = changed(
+        "",
+        "ConfigMap",
+        stored,
+        with(json!({"a b": "1", "c d": "2"})),
+    );
+    assert!(
+        matches!(&added[..], [only] if only.starts_with("data[c d]: ")),
+        "{added:?}"
+    );
+}
