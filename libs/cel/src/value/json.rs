@@ -25,14 +25,26 @@ impl Value<'_> {
         .value(self)
     }
 
-    /// Checks that each nested `Object.a.b{...}` is at the path that its type names.
+    /// Checks that each nested `Object.a.b{...}` is at the path that its type names. In a list of `JSONPatch`, each
+    /// `value` is checked on its own.
     ///
     /// # Errors
     ///
     /// With one line for each object that is not.
     pub fn check_type_names(&self) -> Result<()> {
         let mut errors = Vec::new();
-        misplaced(self, self.type_name(), &mut errors);
+        match self {
+            Value::List(patches) => {
+                for patch in patches.iter().flatten() {
+                    if let Value::Struct(patch) = &patch
+                        && let Some(value @ Value::Struct(_)) = patch.fields.field("value")?
+                    {
+                        misplaced(&value, value.type_name(), &mut errors);
+                    }
+                }
+            }
+            _ => misplaced(self, self.type_name(), &mut errors),
+        }
         if errors.is_empty() {
             Ok(())
         } else {
