@@ -59,7 +59,7 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
     let mut pieces = Pieces {
         items,
         format: Format::Json,
-        entries: listed.items.clone(),
+        entries: in_order(ctx, listed),
         next: 0,
         ready: VecDeque::new(),
         held: ctx.shared.lists.held(),
@@ -98,6 +98,19 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
     }
     let stream = futures::stream::iter(std::iter::once(first.into()).chain(pieces));
     Ok(with(200, encoding.media_type(), body::stream(stream)))
+}
+
+/// Lists are ordered by key, but a table shows FlowSchemas in the order in which they are matched.
+fn in_order(ctx: &RequestContext, listed: &Listed) -> Vec<Arc<Entry>> {
+    let mut entries = listed.items.clone();
+    let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
+    if matches!(ctx.accepted.form, Form::Table(_))
+        && resource == ("flowcontrol.apiserver.k8s.io", "flowschemas")
+    {
+        entries
+            .sort_by_cached_key(|entry| entry.tree().ok()?["spec"]["matchingPrecedence"].as_i64());
+    }
+    entries
 }
 
 fn metadata(listed: &Listed) -> Map<String, Value> {

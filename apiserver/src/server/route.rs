@@ -82,7 +82,7 @@ pub(super) fn negotiate(
         "" => resource.custom.is_some() || resource.verbs.has(Verb::List),
         "status" => !matches!(
             &*resource.group,
-            "apiregistration.k8s.io" | "apiextensions.k8s.io"
+            "apiextensions.k8s.io" | "apiregistration.k8s.io" | "resource.k8s.io"
         ),
         subresource => subresource == "scale",
     };

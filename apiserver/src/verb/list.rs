@@ -159,6 +159,20 @@ pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
     Ok(())
 }
 
+/// [`freshen`] for a list. Where Kubernetes reads etcd directly, it does not suggest retrying a future version.
+async fn freshen_for(cache: &Cache, version: Version, is_direct: bool) -> Result<()> {
+    freshen(cache, version).await.map_err(|mut status| {
+        if let Some(details) = status
+            .details
+            .as_mut()
+            .filter(|_| is_direct && status.code == 504)
+        {
+            details.retry_after_seconds = 0;
+        }
+        status
+    })
+}
+
 /// The objects of a collection.
 ///
 /// # Errors
@@ -222,11 +236,17 @@ async fn stored(
     };
     match (&token, options.version) {
         (None, Version::Exact(revision)) => {
-            freshen(cache, options.version).await?;
+            let is_direct = selector.only(ctx.endpoint.namespaced).is_some();
+            freshen_for(
+                cache,
+                options.version,
+                is_direct || !is_cached_upstream(ctx),
+            )
+            .await?;
             past(cache, ctx, options, selector, revision, "").await
         }
         (None, version) => {
-            freshen(cache, version).await?;
+            freshen_for(cache, version, !is_cached_upstream(ctx)).await?;
             Ok(pick(&cache.snapshot(folder), ctx, options, selector, ""))
         }
         (Some(token), _) if token.rv < 0 => {

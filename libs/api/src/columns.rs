@@ -122,7 +122,9 @@ impl Printer {
             "admissionregistration.k8s.io" => admission::kind(kind),
             "flowcontrol.apiserver.k8s.io" => admission::flow(kind),
             "resource.k8s.io" => resource::kind(kind),
-            "apiregistration.k8s.io" | "storagemigration.k8s.io" => config::servers(kind),
+            "apiextensions.k8s.io" | "apiregistration.k8s.io" | "storagemigration.k8s.io" => {
+                config::servers(kind)
+            }
             "metrics.k8s.io" => metrics::kind(kind),
             _ => None,
         };

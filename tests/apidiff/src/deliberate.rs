@@ -10,6 +10,7 @@ use crate::target::{items, text};
 /// Removes from a response what Pintle does not copy.
 pub(crate) fn remove(response: &mut Value) {
     unenforced_warnings(&mut response["headers"]);
+    annotation_key_order(&mut response["body"]);
     match &mut response["body"] {
         Value::Array(events) => {
             for object in events
@@ -89,5 +90,22 @@ fn patched_object(status: &mut Value) {
                     .into_owned();
             }
         }
+    }
+}
+
+/// The JSON in the annotations of an `autoscaling/v1` HorizontalPodAutoscaler has sorted keys.
+fn annotation_key_order(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(annotation_key_order),
+        Value::Object(fields) => {
+            for (key, value) in fields {
+                let is_json = key.starts_with("autoscaling.alpha.kubernetes.io/");
+                match is_json.then(|| serde_json::from_str(text(value))) {
+                    Some(Ok(parsed)) => *value = parsed,
+                    _ => annotation_key_order(value),
+                }
+            }
+        }
+        _ => {}
     }
 }

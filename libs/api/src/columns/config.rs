@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 
-use super::column::{AGE, Column, NAME, text};
-use super::get::{Get as _, condition, joined};
+use super::column::{AGE, CREATED, Column, NAME, boolean, text};
+use super::get::{Get as _, condition, holds, joined};
 use super::{AGED, Builtin};
 use crate::status::full;
 
@@ -26,10 +26,57 @@ pub(super) fn bindings(kind: &str) -> Option<&'static Builtin> {
 pub(super) fn servers(kind: &str) -> Option<&'static Builtin> {
     match kind {
         "APIService" => Some(&API_SERVICE),
+        "CustomResourceDefinition" => Some(&CRD),
         "StorageVersionMigration" => Some(&MIGRATION),
         _ => None,
     }
 }
+
+static CRD: Builtin = Builtin {
+    columns: &[
+        NAME,
+        text("Scope", "Whether its objects are in namespaces."),
+        text("Versions", "The versions that are served."),
+        CREATED,
+        text("Group", "The API group of its objects.").wide(),
+        text("Kind", "The kind of its objects.").wide(),
+        text("ShortNames", "The abbreviations of the resource.").wide(),
+        boolean("Established", "Whether the resource is served.").wide(),
+    ],
+    cells: |crd, _| {
+        let served = crd
+            .list("spec.versions")
+            .iter()
+            .filter(|it| it.is("served"));
+        let mut versions: Vec<String> = served
+            .map(|it| {
+                format!(
+                    "{}{}",
+                    it.text("name"),
+                    if it.is("storage") { "(storage)" } else { "" }
+                )
+            })
+            .collect();
+        versions.sort();
+        let short_names: Vec<&str> = crd
+            .list("spec.names.shortNames")
+            .iter()
+            .filter_map(Value::as_str)
+            .collect();
+        vec![
+            crd.name(),
+            crd.cell("spec.scope"),
+            versions.join(",").into(),
+            crd.text_or("metadata.creationTimestamp", "0001-01-01T00:00:00Z")
+                .into(),
+            crd.cell("spec.group"),
+            crd.cell("spec.names.kind"),
+            short_names.join(",").into(),
+            holds(crd.list("status.conditions"), "Established").into(),
+        ]
+    },
+    conditions: None,
+};
 
 static NAMESPACE: Builtin = Builtin {
     columns: &[
