@@ -29,6 +29,13 @@ const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 /// The official library that serves custom resources, which `cargo xtask bench` measures ours beside.
 const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensions-apiserver")];
 
+/// The real API server, which only `cargo xtask test apidiff` needs.
+const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];
+
+/// Without its version, the API server would enable the wrong features.
+const API_SERVER_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitVersion=v1.37.2 \
+    -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37";
+
 /// Flags of `go build` for programs that are asked, never measured: without inlining and without tables for
 /// debuggers Kubernetes' packages are built in two thirds of the time.
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
@@ -66,6 +73,18 @@ const NO_GO: &str = "failed to start `go`: install Go 1.26 or newer";
 pub(crate) fn reference(workspace: &Path) -> anyhow::Result<()> {
     let module = workspace.join("tests/peers/apiextensions");
     build(&module, &workspace.join("target/peers"), &REFERENCE, &[])
+}
+
+/// Builds the real API server, which takes several minutes.
+pub(crate) fn api_server(workspace: &Path) -> anyhow::Result<()> {
+    let module = workspace.join("tests/peers/kube-apiserver");
+    let flags = [UNMEASURED[0], API_SERVER_LDFLAGS];
+    build(
+        &module,
+        &workspace.join("target/peers"),
+        &API_SERVER,
+        &flags,
+    )
 }
 
 /// Installs whatever is missing.

@@ -12,6 +12,10 @@ pub(crate) enum Suite {
     Interop,
     /// Random objects of every kind, validated by us and by Kubernetes' own code
     Validation,
+    /// 100,000 requests to our API server and to the real one, with the responses compared
+    Apidiff,
+    /// Records the real API server's responses that the gate compares ours with
+    ApidiffRecord,
     /// The kubectl scripts with every version of kubectl that is installed
     Kubectl,
     /// The store's load generator, in its shortest form
@@ -32,6 +36,8 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
     match suite {
         Suite::Interop => run_visibly(&mut test("interop")?),
         Suite::Validation => run_visibly(&mut test("validation")?),
+        Suite::Apidiff => apidiff(workspace, &["--seeds=20", "--requests=5000"]),
+        Suite::ApidiffRecord => apidiff(workspace, &["--record=tests/apidiff/recording"]),
         Suite::Kubectl => {
             let mut kube = test("kube")?;
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
@@ -39,6 +45,19 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
+}
+
+fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
+    peers::api_server(workspace)?;
+    let build = ["build", "--workspace", "--bin", "apidiff"];
+    run_visibly(cargo().args(build).current_dir(workspace))?;
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    run_visibly(
+        Command::new(workspace.join(target).join("debug/apidiff"))
+            .args(arguments)
+            .envs(peers::test_environment(workspace)?)
+            .current_dir(workspace),
+    )
 }
 
 /// `cargo test` for one test target, with the environment of the gate.
