@@ -262,7 +262,6 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
         })?;
         named = found["name"].as_str().unwrap_or_default().to_owned();
     }
-    find(cache, "services/specs", "services", &info.namespace, name)?;
     let endpoints = find(
         cache,
         "services/endpoints",
