@@ -12,6 +12,7 @@
 //! its watch with "too old resource version", never silently.
 
 mod bucket;
+mod corrupt;
 pub(crate) mod custom_shapes;
 mod entry;
 mod fresh;
@@ -20,7 +21,7 @@ mod shape;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use parking_lot::RwLock;
 use tokio::sync::watch;
@@ -53,6 +54,8 @@ pub struct Cache {
     events_last: i64,
     /// The shape of each resource's objects, by resource prefix.
     shapes: shape::ShapeTable,
+    /// Set once an object could not be decrypted. Never unset.
+    has_corrupt: AtomicBool,
 }
 
 impl Cache {
@@ -69,6 +72,7 @@ impl Cache {
             leases: Leases::default(),
             events_last,
             shapes: shape::ShapeTable::default(),
+            has_corrupt: AtomicBool::new(false),
         }
     }
 

@@ -1,7 +1,10 @@
 //! Command-line flags of `kube-apiserver`: the subset of Kubernetes' flags that this server accepts.
 
+pub(crate) mod audit;
 pub mod auth;
+mod encryption;
 pub(crate) mod ignored;
+mod production;
 mod reconciler;
 
 use std::net::IpAddr;
@@ -26,6 +29,8 @@ pub struct Options {
     /// The number of API servers, for --endpoint-reconciler-type=master-count
     #[arg(long, default_value_t = 1, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub apiserver_count: usize,
+    #[command(flatten)]
+    pub(crate) production: production::ProductionFlags,
     /// Write status.typeChecking of ValidatingAdmissionPolicies, as Kubernetes' controller manager does
     #[arg(long)]
     pub(crate) type_check_admission_policies: bool,
@@ -43,6 +48,7 @@ impl From<Flags> for Options {
             flags,
             endpoint_reconciler_type: "lease".to_owned(),
             apiserver_count: 1,
+            production: production::ProductionFlags::default(),
             type_check_admission_policies: false,
             auth: auth::AuthFlags::default(),
             admission_control_config_file: None,

@@ -90,6 +90,10 @@ impl Metrics {
         Ok(made)
     }
 
+    pub(crate) fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
     /// All as text. How many objects there are is counted now.
     ///
     /// # Errors

@@ -1,5 +1,7 @@
 //! The `kube-apiserver` entry point: parses flags, sets up TLS and storage, serves, and returns an exit code.
 
+mod production;
+
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -64,6 +66,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
     log(options.flags.v.max(1));
     ignored::check(&options, &mut warnings);
+    production::check(&options, &mut warnings);
     warnings.log();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
@@ -138,12 +141,14 @@ pub async fn serve_on(
     stop: watch::Receiver<bool>,
     ready: oneshot::Sender<Ready>,
 ) -> Result<(), Failure> {
-    let options: Options = options.into();
+    let mut options: Options = options.into();
     let reconciler = options.reconciler();
     let type_checks = options.type_check_admission_policies;
-    let flags = options.flags;
     let metrics = Metrics::new()?;
-    let store = Store::measured(route, metrics.store.clone());
+    let production = production::Production::new(&mut options, metrics.registry()).await?;
+    let flags = options.flags;
+    let store =
+        Store::measured(route, metrics.store.clone()).with_encryption(production.encryption);
     let events_last = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
     let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, events_last));
@@ -166,7 +171,7 @@ pub async fn serve_on(
         &flags.service_cluster_ip_range,
         &flags.service_node_port_range,
     )?;
-    let shared = Arc::new(Shared::new(
+    let shared = Shared::new(
         gate.clone(),
         admission,
         ranges,
@@ -174,9 +179,12 @@ pub async fn serve_on(
         Aggregation::new(&flags),
         Limits::new(&flags),
         metrics,
-    ));
+    );
+    let shared = Arc::new(shared.with_runtime_config(production.runtime_config));
+    let auditor = production.filters.auditor.clone();
     plugin_config.finish(&shared.webhooks)?;
     let server = Server::new(cache.clone(), shared, watch_min, stop.clone())
+        .with_filters(production.filters)
         .with_longest(go::duration(&flags.request_timeout)?);
     let mut tls = serving_tls(&flags)?;
     tls.suites = tls::parse_suites(flags.tls_cipher_suites.iter().map(String::as_str))?;
@@ -206,6 +214,7 @@ pub async fn serve_on(
     let publishing = tokio::spawn(publishing);
     let type_checking =
         type_checks.then(|| tokio::spawn(policy_status::run(server.clone(), stop.clone())));
+    let looping = tokio::spawn(production.loops.run(server.clone(), stop.clone()));
     let compacting = tokio::spawn(compaction::run(store, interval, stop.clone()));
     let making = start::run(server.clone(), stop.clone());
     let shown = server.clone();
@@ -217,6 +226,10 @@ pub async fn serve_on(
         let _ = ready.send(Ready { address, server });
     });
     serve::serve(listener, Some(certificate), server, stop).await;
+    if let Some(auditor) = auditor {
+        auditor.flush().await;
+    }
+    looping.await?;
     publishing.await?;
     stop_feeding.send_replace(true);
     feeding.await?;

@@ -4,6 +4,8 @@
 //! accept ─ TLS (a client certificate is requested here and verified in authn) ─ hyper ─▶ chain
 //! ```
 
+mod tunnel;
+
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -22,6 +24,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+pub(crate) use self::tunnel::Tunnel;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_serve::*;
 

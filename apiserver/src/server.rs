@@ -1,8 +1,11 @@
 //! The main request handler: applies timeouts, authentication, authorization and limits, then dispatches to a verb.
 
 mod auth;
+mod concurrency;
+mod filters;
 pub mod health;
 mod index;
+mod managed;
 mod own;
 mod presentation;
 mod provision;
@@ -30,9 +33,9 @@ use crate::chain::body;
 use crate::chain::budget::Budget;
 use crate::chain::delivery::Delivery;
 use crate::chain::info::Info;
-use crate::chain::limit;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
+use crate::flow_control::Schema;
 use crate::registry::{Served, ServedResource};
 use crate::request_context::RequestContext;
 use crate::response;
@@ -43,7 +46,10 @@ use crate::verb::{
     admit, bind, component_status, create, delete, get, list, patch, review, scale, update,
     watch as watching, write_options,
 };
-use crate::{aggregate, chain, connect, documents, metrics};
+use crate::{aggregate, audit, chain, connect, documents, metrics};
+pub(crate) use filters::Filters;
+use filters::{AUDIT_ID, read_body};
+pub(crate) use managed::Write;
 pub use own::Gvr;
 use presentation::Presentation;
 use request::{info, is_apply, is_long};
@@ -66,6 +72,7 @@ pub struct Server {
     longest: Duration,
     /// The memory budget of request bodies.
     bodies: Budget,
+    pub(crate) filters: Filters,
     stop: watch::Receiver<bool>,
 }
 
@@ -84,6 +91,7 @@ impl Server {
             watch_min,
             longest: DEFAULT_REQUEST_TIMEOUT,
             bodies: Budget::default(),
+            filters: Filters::default(),
             stop,
         }
     }
@@ -114,7 +122,7 @@ impl Server {
     }
 
     /// Handles a request. Its body is read only when it is needed.
-    pub(crate) async fn handle<B>(&self, parts: Parts, mut body: B) -> Response<Body>
+    pub(crate) async fn handle<B>(&self, mut parts: Parts, mut body: B) -> Response<Body>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
@@ -128,8 +136,12 @@ impl Server {
         let running = requests.begun(&parts.method);
         let longest = self.longest(&info, &query);
         let delivery = Delivery::of(&parts, &info, matches!(longest, Ok(None)));
+        let delivery = self.allowed(delivery);
         let presentation = Presentation::of(&parts, &query, &info, matches!(longest, Ok(None)));
-        let filtered = self.filtered(parts, query, info, &mut body, &mut warnings);
+        let (audit_id, record) = self.begin_audit(&mut parts, &info);
+        let mut schema = None;
+        let filtered = self.filtered(parts, query, info, &mut body, &mut warnings, &mut schema);
+        let filtered = audit::scope(record.as_ref(), filtered);
         let outcome = match longest {
             Err(status) => {
                 drop(filtered);
@@ -152,16 +164,21 @@ impl Server {
         requests.answered(&asked, code, since);
         // Whoever still sends would otherwise be hung up on before the answer is read.
         body::drain(&mut body).await;
-        let mut response = delivery.apply(presentation.apply(outcome)).await;
+        let mut response = presentation.apply(outcome);
+        if let Some(record) = record {
+            response = Box::pin(record.respond(response)).await;
+        }
+        let mut response = delivery.apply(response).await;
         let headers = response.headers_mut();
         for warning in warnings {
             if let Ok(value) = HeaderValue::from_str(&chain::warning(&warning)) {
                 headers.append(http::header::WARNING, value);
             }
         }
-        if let Ok(id) = HeaderValue::from_str(&uuid::Uuid::new_v4().to_string()) {
-            headers.insert("audit-id", id);
+        if let Some(schema) = schema {
+            schema.add_headers(headers);
         }
+        headers.insert(AUDIT_ID, audit_id);
         response
     }
 
@@ -206,12 +223,12 @@ impl Server {
         info: Info,
         body: B,
         warnings: &mut Vec<String>,
+        schema: &mut Option<Arc<Schema>>,
     ) -> Result<Response<Body>>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
-        let is_long = is_long(&info);
         let peer = parts.extensions.get::<Peer>().cloned().unwrap_or_default();
         let user = match parts.extensions.get::<Own>() {
             Some(Own(user)) => user.clone(),
@@ -221,16 +238,16 @@ impl Server {
                     .await?
             }
         };
+        audit::authenticated(&user).await?;
         let user = self
             .impersonated(user, &info, &query, &parts.headers)
             .await?;
-        // audit and fair queues: not yet.
-        let _place = match is_long {
-            true => None,
-            false => match self.shared.limits.enter(&parts.method, &user) {
-                Ok(place) => place,
-                Err(limit::Full) => return Ok(limit::full()),
-            },
+        let _place = match self
+            .enter((&parts.method, &info, &query), &user, schema)
+            .await
+        {
+            Ok(place) => place,
+            Err(retry_after) => return Ok(concurrency::too_many_requests(retry_after)),
         };
         self.authorize(&user, &info, &query).await?;
         let served = self.served();
@@ -255,6 +272,9 @@ impl Server {
             {
                 return Ok(found);
             }
+            if let Some(dump) = self.dump_flow_control(&info, &query) {
+                return Ok(dump);
+            }
             if index::is_index(&info.path) {
                 return Ok(index::respond(
                     &served,
@@ -265,6 +285,10 @@ impl Server {
                 return swagger::respond(&self.cache, &served, &parts.headers).await;
             }
             return documents::answer(&served, &parts, &info);
+        }
+        let switches = &self.shared.runtime_config;
+        if !switches.is_enabled(&info.group, &info.version, &info.resource) {
+            return documents::not_found(&served, &info.group);
         }
         let endpoint = match served.find(&info.group, &info.version, &info.resource) {
             Some(endpoint) if route::fits_scope(&info, endpoint) => endpoint.clone(),
@@ -333,24 +357,24 @@ impl Server {
         let mut held = self.bodies.held();
         match ctx.part.as_ref().map_or("", |part| &part.name) {
             "" if is_create && review::is_review(&ctx.info.group, &ctx.info.resource) => {
-                return review::evaluate(ctx, &body::read(body, &mut held).await?).await;
+                return review::evaluate(ctx, &read_body(body, &mut held).await?).await;
             }
             "" if is_create && &*ctx.endpoint.plural == "bindings" => {
-                return bind::bind(cache, ctx, &body::read(body, &mut held).await?).await;
+                return bind::bind(cache, ctx, &read_body(body, &mut held).await?).await;
             }
             // Written as the whole is; the rules tell them apart.
             "" | "status" | "finalize" | "approval" | "ephemeralcontainers" | "resize" => {}
             "token" if is_create => {
-                return review::token(cache, ctx, &body::read(body, &mut held).await?).await;
+                return review::token(cache, ctx, &read_body(body, &mut held).await?).await;
             }
             "binding" if is_create => {
-                return bind::bind(cache, ctx, &body::read(body, &mut held).await?).await;
+                return bind::bind(cache, ctx, &read_body(body, &mut held).await?).await;
             }
             "eviction" if is_create => {
-                return bind::evict(cache, ctx, &body::read(body, &mut held).await?).await;
+                return bind::evict(cache, ctx, &read_body(body, &mut held).await?).await;
             }
             "scale" => {
-                return scale::answer(cache, ctx, &body::read(body, &mut held).await?).await;
+                return scale::answer(cache, ctx, &read_body(body, &mut held).await?).await;
             }
             // Parts that others answer do not come here.
             _ => return Err(Status::no_such_resource()),
@@ -364,23 +388,25 @@ impl Server {
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
             "list" if has(Verb::List) => {
                 let (options, selector) = list::options(ctx)?;
-                response::list(ctx, &list::list(cache, ctx, &options, &selector).await?)
+                let listed = list::list(cache, ctx, &options, &selector).await?;
+                crate::verb::corrupt::check(cache, ctx, &listed)?;
+                response::list(ctx, &listed)
             }
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => {
-                create::create(cache, ctx, &body::read(body, &mut held).await?).await
+                create::create(cache, ctx, &read_body(body, &mut held).await?).await
             }
             "update" if has(Verb::Update) => {
-                update::update(cache, ctx, &body::read(body, &mut held).await?).await
+                update::update(cache, ctx, &read_body(body, &mut held).await?).await
             }
             "patch" if has(Verb::Patch) => {
-                patch::patch(cache, ctx, &body::read(body, &mut held).await?).await
+                patch::patch(cache, ctx, &read_body(body, &mut held).await?).await
             }
             "delete" if has(Verb::Delete) => {
-                delete::delete(cache, ctx, &body::read(body, &mut held).await?).await
+                delete::delete(cache, ctx, &read_body(body, &mut held).await?).await
             }
             "deletecollection" if has(Verb::DeleteCollection) => {
-                delete::delete_collection(cache, ctx, &body::read(body, &mut held).await?).await
+                delete::delete_collection(cache, ctx, &read_body(body, &mut held).await?).await
             }
             "create" if ctx.endpoint.custom.is_some() => Err(Status::failure(
                 Reason::MethodNotAllowed,
@@ -391,6 +417,7 @@ impl Server {
     }
 
     async fn watch(&self, ctx: &Arc<RequestContext>) -> Result<Response<Body>> {
+        self.check_watch_list(&ctx.query)?;
         let (options, selector) = list::options(ctx)?;
         response::check_stream(ctx)?;
         let lasts = match options.timeout {

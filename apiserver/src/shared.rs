@@ -15,6 +15,7 @@ use crate::connect::Kubelets;
 use crate::health::Made;
 use crate::metrics::Metrics;
 use crate::registry::Served;
+use crate::runtime_config::RuntimeConfig;
 use crate::service_range::Ranges;
 use crate::webhook_endpoint;
 
@@ -42,6 +43,7 @@ pub struct Shared {
     pub(crate) lists: Budget,
     /// What the calls of admission and conversion webhooks share.
     pub(crate) webhooks: webhook_endpoint::Settings,
+    pub(crate) runtime_config: RuntimeConfig,
     served: watch::Sender<Arc<Served>>,
 }
 
@@ -78,8 +80,15 @@ impl Shared {
             made: Made::default(),
             components: Components::default(),
             lists: Budget::default(),
+            runtime_config: RuntimeConfig::default(),
             served: watch::Sender::new(Arc::new(Served::builtin())),
         }
+    }
+
+    pub(crate) fn with_runtime_config(mut self, config: RuntimeConfig) -> Self {
+        self.runtime_config = config;
+        self.serve(Served::builtin());
+        self
     }
 
     /// Returns the currently served resources.
@@ -95,7 +104,8 @@ impl Shared {
     }
 
     /// Replaces the served resources, keeping the routes to aggregated APIs.
-    pub fn serve(&self, served: Served) {
+    pub fn serve(&self, mut served: Served) {
+        self.runtime_config.restrict(&mut served.registry);
         self.served.send_modify(|now| {
             let routes = now.routes.clone();
             *now = Arc::new(served.beside(routes));

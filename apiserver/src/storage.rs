@@ -8,6 +8,7 @@
 
 pub(crate) mod claim_templates;
 pub mod encoding;
+mod encryption;
 pub mod keys;
 mod leases;
 pub mod route;
@@ -15,6 +16,7 @@ mod store;
 mod streams;
 pub(crate) mod timings;
 
+pub(crate) use encryption::Encryption;
 pub use leases::Leases;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};
 pub use streams::{Change, ProgressRequester, WatchBatch, Watching};

@@ -7,6 +7,7 @@ mod baseline;
 pub mod bind;
 pub(crate) mod component_status;
 mod convert;
+pub(crate) mod corrupt;
 pub mod create;
 pub mod decode;
 pub mod delete;

@@ -65,6 +65,18 @@ impl Cluster {
         Self::start_with(&Options::default())
     }
 
+    /// The same, with a server that makes no periodic writes and leaves the status of FlowSchemas alone.
+    pub(crate) fn start_quiet() -> Self {
+        let flags = [
+            "--enable-priority-and-fairness=false",
+            "--feature-gates=APIServerIdentity=false",
+        ];
+        Self::start_with(&Options {
+            flags: flags.map(str::to_owned).into(),
+            ..Options::default()
+        })
+    }
+
     /// The same with more flags.
     pub(crate) fn start_with(options: &Options) -> Self {
         Self::start_on(harness::binary("etcd").unwrap(), options)

@@ -24,6 +24,9 @@ fn store() -> harness::Server {
 fn start(store: &harness::Server, ip: &str, flags: &[&str]) -> Api {
     let mut options = Options::default();
     options.flags.push(format!("--advertise-address={ip}"));
+    // The identity Lease would be a write while idle.
+    let gate = "--feature-gates=APIServerIdentity=false";
+    options.flags.push(gate.to_owned());
     options.flags.extend(flags.iter().map(ToString::to_string));
     let api = Api::start(&store.client_url(), &options);
     let admin = api.admin();

@@ -183,7 +183,11 @@ fn objects_of_every_release_are_served_as_the_real_server_serves_them() {
     };
     // The newest release's objects are there at the start; the others arrive through the watch of the store.
     load(&releases[0]);
-    let flags = vec!["--service-cluster-ip-range=10.96.0.0/16".to_owned()];
+    let flags = vec![
+        "--service-cluster-ip-range=10.96.0.0/16".to_owned(),
+        // Its controller would rewrite the status of the recorded FlowSchemas.
+        "--enable-priority-and-fairness=false".to_owned(),
+    ];
     let api = Api::start(
         &store.client_url(),
         &Options {

@@ -65,15 +65,16 @@ const NO_CONFIG: (&str, &str) = ("config", "");
 #[test]
 fn the_api_server_warns() {
     expect(
-        "kube-apiserver --feature-gates=A=true,B=false --runtime-config=batch/v1=false \
+        "kube-apiserver --feature-gates=A=true,WatchList=false --runtime-config=batch/v1=false,api/beta=true --audit-log-path=- \
          --enable-bootstrap-token-auth --profiling=false --watch-cache=false --allow-privileged \
          --enable-admission-plugins=NodeRestriction,PodGroupProtection --tls-cert-file=none --etcd-cafile=none \
          --tls-cipher-suites=TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_CBC_SHA --apiserver-count=3",
         NO_CONFIG,
         "--etcd-servers must be specified",
         &[
-            "--feature-gates=A=true,B=false",
-            "--runtime-config=batch/v1=false",
+            "--feature-gates=A=true",
+            "--runtime-config=api/beta=true",
+            "--audit-log-path",
             "--watch-cache=false",
             "--enable-admission-plugins=PodGroupProtection",
             "--tls-cert-file",

@@ -193,6 +193,7 @@ impl AuthChain {
                     let mut remembered = remembered.lock();
                     let modes = remembered.get_or_insert_with(|| LruCache::new(IMPERSONATORS));
                     modes.put(name.clone(), attempt.mode);
+                    crate::audit::impersonated(&attempt.impersonation.user, attempt.mode);
                     return Ok(attempt.impersonation.user);
                 }
                 Err(error) => first_error = first_error.or(Some(error)),

@@ -194,7 +194,11 @@ impl Bucket {
         let state = self.state.lock();
         objects.iter().all(|entry| {
             let cached = state.objects.get(&entry.key);
-            entry.revision > known || cached.is_some_and(|cached| cached.revision == entry.revision)
+            // Other encryption keys can make the same revision readable or unreadable, without an event.
+            let is_same = |cached: &Arc<Entry>| {
+                cached.revision == entry.revision && cached.bare.is_ok() == entry.bare.is_ok()
+            };
+            entry.revision > known || cached.is_some_and(is_same)
         })
     }
 

@@ -68,7 +68,9 @@ impl Shapes {
 
     /// Returns the schema of an `apiVersion` of the CRD, and the type of its objects.
     pub(crate) fn schema(&self, api_version: &str) -> Option<(&Schema, TypeId)> {
-        self.schemas.get(api_version).map(|(schema, id)| (schema, *id))
+        self.schemas
+            .get(api_version)
+            .map(|(schema, id)| (schema, *id))
     }
 
     /// Prunes the fields that the version named by the object's `apiVersion` does not define.

@@ -44,15 +44,20 @@ struct Position {
 async fn keep(cache: &Cache) {
     let (mut position, failures) = (Position::default(), FailureLog::default());
     loop {
-        match follow(cache, &mut position).await {
-            StoreError::Compacted => {
+        let error = tokio::select! {
+            error = follow(cache, &mut position) => Some(error),
+            () = cache.store.keys_changed() => None,
+        };
+        match error {
+            None => tracing::info!("encryption keys have changed, relisting"),
+            Some(StoreError::Compacted) => {
                 tracing::warn!("watch cache revision was compacted, relisting");
             }
-            StoreError::Future => {
+            Some(StoreError::Future) => {
                 tracing::warn!("store was restored or replaced, relisting");
                 position.is_restored = true;
             }
-            error => {
+            Some(error) => {
                 failures.warn("watch the store", &cache.prefix, error);
                 tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
@@ -210,6 +215,9 @@ fn entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, E
     let object = encoding::decode_stored(folder, stored);
     if let Err(error) = &object {
         tracing::warn!(%error, "failed to decode stored object");
+        if error.starts_with(encoding::CORRUPT) {
+            cache.has_corrupt.store(true, Ordering::SeqCst);
+        }
     }
     let shape = shapes.of(folder, object.as_ref().ok());
     let entry = Entry::new(rest, stored.revision, stored.lease, object, &shape);

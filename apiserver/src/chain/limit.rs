@@ -43,19 +43,25 @@ impl Limits {
     /// # Errors
     /// The limit is reached.
     pub fn enter(&self, method: &Method, user: &User) -> Result<Option<SemaphorePermit<'_>>, Full> {
-        let is_reading = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
-        let places = if is_reading {
-            &self.reading
-        } else {
-            &self.writing
-        };
-        let Some(places) = places else {
+        let Some(places) = self.places(method) else {
             return Ok(None);
         };
         match places.try_acquire() {
             Ok(place) => Ok(Some(place)),
             Err(_) if user.groups.iter().any(|group| group == SUPERUSERS) => Ok(None),
             Err(_) => Err(Full),
+        }
+    }
+
+    /// Whether requests with this method are limited at all.
+    pub(crate) fn applies_to(&self, method: &Method) -> bool {
+        self.places(method).is_some()
+    }
+
+    fn places(&self, method: &Method) -> Option<&Semaphore> {
+        match *method {
+            Method::GET | Method::HEAD | Method::OPTIONS => self.reading.as_ref(),
+            _ => self.writing.as_ref(),
         }
     }
 }

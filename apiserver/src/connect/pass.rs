@@ -108,8 +108,11 @@ pub(crate) async fn tunnel(
         return Ok(Response::from_parts(parts, shown_body(body)));
     }
     let server = hyper::upgrade::on(&mut answer);
-    let (parts, _) = answer.into_parts();
+    let (mut parts, _) = answer.into_parts();
+    let (tunnel, open) = crate::serve::Tunnel::open();
+    parts.extensions.insert(tunnel);
     tokio::spawn(async move {
+        let _open = open;
         match futures::future::try_join(client, server).await {
             Ok((client, server)) => join(client, server).await,
             Err(error) => tracing::debug!(%error, "failed to upgrade proxied connection"),

@@ -77,7 +77,8 @@ async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
         .cloned()
         .collect();
     for service in services {
-        let tree = service.tree().unwrap_or_default();
+        // What an unreadable Service holds is unknown, and must not be released as leaked.
+        let tree = service.tree().map_err(crate::fault::Status::internal)?;
         let ips: Vec<String> = held(&tree["spec"]).map(str::to_owned).collect();
         for ip in ips {
             if let Err(error) = allocate(server, &ip, &service).await {

@@ -6,9 +6,7 @@ use super::Options;
 use crate::admission::Chain;
 
 #[rustfmt::skip]
-pub(crate) const RULES: [Rule; 5] = [
-    no_effect("runtime-config", "the default API groups, versions and resources are served, and no others"),
-    no_effect("feature-gates", "no feature can be switched on or off"),
+pub(crate) const RULES: [Rule; 3] = [
     no_effect("storage-media-type", "built-in kinds are stored as protobuf, custom resources as JSON").unless("application/vnd.kubernetes.protobuf"),
     no_effect("profiling", "/debug/pprof is not served").unless("false"),
     no_effect("watch-cache", "reads are always served from the watch cache").unless("true"),

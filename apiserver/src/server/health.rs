@@ -34,12 +34,16 @@ enum Check {
     Namespaces,
     /// The roles are there.
     Roles,
+    /// The bootstrap FlowSchemas and priority levels have been written.
+    FlowControl,
+    /// The KMS plugins are healthy. It exists only with encryption at rest, and not for liveness.
+    Kms,
     /// It is not about to end.
     Stays,
 }
 
 /// A check's name, what it checks, and whether it is one of readiness alone.
-const CHECKS: [(&str, Check, bool); 11] = [
+const CHECKS: [(&str, Check, bool); 13] = [
     ("ping", Check::Alive, false),
     ("log", Check::Alive, false),
     ("etcd", Check::Store, false),
@@ -62,6 +66,12 @@ const CHECKS: [(&str, Check, bool); 11] = [
         false,
     ),
     ("poststarthook/rbac/bootstrap-roles", Check::Roles, false),
+    (
+        "poststarthook/priority-and-fairness-config-producer",
+        Check::FlowControl,
+        false,
+    ),
+    ("kms-providers", Check::Kms, false),
     ("shutdown", Check::Stays, true),
 ];
 
@@ -70,6 +80,7 @@ pub(crate) fn paths() -> impl Iterator<Item = String> {
     ["healthz", "livez", "readyz"].into_iter().flat_map(|name| {
         let checks = CHECKS
             .iter()
+            .filter(|(_, check, _)| *check != Check::Kms)
             .filter(move |(_, _, is_readiness)| name == "readyz" || !is_readiness);
         let checks = checks.map(move |(check, ..)| format!("/{name}/{check}"));
         checks.chain([format!("/{name}")])
@@ -86,8 +97,10 @@ pub async fn answer(
     check: &str,
     query: &Query,
 ) -> Result<Response<Body>> {
+    let has_kms = name != "livez" && server.cache.store().encryption().is_some();
     let own = CHECKS
         .iter()
+        .filter(|(_, check, _)| has_kms || *check != Check::Kms)
         .filter(|(_, _, is_readiness)| name == "readyz" || !is_readiness);
     if !check.is_empty() {
         let mut own = own.filter(|(known, _, _)| *known == check);
@@ -155,6 +168,15 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
             let is_made = made.roles.load(Ordering::Relaxed);
             is(is_made || !server.shared().gate.has_rbac(), "not finished")
         }
+        Check::FlowControl => {
+            let is_pending = server.filters.is_bootstrapping.load(Ordering::Relaxed);
+            is(!is_pending, "not finished")
+        }
+        Check::Kms => server
+            .cache
+            .store()
+            .encryption()
+            .map_or(Ok(()), |it| it.health()),
         Check::Stays => is(!server.is_stopping(), "process is shutting down"),
     }
 }

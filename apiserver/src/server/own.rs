@@ -39,7 +39,12 @@ impl<'a> Gvr<'a> {
 
 impl Server {
     /// Builds the request context for a loopback write.
-    fn own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<RequestContext> {
+    pub(super) fn own(
+        &self,
+        resource: Gvr<'_>,
+        namespace: &str,
+        name: &str,
+    ) -> Result<RequestContext> {
         let Gvr {
             group,
             version,

@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use super::{Stored, keys};
 
-/// The prefix of values that a kube-apiserver has encrypted.
-const ENCRYPTED: &[u8] = b"k8s:enc:";
+/// The beginning of the error for a value that cannot be decrypted.
+pub(crate) const CORRUPT: &str = "StorageError: corrupt object";
 /// The tag that self-described CBOR begins with.
 const CBOR: &[u8] = b"\xd9\xd9\xf7";
 
@@ -88,6 +88,13 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
 /// # Errors
 /// As [`decode`], or the object is not of the resource's kind. The message names the key.
 pub fn decode_stored(folder: &str, stored: &Stored) -> Result<Value, String> {
+    if let Some(cause) = super::encryption::failure(&stored.value) {
+        return Err(format!(
+            "{CORRUPT}, Code: 7, Key: {}, ResourceVersion: 0, AdditionalErrorMsg: data from the storage is not \
+             transformable revision=0: {cause}",
+            String::from_utf8_lossy(&stored.key)
+        ));
+    }
     decode_in(folder, &stored.value).map_err(|error| {
         let key = String::from_utf8_lossy(&stored.key);
         format!("failed to decode {key}: {error}")
@@ -125,8 +132,8 @@ fn decode_with(bytes: &[u8], is_builtin: impl FnOnce(&Gvk) -> bool) -> Result<Va
         }
         return Ok(with_claim_kinds(object));
     }
-    if bytes.starts_with(ENCRYPTED) {
-        return unreadable("is encrypted, and encryption at rest is not supported");
+    if super::encryption::failure(bytes).is_some() {
+        return unreadable("is still encrypted");
     }
     if bytes.starts_with(CBOR) {
         return unreadable("is CBOR, which is not supported");

@@ -1,5 +1,7 @@
 //! The API server's etcd client: ranges, conditional writes, leases and compaction.
 
+mod encrypted;
+
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -44,6 +46,7 @@ pub struct Store {
     timings: Option<Arc<Timings>>,
     /// Writes check their condition and change nothing.
     is_dry_run: bool,
+    encryption: Option<Arc<super::Encryption>>,
 }
 
 impl std::fmt::Debug for Store {
@@ -132,6 +135,7 @@ impl Store {
             watch: WatchClient::new(route).max_decoding_message_size(ANSWER_BYTES_MAX),
             timings: None,
             is_dry_run: false,
+            encryption: None,
         }
     }
 
@@ -238,8 +242,12 @@ impl Store {
     }
 
     async fn range(&self, request: RangeRequest) -> Result<Page, StoreError> {
-        let answer = self.kv.clone().range(request).await?.into_inner();
-        Ok(page(answer))
+        let has_values = !request.keys_only;
+        let mut page = page(self.kv.clone().range(request).await?.into_inner());
+        if has_values {
+            self.decrypt(&mut page.items).await;
+        }
+        Ok(page)
     }
 
     /// Creates a key that must not exist yet.
@@ -300,7 +308,7 @@ impl Store {
         let request = match put {
             Some((value, lease)) => Request::RequestPut(PutRequest {
                 key: key.clone(),
-                value,
+                value: self.encrypt(&key, value)?,
                 lease,
                 ..PutRequest::default()
             }),
@@ -329,7 +337,11 @@ impl Store {
             }],
         };
         let answer = self.kv.clone().txn(transaction).await?.into_inner();
-        Ok(outcome(answer))
+        let mut outcome = outcome(answer);
+        if let Err(current) = &mut outcome {
+            self.decrypt(current.stored.as_mut_slice()).await;
+        }
+        Ok(outcome)
     }
 
     /// Grants a lease with a TTL in seconds.

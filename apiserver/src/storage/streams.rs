@@ -1,5 +1,7 @@
 //! The etcd watch stream that feeds the watch cache, and progress notification requests on it.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use proto::etcdserverpb::watch_request::RequestUnion;
 use proto::etcdserverpb::{WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse};
@@ -7,7 +9,7 @@ use proto::mvccpb::event::EventType;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::{Store, StoreError, Stored};
+use super::{Encryption, Store, StoreError, Stored};
 
 /// The maximum of queued requests on one stream: the create request and progress requests.
 const REQUESTS_MAX: usize = 16;
@@ -39,6 +41,7 @@ pub struct WatchBatch {
 pub struct Watching {
     requests: mpsc::Sender<WatchRequest>,
     answers: tonic::Streaming<WatchResponse>,
+    encryption: Option<Arc<Encryption>>,
 }
 
 /// A handle for requesting progress notifications on a watch stream. Cheap to clone.
@@ -85,7 +88,11 @@ impl Store {
             .watch(ReceiverStream::new(waiting))
             .await?
             .into_inner();
-        Ok(Watching { requests, answers })
+        Ok(Watching {
+            requests,
+            answers,
+            encryption: self.encryption().cloned(),
+        })
     }
 }
 
@@ -118,7 +125,12 @@ impl Watching {
                 continue;
             }
             let revision = answer.header.map_or(0, |header| header.revision);
-            let changes: Vec<Change> = answer.events.into_iter().filter_map(change).collect();
+            let mut changes: Vec<Change> = answer.events.into_iter().filter_map(change).collect();
+            for change in &mut changes {
+                if let (Some(encryption), Change::Put(put)) = (&self.encryption, change) {
+                    encryption.decrypt(&put.key, &mut put.value).await;
+                }
+            }
             // What tells of changes may have been put together while later ones were made already.
             let last = changes.last().map(Change::revision);
             return Ok(WatchBatch {

@@ -95,6 +95,9 @@ impl<'a> Admission<'a> {
             // Until then there seem to be no webhooks.
             cache.filled().await;
         }
+        cache
+            .check_admission_objects(&ctx.info.namespace)
+            .map_err(Status::internal)?;
         let scope = Scope {
             operation,
             resource: &ctx.endpoint,

@@ -115,6 +115,7 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     }
     default(ctx, expected, &mut value)?;
     name(&mut value, &expected.kind);
+    crate::audit::request_object(&value);
     Ok(value)
 }
 

@@ -57,6 +57,7 @@ pub async fn delete_collection(
     let (options, _) = write_options::delete(ctx, body)?;
     warn_of_default_policy(ctx, &options);
     let listed = list::list(cache, ctx, &listing, &selector).await?;
+    super::corrupt::check(cache, ctx, &listed)?;
     let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
     for entry in &listed.items {
         match remove_if(

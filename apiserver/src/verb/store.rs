@@ -286,9 +286,15 @@ impl<'a> Attempts<'a> {
         let before = self.revision();
         let lease = self.found.as_ref().map_or(0, |found| found.lease);
         let (outcome, mut object, is_deleted) = match change {
-            Change::Keep(object) => {
+            Change::Keep(mut object) => {
                 if !self.is_fresh {
                     self.read().await?;
+                }
+                if update.is_some()
+                    && let Some(revision) =
+                        store.rewrite_if_stale(self.key.as_bytes(), before).await?
+                {
+                    set_revision(&mut object, revision);
                 }
                 return Ok((self.revision() == before).then_some(Written {
                     object,

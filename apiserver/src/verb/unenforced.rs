@@ -27,11 +27,9 @@ enum Scope {
 /// not enforced; the consequence.
 type Row = (Scope, &'static str, fn(&Value) -> bool, &'static str);
 
-const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
 const RESOURCE: &str = "resource.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
-const NO_FAIRNESS: &str = "API Priority and Fairness is not implemented";
 const NO_DRA: &str = "the built-in scheduler and kubelet do not allocate devices";
 const NO_CSI: &str = "the built-in controllers, scheduler and kubelet do not support CSI";
 const NO_APPARMOR: &str = "the built-in container runtime applies no AppArmor profile";
@@ -40,8 +38,6 @@ const NO_DISK_LIMIT: &str = "the built-in kubelet does not evict a pod that exce
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    (Kind(FLOW_CONTROL, "FlowSchema"), "", any, NO_FAIRNESS),
-    (Kind(FLOW_CONTROL, "PriorityLevelConfiguration"), "", any, NO_FAIRNESS),
     (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic"),
     (Kind("networking.k8s.io", "ServiceCIDR"), "", |it| it["metadata"]["name"] != "kubernetes",
         "cluster IPs are allocated only from --service-cluster-ip-range"),

@@ -9,10 +9,14 @@ mod support;
 
 mod admission_config;
 mod admission_webhooks;
+mod audit;
 mod auth;
 mod conversion_webhooks;
 mod documents;
+mod encryption;
+mod flow_control;
 mod health;
+mod switches;
 mod validation;
 mod websocket;
 mod writes;

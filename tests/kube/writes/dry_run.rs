@@ -209,7 +209,7 @@ impl Prober<'_> {
 
 #[test]
 fn no_dry_run_moves_the_revision() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_quiet();
     let session = Session::new(&cluster);
     let mut prober = Prober {
         session: &session,

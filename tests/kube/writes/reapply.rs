@@ -8,7 +8,7 @@ use crate::wire::Reply;
 
 #[test]
 fn unchanged_objects_stay_unchanged() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_quiet();
     let session = Session::new(&cluster);
     let samples = session.populate(|sample| session.apply(&sample.path, &sample.object));
     let mut changed = Vec::new();

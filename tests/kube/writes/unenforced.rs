@@ -5,19 +5,17 @@ use crate::cluster::Cluster;
 use crate::wire::Reply;
 
 /// The kinds whose sample gets a warning.
-const UNENFORCED: [&str; 18] = [
+const UNENFORCED: [&str; 16] = [
     "CSIDriver",
     "CSINode",
     "CSIStorageCapacity",
     "ClusterTrustBundle",
     "DeviceClass",
     "DeviceTaintRule",
-    "FlowSchema",
     "NetworkPolicy",
     // For the size limit of its emptyDir.
     "Pod",
     "PodCertificateRequest",
-    "PriorityLevelConfiguration",
     "ResourceClaim",
     "ResourceClaimTemplate",
     "ResourceSlice",
@@ -36,7 +34,7 @@ fn is_warned(reply: &Reply) -> bool {
 
 #[test]
 fn every_write_of_an_unenforced_kind_warns() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_quiet();
     let session = Session::new(&cluster);
     let samples = session.populate(|sample| {
         let created = session.json("POST", &sample.collection, &sample.object);

@@ -51,7 +51,7 @@ const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/writes/leases";
 
 #[test]
 fn every_resource_follows_the_table() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_quiet();
     let session = Session::new(&cluster);
     let samples = session.populate(|sample| {
         // kube-apiserver tries to create a Service on a PUT to its status. Pintle does not copy that.

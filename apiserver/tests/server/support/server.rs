@@ -86,8 +86,25 @@ impl Environment {
     /// Starts a server and waits until it is ready. `flags` are `--name=value` and replace the defaults of that name; a
     /// bare name without dashes removes a default. The error is why the server exited.
     pub(crate) async fn start(self: &Arc<Self>, flags: &[&str]) -> Result<ApiServer, String> {
+        self.start_program(std::env::var_os("PINTLE_KUBE_APISERVER"), flags)
+            .await
+    }
+
+    /// Like [`Self::start`], but always Pintle's server: for tests in which it shares a store with the real one.
+    pub(crate) async fn start_pintle(
+        self: &Arc<Self>,
+        flags: &[&str],
+    ) -> Result<ApiServer, String> {
+        self.start_program(None, flags).await
+    }
+
+    async fn start_program(
+        self: &Arc<Self>,
+        program: Option<std::ffi::OsString>,
+        flags: &[&str],
+    ) -> Result<ApiServer, String> {
         let mut arguments = self.arguments(flags);
-        let (process, port) = match std::env::var_os("PINTLE_KUBE_APISERVER") {
+        let (process, port) = match program {
             Some(program) => {
                 let port = harness::free_port().unwrap();
                 arguments.push(format!("--secure-port={port}"));

@@ -1,0 +1,121 @@
+use std::io::Read as _;
+
+use http::Method;
+
+use super::log_file::{LogFile, Rotation};
+use super::policy::{Level, Policy, Stage, Verdict};
+use crate::authn::User;
+use crate::chain::info::{Info, ListQuery};
+
+fn policy(rest: &str) -> Result<Policy, String> {
+    Policy::parse(format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{rest}").as_bytes())
+}
+
+fn evaluate(policy: &Policy, path: &str) -> Verdict {
+    let user = User {
+        name: "alice".to_owned(),
+        groups: vec!["developers".to_owned()],
+        ..User::default()
+    };
+    policy.evaluate(&user, &Info::read(&Method::GET, path, ListQuery::default()))
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_rule_matches_if_all_its_conditions_do() {
+    let paths = [
+        ("pod", "/api/v1/namespaces/a/pods/p"),
+        ("log", "/api/v1/namespaces/a/pods/p/log"),
+        ("nodes", "/api/v1/nodes"),
+        ("job", "/apis/batch/v1/namespaces/b/jobs/j"),
+        ("health", "/healthz/etcd"),
+    ];
+    for (conditions, expected) in [
+        ("users: [alice], verbs: null", "pod log nodes job health"),
+        ("users: [bob]", ""),
+        ("userGroups: [x, developers], verbs: [list]", "nodes"),
+        ("namespaces: ['', b]", "nodes job"),
+        ("resources: [{}]", "pod log nodes"),
+        ("resources: [{resources: [pods]}]", "pod"),
+        ("resources: [{resources: [pods/*]}]", "pod log"),
+        ("resources: [{resources: ['*/log']}]", "log"),
+        ("resources: [{group: '*', resources: ['*'], resourceNames: [j]}]", "job"),
+        ("nonResourceURLs: [/healthz]", ""),
+        ("nonResourceURLs: [/health*, /api*]", "health"),
+    ] {
+        let policy = policy(&format!("rules: [{{level: Request, {conditions}}}]")).unwrap();
+        let matched = paths.iter().filter(|(_, path)| evaluate(&policy, path).level == Level::Request);
+        let matched: Vec<&str> = matched.map(|(name, _)| *name).collect();
+        assert_eq!(matched.join(" "), expected, "{conditions}");
+    }
+}
+
+#[test]
+fn a_rule_adds_to_the_omitted_stages_and_overrides_the_omitted_fields() {
+    let policy = policy(
+        "omitStages: [RequestReceived]\nomitManagedFields: true\nrules:\n\
+         - {level: Metadata, verbs: [list], omitStages: [Panic], omitManagedFields: false}\n\
+         - {level: Request}",
+    );
+    let policy = policy.unwrap();
+    let first = evaluate(&policy, "/api/v1/pods");
+    assert_eq!(first.omit_stages, [Stage::RequestReceived, Stage::Panic]);
+    assert!(!first.omit_managed_fields && evaluate(&policy, "/").omit_managed_fields);
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_invalid_policy_is_rejected() {
+    for (rules, error) in [
+        ("[]", "0 rules"),
+        ("[{}]", "rules[0].level: Required value"),
+        ("[{level: All}]", "unknown variant `All`"),
+        ("[{level: None, omitStages: [End]}]", "`End`"),
+        ("[{level: None, nonResourceURLs: [a]}]", "must begin with"),
+        ("[{level: None, nonResourceURLs: [/*a]}]", "final character"),
+        ("[{level: None, nonResourceURLs: [/], namespaces: [a]}]", "both regular resources"),
+        ("[{level: None, resources: [{group: apps/v1}]}]", "rules[0].resources.group"),
+        ("[{level: None, resources: [{resourceNames: [a]}]}]", "requires at least one resource"),
+    ] {
+        let found = policy(&format!("rules: {rules}")).err().unwrap();
+        assert!(found.contains(error), "{found}");
+    }
+}
+
+#[test]
+fn rotation_keeps_the_newest_files_and_touches_no_others() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name: &str| directory.path().join(name);
+    let expired = file("audit-2001-02-03T04-05-06.007.log");
+    for path in [&expired, &file("audit-notes.log")] {
+        std::fs::write(path, "notes").unwrap();
+    }
+    let rotation = Rotation {
+        max_bytes: 4,
+        max_days: 1,
+        max_backups: 2,
+        compress: true,
+    };
+    drop(LogFile::open(&file("audit.log"), rotation).unwrap());
+    assert!(!expired.exists());
+    let mut log = LogFile::open(&file("audit.log"), rotation).unwrap();
+    for line in ["a\n", "b\n", "c\n", "d\n", "too long\n", "e\n"] {
+        log.append(line.as_bytes()).unwrap();
+    }
+    drop(log);
+    let entries = std::fs::read_dir(directory.path()).unwrap();
+    let mut paths: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
+    paths.sort();
+    let contents = paths.iter().map(|path| {
+        let (mut file, mut text) = (std::fs::File::open(path).unwrap(), String::new());
+        match path.extension().unwrap() == "gz" {
+            true => flate2::read::GzDecoder::new(file).read_to_string(&mut text),
+            false => file.read_to_string(&mut text),
+        }
+        .unwrap();
+        text
+    });
+    let contents: Vec<String> = contents.collect();
+    assert_eq!(contents, ["c\nd\n", "too long\n", "notes", "e\n"]);
+    assert!(paths[0].to_str().unwrap().ends_with(".log.gz"));
+}

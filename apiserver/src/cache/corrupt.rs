@@ -1,0 +1,38 @@
+//! Objects that cannot be decrypted. Admission must not take one for absent, or a lost key would switch policies off.
+
+use std::sync::atomic::Ordering;
+
+use super::Cache;
+use crate::storage::encoding::CORRUPT;
+
+/// The resource prefixes of what restricts writes everywhere, and in one namespace.
+const CLUSTER_WIDE: [&str; 6] = [
+    "mutatingadmissionpolicies",
+    "mutatingadmissionpolicybindings",
+    "mutatingwebhookconfigurations",
+    "validatingadmissionpolicies",
+    "validatingadmissionpolicybindings",
+    "validatingwebhookconfigurations",
+];
+const NAMESPACED: [&str; 2] = ["limitranges", "resourcequotas"];
+
+impl Cache {
+    /// Fails if an object that may restrict writes in this namespace cannot be decrypted.
+    pub(crate) fn check_admission_objects(&self, namespace: &str) -> Result<(), String> {
+        if !self.has_corrupt.load(Ordering::SeqCst) {
+            return Ok(());
+        }
+        let namespace = format!("{namespace}/");
+        let cluster_wide = CLUSTER_WIDE.map(|folder| (folder, ""));
+        let namespaced = NAMESPACED.map(|folder| (folder, namespace.as_str()));
+        for (folder, prefix) in cluster_wide.into_iter().chain(namespaced) {
+            let snapshot = self.snapshot(folder);
+            let entries = snapshot.from(prefix, "");
+            let mut errors = entries.filter_map(|entry| entry.bare.as_ref().err());
+            if let Some(error) = errors.find(|error| error.starts_with(CORRUPT)) {
+                return Err(error.clone());
+            }
+        }
+        Ok(())
+    }
+}

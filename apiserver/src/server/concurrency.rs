@@ -1,0 +1,109 @@
+//! The concurrency filter: API Priority and Fairness, or without it the two max-in-flight limits.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::header::RETRY_AFTER;
+use http::{Method, Response};
+use tokio::sync::SemaphorePermit;
+
+use super::Server;
+use super::request::is_long;
+use crate::authn::User;
+use crate::chain::info::Info;
+use crate::chain::limit;
+use crate::chain::query::Query;
+use crate::flow_control::{Arrival, Schema, Seats};
+use crate::response;
+use crate::serve::Body;
+
+/// A list takes a seat for each so many bytes, as in Kubernetes.
+const BYTES_PER_SEAT: usize = 100_000;
+/// Lists are streamed, so beyond this their size does not add to their memory.
+const LIST_SEATS_MAX: usize = 10;
+/// A request waits for a quarter of its timeout, and no longer than this.
+const PATIENCE_MAX: Duration = Duration::from_secs(60);
+
+/// What a request holds until its response begins.
+#[derive(Default)]
+pub(super) struct Place<'a> {
+    _permit: Option<SemaphorePermit<'a>>,
+    _seats: Option<Seats<'a>>,
+}
+
+impl Server {
+    /// Waits until a request may execute, and sets `matched` to its FlowSchema. The error is a `Retry-After`.
+    pub(super) async fn enter<'a>(
+        &'a self,
+        (method, info, query): (&Method, &Info, &Query),
+        user: &User,
+        matched: &'a mut Option<Arc<Schema>>,
+    ) -> Result<Place<'a>, u32> {
+        let limits = &self.shared.limits;
+        let flow_control = match &self.filters.flow_control {
+            Some(flow_control) if info.verb == "watch" || !is_long(info) => flow_control,
+            None if !is_long(info) => {
+                return Ok(Place {
+                    _permit: limits.enter(method, user).map_err(|limit::Full| 1_u32)?,
+                    _seats: None,
+                });
+            }
+            _ => return Ok(Place::default()),
+        };
+        let timeout = self.longest(info, query).ok().flatten();
+        let arrival = Arrival {
+            user,
+            info,
+            seats: match limits.applies_to(method) {
+                true => self.estimate_seats(info, query),
+                false => 0,
+            },
+            patience: (timeout.unwrap_or(self.longest) / 4).min(PATIENCE_MAX),
+        };
+        let schema: &'a Arc<Schema> = matched.insert(flow_control.classify(user, info));
+        Ok(Place {
+            _permit: None,
+            _seats: Some(schema.admit(arrival).await?),
+        })
+    }
+
+    /// Serves `/debug/api_priority_and_fairness`; `None` for any other path.
+    pub(super) fn dump_flow_control(&self, info: &Info, query: &Query) -> Option<Response<Body>> {
+        let has_details = !query.text("includeRequestDetails").is_empty();
+        let flow_control = self.filters.flow_control.as_ref()?;
+        let table = flow_control.dump(&info.path, has_details)?;
+        Some(response::bytes(200, "text/plain; charset=utf-8", table))
+    }
+
+    fn estimate_seats(&self, info: &Info, query: &Query) -> usize {
+        let reads_all = match info.verb {
+            "list" => true,
+            "watch" => {
+                query.flag("sendInitialEvents") || matches!(query.text("resourceVersion"), "" | "0")
+            }
+            _ => false,
+        };
+        if !reads_all || !info.name.is_empty() {
+            return 1;
+        }
+        let served = self.served();
+        let Some(resource) = served.find(&info.group, &info.version, &info.resource) else {
+            return 1;
+        };
+        let snapshot = self.cache.snapshot(&resource.folder);
+        let limit = query.text("limit").parse().ok().filter(|limit| *limit > 0);
+        let count = snapshot.len().min(limit.unwrap_or(usize::MAX));
+        // One object stands for all, so that the estimate does not itself walk the collection.
+        let size = snapshot.from("", "").next().map_or(0, |entry| entry.size());
+        let seats = count.saturating_mul(size).div_ceil(BYTES_PER_SEAT);
+        seats.clamp(1, LIST_SEATS_MAX)
+    }
+}
+
+/// Builds the response to a request that was not let in.
+pub(super) fn too_many_requests(retry_after: u32) -> Response<Body> {
+    let mut response = limit::full();
+    let headers = response.headers_mut();
+    headers.insert(RETRY_AFTER, retry_after.into());
+    response
+}
