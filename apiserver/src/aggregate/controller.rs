@@ -28,7 +28,7 @@ use crate::verb::deletion::time;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An extension API server that is being probed.
-struct Watched {
+pub(super) struct Watched {
     registration: Registration,
     remote: Arc<Remote>,
     /// Ends when this goes.
@@ -92,7 +92,7 @@ pub(super) async fn follow(server: &Arc<Server>) {
 }
 
 /// Returns whether an APIService is the one that release 565fbf1 stored for an in-process API.
-fn is_leftover(object: &Value, inner: &[Inner]) -> bool {
+pub(super) fn is_leftover(object: &Value, inner: &[Inner]) -> bool {
     let found = Registration::of(object);
     let is_plain = ["labels", "annotations", "finalizers"]
         .iter()
@@ -179,7 +179,7 @@ fn sync_probes(
 }
 
 /// A route for each group version that others answer for, by their APIServices.
-fn routes(
+pub(super) fn routes(
     objects: &[Value],
     watched: &HashMap<String, Watched>,
     inner: &[Inner],

@@ -283,3 +283,29 @@ fn paths_lead_to_those_who_answer() {
         assert!(served.route(path).is_none(), "{path}");
     }
 }
+
+#[test]
+fn an_in_process_api_is_served_without_an_apiservice_until_one_takes_over() {
+    let inner = [Inner {
+        api: Extension {
+            group: "meter".to_owned(),
+            version: "v1".to_owned(),
+            group_priority: 100,
+            version_priority: 15,
+            resources: None,
+        },
+        answer: Arc::new(|_| Box::pin(async { Ok(Value::Null) })),
+    }];
+    let is_served = |objects: &[Value]| {
+        let routes = controller::routes(objects, &Default::default(), &inner, &BTreeMap::new());
+        routes.iter().any(|route| matches!(route.to, To::Inner(_)))
+    };
+    assert!(is_served(&[]));
+    let mut stored = registered("v1.meter", None, 100);
+    assert!(!controller::is_leftover(&stored, &inner));
+    stored["metadata"]["labels"].take();
+    assert!(controller::is_leftover(&stored, &inner));
+    stored["spec"]["service"] = json!({"namespace": "a", "name": "b"});
+    assert!(!controller::is_leftover(&stored, &inner));
+    assert!(!is_served(&[stored]));
+}

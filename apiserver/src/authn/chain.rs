@@ -17,6 +17,9 @@ use super::{
     UNAUTHENTICATED, User,
 };
 
+/// What precedes a bearer token that is offered as a WebSocket subprotocol.
+const SUBPROTOCOL_PREFIX: &str = "base64url.bearer.authorization.k8s.io.";
+
 /// The credentials that a request presents.
 #[derive(Clone, Copy, Debug)]
 pub struct Credentials<'a> {
@@ -97,7 +100,7 @@ impl Authenticators {
 
     /// Removes credentials from a request's headers, so that later handlers and backends do not see them.
     pub fn clear(&self, headers: &mut HeaderMap) {
-        headers.remove(header::AUTHORIZATION);
+        remove_tokens(headers);
         if let Some(proxy) = &self.front_proxy {
             proxy.clear(headers);
         }
@@ -233,6 +236,23 @@ pub(crate) fn known(mut found: Authenticated) -> Authenticated {
     found
 }
 
+/// Removes the bearer tokens from a request's headers, keeping its other WebSocket subprotocols.
+pub(super) fn remove_tokens(headers: &mut HeaderMap) {
+    headers.remove(header::AUTHORIZATION);
+    let values = headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
+    let offers = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+    let (tokens, others): (Vec<&[u8]>, Vec<&[u8]>) = offers
+        .map(<[u8]>::trim_ascii)
+        .partition(|offer| offer.starts_with(SUBPROTOCOL_PREFIX.as_bytes()));
+    if tokens.is_empty() {
+        return;
+    }
+    match http::HeaderValue::from_bytes(&others.join(&b',')) {
+        Ok(kept) if !kept.is_empty() => headers.insert(header::SEC_WEBSOCKET_PROTOCOL, kept),
+        _ => headers.remove(header::SEC_WEBSOCKET_PROTOCOL),
+    };
+}
+
 /// The token in an `Authorization` header, if it holds one that is not empty.
 #[must_use]
 pub fn bearer(authorization: &str) -> Option<&str> {
@@ -260,8 +280,7 @@ pub fn websocket_token(headers: &HeaderMap) -> Result<Option<String>, &'static s
     let offers = offers.iter().filter_map(|value| value.to_str().ok());
     let (mut token, mut has_other) = (None, false);
     for offer in offers.flat_map(|value| value.split(',')) {
-        let prefix = "base64url.bearer.authorization.k8s.io.";
-        let Some(encoded) = offer.trim().strip_prefix(prefix) else {
+        let Some(encoded) = offer.trim().strip_prefix(SUBPROTOCOL_PREFIX) else {
             has_other = true;
             continue;
         };

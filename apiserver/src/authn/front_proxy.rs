@@ -3,7 +3,6 @@
 
 use std::time::SystemTime;
 
-use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use rustls_pki_types::CertificateDer;
 
@@ -122,7 +121,7 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
     for name in names {
         headers.remove(name);
     }
-    headers.remove(AUTHORIZATION);
+    super::chain::remove_tokens(headers);
 }
 
 /// Sets the conventional front-proxy headers that pass `user` to a backend that trusts this server, replacing any

@@ -312,6 +312,20 @@ fn web_sockets_offer_their_token() {
 }
 
 #[test]
+fn a_token_in_a_subprotocol_does_not_reach_backends() {
+    let name = "sec-websocket-protocol";
+    let mut all = headers(&[
+        (
+            name,
+            "v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.YQ",
+        ),
+        (name, "chat"),
+    ]);
+    strip_identity(&mut all);
+    assert_eq!(all, headers(&[(name, "v5.channel.k8s.io,chat")]));
+}
+
+#[test]
 fn impersonation_asks_for_each_part() {
     let asks = impersonation(&headers(&[
         ("Impersonate-User", "jane"),
