@@ -51,7 +51,7 @@ fn keys_of_every_kind_sign_and_verify() {
         let private = SigningKey::parse(private).unwrap();
         assert_eq!(*private.public(), PublicKey::parse(public).unwrap()[0]);
     }
-    assert!(PublicKey::parse(EC).is_err());
+    assert_eq!(PublicKey::parse(EC), PublicKey::parse(EC_PUBLIC));
     assert!(SigningKey::parse(EC_PUBLIC).is_err());
 }
 
@@ -128,7 +128,7 @@ fn audiences_are_checked() {
         verified.map(|found| found.unwrap().1)
     };
     assert_eq!(ask(&[]).unwrap(), ["api"]);
-    assert_eq!(ask(&["api", "x", "vault"]).unwrap(), ["vault", "api"]);
+    assert_eq!(ask(&["api", "x", "vault"]).unwrap(), ["api", "vault"]);
     assert_eq!(
         ask(&["x"]).unwrap_err().to_string(),
         "token audiences [\"vault\" \"api\"] is invalid for the target audiences [\"x\"]"
