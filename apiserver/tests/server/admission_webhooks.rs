@@ -1,5 +1,6 @@
 //! Admission webhooks. Each test has one server and one mock, whose paths select its behaviours.
 
+mod credentials;
 mod failures;
 mod matching;
 mod mutation;

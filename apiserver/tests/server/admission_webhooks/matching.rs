@@ -215,6 +215,10 @@ async fn selectors_scope_and_match_policy_choose_the_webhooks() {
         ),
         fixture.hook("cluster", json!({"rules": [cluster]})),
         fixture.selective("object", json!({})),
+        fixture.selective(
+            "condition",
+            json!({"matchConditions": [{"name": "a", "expression": "object.data.call == 'yes'"}]}),
+        ),
         fixture.selective("service", json!({"clientConfig": by_service})),
         fixture.hook("equivalent", json!({"rules": autoscalers})),
         fixture.hook(
@@ -259,6 +263,26 @@ async fn selectors_scope_and_match_policy_choose_the_webhooks() {
     );
     client.patch(&path, "merge", &unlabel).await.ok();
     assert_eq!(called(), ["object"], "the old object matches");
+
+    let dry_run = format!("{CONFIG_MAPS}?dryRun=All");
+    for (data, code, calls) in [
+        (json!({"call": "yes"}), 201, 1),
+        (json!({"call": "no"}), 201, 0),
+        (json!({"a": "b"}), 403, 0),
+    ] {
+        let response = client
+            .post(
+                &dry_run,
+                &merged(labelled("condition"), json!({"data": data})),
+            )
+            .await;
+        assert_eq!(
+            (response.code, called().len()),
+            (code, calls),
+            "{}",
+            response.text
+        );
+    }
 
     let metric = json!({"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 50}}});
     let spec = json!({"maxReplicas": 2, "metrics": [metric], "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}});
