@@ -9,18 +9,18 @@ mod tests;
 use api::validate::tree::items;
 use serde_json::Value;
 
-use super::strategy::{Ownership, Strategy, Subresource, items_mut, restore};
+use super::strategy::{Strategy, Subresource, items_mut, restore};
 use crate::authn::User;
 use crate::object;
 use crate::request_context::RequestContext;
 
 pub(super) const CSR: Strategy = Strategy {
-    ownership: Some(Ownership::Except(&["spec", "status"])),
+    reset_fields: Some(&["spec", "status"]),
     prepare_create: |ctx, new| identify(new, &ctx.user),
     prepare_update: |_, new, old| keep(new, old, ""),
     subresources: &[
         Subresource {
-            ownership: Ownership::Except(&["spec", "status.conditions"]),
+            reset_fields: &["spec", "status.conditions"],
             prepare: |ctx, new, old| {
                 keep(new, old, "status");
                 stamp_conditions(ctx, new, old);
@@ -30,7 +30,7 @@ pub(super) const CSR: Strategy = Strategy {
         Subresource {
             name: "approval",
             preserved: &["/spec", "/status/certificate"],
-            ownership: Ownership::Except(&["spec", "status.certificate"]),
+            reset_fields: &["spec", "status.certificate"],
             prepare: stamp_conditions,
         },
     ],

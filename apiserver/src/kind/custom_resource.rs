@@ -9,7 +9,7 @@ use api::validate::{meta, name};
 use serde_json::Value;
 
 use super::deletion::{FOREGROUND, ORPHAN};
-use super::strategy::{Ownership, Strategy, Subresource, increment_generation};
+use super::strategy::{Strategy, Subresource, increment_generation};
 use crate::request_context::RequestContext;
 use crate::{custom, object};
 
@@ -31,7 +31,7 @@ pub(super) const WITH_STATUS: Strategy = Strategy {
     subresources: &[Subresource {
         name: "status",
         preserved: &[],
-        ownership: Ownership::Except(&["metadata", "spec"]),
+        reset_fields: &["metadata", "spec"],
         prepare: |_, new, old| keep_only_status(new, old),
     }],
     ..WITHOUT_STATUS

@@ -4,7 +4,7 @@ use api::validate::tree::items;
 use serde_json::{Value, json};
 
 use super::deletion::{Deletion, FOREGROUND, ORPHAN, Options, Propagation, Termination};
-use super::strategy::{Ownership, Strategy, Subresource, restore};
+use super::strategy::{Strategy, Subresource, restore};
 use crate::object;
 
 pub(super) const NAMESPACE: Strategy = Strategy {
@@ -26,7 +26,7 @@ pub(super) const NAMESPACE: Strategy = Strategy {
         Subresource {
             name: "finalize",
             preserved: &["/status"],
-            ownership: Ownership::Except(&["status"]),
+            reset_fields: &["status"],
             ..Subresource::STATUS
         },
     ],

@@ -8,9 +8,7 @@ use api::validate::tree::{items, text};
 use serde_json::{Value, json};
 
 use super::deletion::Deletion;
-use super::strategy::{
-    Ownership, SPEC, Strategy, Subresource, items_mut, restore, restore_if_unset,
-};
+use super::strategy::{SPEC, Strategy, Subresource, items_mut, restore, restore_if_unset};
 use crate::object;
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
@@ -41,28 +39,23 @@ pub(super) const POD: Strategy = Strategy {
                 "/metadata/deletionTimestamp",
                 "/metadata/ownerReferences",
             ],
-            ownership: Ownership::Except(&[
+            reset_fields: &[
                 "spec",
                 "metadata.deletionTimestamp",
                 "metadata.ownerReferences",
-            ]),
+            ],
             prepare: |_, new, old| keep_omitted_status(new, old),
         },
         Subresource {
             name: "ephemeralcontainers",
             preserved: STATUS_AND_METADATA,
-            ownership: Ownership::Only(&["spec.ephemeralContainers"]),
+            reset_fields: &[],
             prepare: |_, new, old| keep_only_ephemeral_containers(new, old),
         },
         Subresource {
             name: "resize",
             preserved: STATUS_AND_METADATA,
-            ownership: Ownership::Only(&[
-                "spec.containers.*.resources",
-                "spec.containers.*.resizePolicy",
-                "spec.initContainers.*.resources",
-                "spec.initContainers.*.resizePolicy",
-            ]),
+            reset_fields: &[],
             prepare: |_, new, old| prepare::resize(new, old),
         },
     ],

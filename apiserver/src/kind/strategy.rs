@@ -5,7 +5,8 @@
 //!         ─▶ validate ─▶ warnings ─▶ (validating admission, storage)
 //! ```
 //!
-//! A strategy is a constant that names what differs from [`Strategy::DEFAULT`]. Paths are JSON pointers.
+//! A strategy is a constant that names what differs from [`Strategy::DEFAULT`]. Paths are JSON pointers, except
+//! that reset fields are written with dots.
 
 use api::selector::LabelSelector;
 use api::status::field::Error;
@@ -39,8 +40,8 @@ pub(crate) struct Strategy {
     pub(crate) generation: Option<&'static [&'static str]>,
     /// Whether a create keeps the status that the client sent. Otherwise only the `status` subresource writes it.
     pub(crate) status_on_create: bool,
-    /// The fields that field managers can own by a write of the main resource, if not all but the status.
-    pub(crate) ownership: Option<Ownership>,
+    /// The fields that no field manager gains by a write of the main resource, if more than the status.
+    pub(crate) reset_fields: Option<&'static [&'static str]>,
     /// The path of the pod template, whose disabled fields are dropped like a pod's.
     pub(crate) pod_template: Option<&'static str>,
     /// The fields of each disabled feature. They are dropped unless the stored object uses the feature.
@@ -74,19 +75,10 @@ pub(crate) struct Subresource {
     pub(crate) name: &'static str,
     /// The fields that keep their stored value.
     pub(crate) preserved: &'static [&'static str],
-    /// The fields that field managers can own.
-    pub(crate) ownership: Ownership,
+    /// The fields that no field manager gains by this write.
+    pub(crate) reset_fields: &'static [&'static str],
     /// Runs after the preserved fields were restored.
     pub(crate) prepare: PrepareUpdate,
-}
-
-/// The fields that a write can claim in `managedFields`. Here paths are separated by dots.
-#[derive(Clone, Copy)]
-pub(crate) enum Ownership {
-    /// All fields except these.
-    Except(&'static [&'static str]),
-    /// Only these fields. `*` stands for the items of a list that is keyed by name.
-    Only(&'static [&'static str]),
 }
 
 /// Reserves and releases the values of an object that must be unique in the cluster.
@@ -131,14 +123,14 @@ impl Subresource {
     pub(super) const STATUS: Self = Self {
         name: "status",
         preserved: &["/spec"],
-        ownership: Ownership::Except(&["spec"]),
+        reset_fields: &["spec"],
         prepare: |_, _, _| {},
     };
 
     /// A `status` subresource that changes nothing else.
     pub(super) const STATUS_ONLY: Self = Self {
         preserved: SPEC_AND_METADATA,
-        ownership: Ownership::Except(&["metadata", "spec"]),
+        reset_fields: &["metadata", "spec"],
         ..Self::STATUS
     };
 }
@@ -150,7 +142,7 @@ impl Strategy {
         unconditional_update: true,
         generation: None,
         status_on_create: false,
-        ownership: None,
+        reset_fields: None,
         pod_template: None,
         disabled: &[],
         decoded: |_| {},
@@ -183,13 +175,13 @@ impl Strategy {
         self.subresource("status").is_some()
     }
 
-    /// Returns the fields that a write of this subresource, or of the main resource, can own.
-    pub(crate) fn ownership(&self, subresource: &str) -> Ownership {
-        match (self.subresource(subresource), self.ownership) {
-            (Some(subresource), _) => subresource.ownership,
-            (None, Some(ownership)) => ownership,
-            (None, None) if self.has_status() => Ownership::Except(&["status"]),
-            (None, None) => Ownership::Except(&[]),
+    /// Returns the fields that a write of this subresource, or of the main resource, cannot own.
+    pub(crate) fn reset_fields(&self, subresource: &str) -> &'static [&'static str] {
+        match (self.subresource(subresource), self.reset_fields) {
+            (Some(subresource), _) => subresource.reset_fields,
+            (None, Some(fields)) => fields,
+            (None, None) if self.has_status() && subresource != "scale" => &["status"],
+            (None, None) => &[],
         }
     }
 

@@ -4,7 +4,7 @@ use api::selector::LabelSelector;
 use serde_json::Value;
 
 use super::deletion::{Deletion, Propagation};
-use super::strategy::{Ownership, Strategy, Subresource};
+use super::strategy::{Strategy, Subresource};
 use crate::fault::Status;
 
 /// The annotation that counts the changes of a DaemonSet's template.
@@ -32,7 +32,7 @@ pub(super) const DEPLOYMENT: Strategy = Strategy {
     generation: Some(&["/spec", "/metadata/annotations"]),
     subresources: &[Subresource {
         preserved: &["/spec", "/metadata/labels"],
-        ownership: Ownership::Except(&["spec", "metadata.labels"]),
+        reset_fields: &["spec", "metadata.labels"],
         ..Subresource::STATUS
     }],
     ..REPLICA_SET

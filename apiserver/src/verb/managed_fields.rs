@@ -2,10 +2,9 @@
 
 use std::borrow::Cow;
 
-use api::apply::{self, ApplyError, FieldSet, PathElement, Request, SameSchema, Versions};
+use api::apply::{self, ApplyError, FieldSet, Request, SameSchema, Versions};
 use api::schema::{Gvk, TypeId};
 use api::status::{Cause, Reason};
-use api::validate::tree::{items, map};
 use api::versions;
 use api::wire::MOST_NESTING;
 use api::wire::nesting::is_too_deep;
@@ -13,7 +12,6 @@ use serde_json::Value;
 
 use super::decode;
 use crate::fault::{Result, Status};
-use crate::kind::strategy::Ownership;
 use crate::request_context::RequestContext;
 use crate::{kind, object};
 
@@ -45,25 +43,9 @@ impl Versions for VersionConverter<'_> {
     }
 }
 
-/// Returns the fields of these objects that the request cannot own, because the strategy resets them.
-fn reset_fields(ctx: &RequestContext, objects: [Option<&Value>; 2]) -> FieldSet {
-    match kind::of(&ctx.endpoint).ownership(&ctx.info.subresource) {
-        _ if ctx.info.subresource == "scale" => FieldSet::new(),
-        Ownership::Except(paths) => FieldSet::of(paths),
-        Ownership::Only(paths) => {
-            let mut others = FieldSet::new();
-            for object in objects.into_iter().flatten() {
-                add_others(&mut others, &[], object, paths);
-            }
-            others
-        }
-    }
-}
-
 /// Calls `then` with the field management settings of a request.
 fn with<T>(
     ctx: &RequestContext,
-    reset: &FieldSet,
     converted: Option<&dyn Versions>,
     then: impl FnOnce(&Request<'_>) -> T,
 ) -> Result<T> {
@@ -91,32 +73,10 @@ fn with<T>(
         subresource: &ctx.info.subresource,
         manager: &manager,
         now: &object::time(ctx.now),
-        reset,
+        reset: &FieldSet::of(kind::of(&ctx.endpoint).reset_fields(&ctx.info.subresource)),
         versions: converted.unwrap_or(if has_twin { &twins } else { &same }),
         custom: ctx.endpoint.custom.is_some() && ctx.info.subresource != "scale",
     }))
-}
-
-/// Adds the fields of a value that lie neither on nor below any of the paths.
-fn add_others(others: &mut FieldSet, at: &[PathElement], value: &Value, paths: &[&str]) {
-    let fields = map(value).map(|(name, value)| (name.as_str(), PathElement::field(name), value));
-    let key = |item: &Value| PathElement::Key(vec![("name".into(), item["name"].clone())]);
-    let items = items(value).iter().map(|item| ("*", key(item), item));
-    for (step, element, value) in fields.chain(items) {
-        if paths.contains(&step) {
-            continue;
-        }
-        let below = paths
-            .iter()
-            .filter_map(|it| it.strip_prefix(step)?.strip_prefix('.'));
-        let below: Vec<&str> = below.collect();
-        let at = [at, &[element]].concat();
-        if below.is_empty() {
-            others.insert(at);
-        } else {
-            add_others(others, &at, value, &below);
-        }
-    }
 }
 
 /// Returns an object with its `managedFields` updated for a write other than apply. `live` is `None` on create.
@@ -140,8 +100,7 @@ pub(super) fn written_across(
             "the object is nested deeper than {MOST_NESTING} levels"
         )));
     }
-    let reset = reset_fields(ctx, [live, Some(&new)]);
-    with(ctx, &reset, converted, |request| match live {
+    with(ctx, converted, |request| match live {
         Some(live) => apply::update(request, live, new),
         None => apply::update(request, &apply::empty(request), new),
     })
@@ -179,8 +138,7 @@ pub(super) fn applied_across(
     applied: &Value,
     force: bool,
 ) -> Result<Value> {
-    let reset = reset_fields(ctx, [live, Some(applied)]);
-    with(ctx, &reset, converted, |request| {
+    with(ctx, converted, |request| {
         apply::apply(request, live, applied, force)
     })?
     .map_err(refuse)
