@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::super::get::{empty, items};
+use super::super::get::empty;
 use crate::status::text::json;
 use crate::validate::tree::map;
 
@@ -48,7 +48,9 @@ pub(super) fn schema(schema: &Value) -> String {
 
 /// Prints `spec.versions`, without what all versions have in common.
 pub(super) fn versions(versions: &Value) -> String {
-    let mut list = items(versions).to_vec();
+    let Some(mut list) = versions.as_array().cloned() else {
+        return json(versions);
+    };
     for key in [
         "schema",
         "subresources",

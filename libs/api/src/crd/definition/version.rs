@@ -160,12 +160,25 @@ fn schema(
         let detail = "nullable cannot be true at the root";
         errors.push(Error::forbidden(&path.child("nullable"), detail));
     }
+    let mut keyword_errors = Vec::new();
+    open_api::check(schema, &path, &mut keyword_errors);
+    // Such a schema has no structural form that could be checked.
+    let is_unsupported = |error: &Error| {
+        [
+            "is not supported",
+            "and not an array",
+            "must be true or undefined",
+        ]
+        .iter()
+        .any(|end| error.detail.ends_with(end))
+    };
+    if keyword_errors.iter().any(is_unsupported) {
+        return [errors, keyword_errors].concat();
+    }
     let mut violations = structural::check(schema, &path);
     if violations.is_empty() {
         violations = defaults::check(schema, &path, rules);
     }
-    let mut keyword_errors = Vec::new();
-    open_api::check(schema, &path, &mut keyword_errors);
     if violations.is_empty() {
         rules.check_rules(version, &path, &mut keyword_errors);
     }
