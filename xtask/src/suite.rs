@@ -16,6 +16,8 @@ pub(crate) enum Suite {
     Apidiff,
     /// Records the real API server's responses that the gate compares ours with
     ApidiffRecord,
+    /// Random CEL expressions, evaluated by us and by cel-go; the CEL specification's tests if `PINTLE_CEL_SPEC` is set
+    Cel,
     /// The kubectl scripts with every version of kubectl that is installed
     Kubectl,
     /// The store's load generator, in its shortest form
@@ -38,6 +40,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
         Suite::Validation => run_visibly(&mut test("validation")?),
         Suite::Apidiff => apidiff(workspace, &["--seeds=20", "--requests=5000"]),
         Suite::ApidiffRecord => apidiff(workspace, &["--record=tests/apidiff/recording"]),
+        Suite::Cel => run_visibly(&mut test("oracle")?),
         Suite::Kubectl => {
             let mut kube = test("kube")?;
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))

@@ -61,3 +61,6 @@ impl Env {
         Ok(Program { checked, plan })
     }
 }
+
+#[cfg(test)]
+mod tests;

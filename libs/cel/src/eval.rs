@@ -8,7 +8,7 @@ mod path;
 
 use crate::activation::Activation;
 use crate::error::{Error, Result, fail};
-use crate::library::{Callee, Cost, literals};
+use crate::library::{Callee, Cost, literals, regexes};
 use crate::plan::{Call, Constants, Fold, Literal, Node};
 use crate::program::Program;
 use crate::value::{Text, Value};
@@ -59,6 +59,9 @@ struct Evaluator<'a, 'r> {
     cost_limit: u64,
     work: u64,
 }
+
+/// The values of a loop's first and second variable.
+type Iteration<'a> = (Result<Value<'a>>, Result<Value<'a>>);
 
 /// A variable of a macro.
 enum Slot<'a> {
@@ -174,8 +177,11 @@ impl<'a> Evaluator<'a, '_> {
         operands: &mut [Value<'a>],
         error: Option<Error>,
     ) -> Result<Value<'a>> {
-        self.spend(call.cost.work(operands))?;
         self.charge(call.cost.of_operands(operands))?;
+        self.spend(match (call.cost, &call.callee) {
+            (Cost::Matches | Cost::Find, Callee::Overload(..)) => regexes::compile_work(operands),
+            (cost, _) => cost.work(operands),
+        })?;
         let result = match error {
             Some(error) => Err(error),
             None => call.callee.call(operands, self.activation.authorizer),
@@ -232,7 +238,7 @@ impl<'a> Evaluator<'a, '_> {
     fn iterate(
         &mut self,
         fold: &'a Fold,
-        items: &mut dyn Iterator<Item = (Result<Value<'a>>, Result<Value<'a>>)>,
+        items: &mut dyn Iterator<Item = Iteration<'a>>,
     ) -> Result<()> {
         for (first, second) in items {
             self.spend(WORK_PER_ITERATION)?;
@@ -298,3 +304,6 @@ fn not_iterable(range: &Value<'_>, two_variables: bool) -> Result<()> {
         fail!("got '{}', expected iterable type", range.go_type())
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -51,7 +51,7 @@ fn located(source: &str, offset: usize, message: &str) -> String {
     let line = before.matches('\n').count() + 1;
     let left = before.rsplit('\n').next().unwrap_or_default();
     let right = after.split('\n').next().unwrap_or_default();
-    let column = left.chars().count() + 1;
+    let column = left.chars().count() + usize::from(!source.is_empty());
     let mut text = format!("ERROR: <input>:{line}:{column}: {message}");
     if !source.is_empty() && left.len() + right.len() <= MAX_SNIPPET_BYTES {
         let snippet = format!("{left}{right}").replace('\t', " ");

@@ -335,3 +335,6 @@ fn strings(array: &Json) -> impl Iterator<Item = &str> {
         .flatten()
         .filter_map(Json::as_str)
 }
+
+#[cfg(test)]
+mod tests;

@@ -313,3 +313,6 @@ pub(crate) fn reserve_bytes(bytes: usize) -> Result<()> {
 pub(crate) fn reserve_elements(elements: usize) -> Result<()> {
     reserve_bytes(elements.saturating_mul(size_of::<Value<'_>>()))
 }
+
+#[cfg(test)]
+mod tests;

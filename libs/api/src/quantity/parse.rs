@@ -3,7 +3,7 @@
 use num_bigint::BigInt;
 
 use super::amount::Amount;
-use super::decimal::Decimal;
+use super::decimal::{Decimal, power};
 use super::{Format, Number, Quantity, QuantityError};
 
 /// So many digits of an `i64` are never too many.
@@ -117,6 +117,11 @@ fn big(
         scale += exponent;
     }
     let (mut number, _) = Decimal { value, scale }.rounded(NANO);
+    // Kubernetes keeps billionths, which shows in the last digit of `approximate_f64`.
+    if number.scale <= f64::MAX_10_EXP {
+        number.value *= power(number.scale - NANO);
+        number.scale = NANO;
+    }
     if format == Format::BinarySi {
         let most = Decimal::from(Amount {
             value: i64::MAX,

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::library::{self, Availability, Function, messages};
 use crate::syntax::Kind;
 use crate::types::{self, Type};
-use crate::value::Value;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Declarations {
@@ -17,8 +16,8 @@ pub(crate) struct Declarations {
 impl Declarations {
     /// What a global name stands for. An identifier keeps its leading dot, which bypasses the variables of macros.
     pub(super) fn resolve(&self, name: &str) -> Option<(Kind, Type)> {
-        if absolute(name) == "google.protobuf.NullValue.NULL_VALUE" {
-            return Some((Kind::Literal(Value::Int(0)), Type::Int));
+        if absolute(name) == types::NULL_VALUE {
+            return Some((Kind::Ident(name.to_owned()), Type::Int));
         }
         let ty = self
             .variables

@@ -162,16 +162,12 @@ impl Cost {
             Self::Traversal | Self::Flatten => weight(0),
             Self::Distinct => weight(0).saturating_mul(size(&operands[0])),
             Self::Sets(_) => weight(0).saturating_mul(size(&operands[1])),
-            // With `dyn` operands, `in`, `<` and `size` cost a unit.
-            Self::Unit => (0..operands.len())
-                .map(|index| {
-                    if operands[index].is_null() {
-                        0
-                    } else {
-                        weight(index) / 8
-                    }
-                })
-                .sum(),
+            // `size` counts the characters of a string, and with `dyn` operands `in` and `<` cost a unit.
+            Self::Unit => match operands {
+                [_, Value::List(_)] => weight(1) / 8,
+                [Value::String(_) | Value::Bytes(_), ..] => weight(0) / 8,
+                _ => 0,
+            },
             _ => 0,
         }
     }

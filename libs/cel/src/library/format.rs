@@ -180,7 +180,7 @@ impl Clause {
         }
     }
 
-    /// `1,234.50` or `1.234500 × 10⁰³`. For `%e`, cel-go passes the precision as the width.
+    /// `1,234.50` or `1.234500×10⁰³`. For `%e`, cel-go passes the precision as the width.
     fn localized(self, number: f64) -> String {
         // The number formatter keeps its digit counts in one byte.
         let precision = usize::from(self.precision as u8);
@@ -199,10 +199,7 @@ impl Clause {
                     .chars()
                     .filter_map(raise)
                     .collect();
-                format!(
-                    "{digits}\u{202f}×\u{202f}10{}{raised}",
-                    if exponent < 0 { "⁻" } else { "" }
-                )
+                format!("{digits}×10{}{raised}", if exponent < 0 { "⁻" } else { "" })
             }
         };
         let signed = format!("{}{magnitude}", if number < 0.0 { "-" } else { "" });

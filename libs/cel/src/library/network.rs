@@ -123,7 +123,11 @@ fn register_cidrs(registry: &mut Registry) {
                 of_cidr: false,
                 parses,
             },
-            |args| Ok(network(&args[0])?.contains(&address(&args[1])?).into()),
+            |args| {
+                // Kubernetes does not pass on why the address is invalid.
+                let address = address(&args[1]).or(Err(Error::NO_SUCH_OVERLOAD))?;
+                Ok(network(&args[0])?.contains(&address).into())
+            },
         );
     }
     for (operand, parses) in [("string", true), ("CIDR", false)] {

@@ -39,6 +39,33 @@ pub(crate) fn compile(pattern: &str) -> Result<LazyRegexp> {
     )
 }
 
+/// The work of building the automaton for a pattern that is not constant, which the cost ignores.
+pub(crate) fn compile_work(args: &[Value<'_>]) -> u64 {
+    const MAX_REPEAT: u64 = 1_000;
+    const PER_STATE: u64 = 4;
+    const STATES_PER_UNICODE_CLASS: u64 = 200;
+    let (text, pattern) = (
+        args[0].as_str().unwrap_or_default(),
+        args[1].as_str().unwrap_or_default(),
+    );
+    let counts = pattern.split('{').skip(1).filter_map(|rest| {
+        let bounds = rest.split_once('}')?.0.split(',');
+        bounds.filter_map(|bound| bound.parse::<u64>().ok()).max()
+    });
+    let repeats = counts.fold(1, |product, count| {
+        (product * count.clamp(1, MAX_REPEAT)).min(MAX_REPEAT)
+    });
+    let is_unicode = (pattern.contains(r"\p") || pattern.contains(r"\P")) && !text.is_ascii();
+    pattern.len() as u64
+        * repeats
+        * PER_STATE
+        * if is_unicode {
+            STATES_PER_UNICODE_CLASS
+        } else {
+            1
+        }
+}
+
 pub(crate) fn search(function: &str) -> Option<Search> {
     Some(match function {
         "matches" => matches,

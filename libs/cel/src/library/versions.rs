@@ -114,6 +114,10 @@ fn quantity<'v>(value: &'v Value<'_>) -> Result<&'v Quantity> {
 fn combine(args: &[Value<'_>], operation: fn(&mut Quantity, &Quantity)) -> Result<Value<'static>> {
     let mut result = quantity(&args[0])?.clone();
     match &args[1] {
+        // Kubernetes subtracts by adding the negation, which for this number is the number itself.
+        Value::Int(i64::MIN) if result.as_i64().is_some_and(|value| value >= 0) => {
+            result.add(&Quantity::new(i64::MIN, Format::DecimalExponent))
+        }
         Value::Int(amount) => operation(
             &mut result,
             &Quantity::new(*amount, Format::DecimalExponent),

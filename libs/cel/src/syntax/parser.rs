@@ -57,6 +57,7 @@ pub(crate) fn parse(source: &str, bind_macro: bool) -> Result<Expr, CompileError
         stream: Stream::new(source, Vec::new()),
         depths: [0; 3],
         macros: Macros::new(bind_macro),
+        salvaged: None,
     };
     let parsed = parser.source(source);
     parser.stream.issues.finish(source)?;
@@ -68,6 +69,8 @@ struct Parser<'s> {
     /// Indexed by [`Rule`].
     depths: [usize; 3],
     macros: Macros,
+    /// What a failing rule had parsed. It stands for the rule in the errors of enclosing macros.
+    salvaged: Option<Expr>,
 }
 
 /// The rules whose recursion is limited, each on its own.
@@ -89,12 +92,13 @@ impl<'s> Parser<'s> {
         }
         let (tokens, unrecognized) = lexer::tokenize(source);
         self.stream = Stream::new(source, tokens);
-        for range in unrecognized {
+        for range in &unrecognized {
             self.stream.syntax_error(
                 range.start,
                 &format!("token recognition error at: '{}'", &source[range.clone()]),
             )?;
         }
+        self.stream.unrecognized = unrecognized;
         let expr = self.expression(T::END)?;
         if let Err(Failure::Rule) = self.stream.expect(T::END, T::END) {
             self.stream.recover("start")?;
@@ -182,7 +186,7 @@ impl<'s> Parser<'s> {
         let parsed = self.member();
         let operand = self.leave("member", parsed)?;
         let name = if first.kind == T::NOT { "!_" } else { "-_" };
-        Ok(if count % 2 == 0 {
+        Ok(if count.is_multiple_of(2) {
             operand
         } else {
             Expr::call(name, false, first.start, vec![operand])
@@ -251,6 +255,7 @@ impl<'s> Parser<'s> {
 
     fn select(&mut self, operand: Expr) -> Parsed<Expr> {
         if !self.stream.at(1, FIELD | T::QUESTION) {
+            self.salvaged = Some(operand);
             return Err(self.stream.no_alternative(1));
         }
         let dot = self.stream.advance();
@@ -290,8 +295,13 @@ impl<'s> Parser<'s> {
             operands.push(self.expression(T::COMMA | T::RIGHT_PAREN)?);
             more = self.stream.accept(T::COMMA).is_some();
         }
-        self.stream.expect(T::RIGHT_PAREN, then)?;
-        self.expand(Expr::call(name, has_receiver, parenthesis.start, operands))
+        let closed = self.stream.expect(T::RIGHT_PAREN, then);
+        let call = self.expand(Expr::call(name, has_receiver, parenthesis.start, operands))?;
+        if let Err(failure) = closed {
+            self.salvaged = Some(call);
+            return Err(failure);
+        }
+        Ok(call)
     }
 
     fn expand(&mut self, call: Expr) -> Parsed<Expr> {
@@ -320,10 +330,9 @@ impl<'s> Parser<'s> {
     fn leave(&mut self, rule: &'static str, parsed: Parsed<Expr>) -> Parsed<Expr> {
         let parsed = match parsed {
             Err(Failure::Rule) => {
-                let offset = self.stream.peek(0).start;
-                self.stream
-                    .recover(rule)
-                    .map(|()| Expr::leaf(Kind::Invalid, offset))
+                let invalid = Expr::leaf(Kind::Invalid, self.stream.peek(0).start);
+                let expr = self.salvaged.take().unwrap_or(invalid);
+                self.stream.recover(rule).map(|()| expr)
             }
             other => other,
         };

@@ -5,7 +5,7 @@
 //! errors are not reported until a token has matched again.
 
 use std::fmt;
-use std::ops::BitOr;
+use std::ops::{BitOr, Range};
 
 use crate::issues::Issues;
 
@@ -137,6 +137,8 @@ pub(super) type Parsed<T> = Result<T, Failure>;
 pub(super) struct Stream<'s> {
     source: &'s str,
     tokens: Vec<Token>,
+    /// The text between tokens that is neither blank nor a comment.
+    pub(super) unrecognized: Vec<Range<usize>>,
     next: usize,
     pub(super) issues: Issues,
     /// For each enclosing rule, what it can continue with; `RULE_END` if it can also end.
@@ -153,6 +155,7 @@ impl<'s> Stream<'s> {
         Self {
             source,
             tokens,
+            unrecognized: Vec::new(),
             next: 0,
             issues: Issues::default(),
             continuations: Vec::new(),
@@ -230,7 +233,16 @@ impl<'s> Stream<'s> {
     /// Reports that no alternative fits the tokens up to the one so far ahead.
     pub(super) fn no_alternative(&mut self, ahead: usize) -> Failure {
         let (first, last) = (self.peek(0), self.peek(ahead));
-        let message = match &self.source[first.start..last.end] {
+        let mut text = self.source[first.start..last.end].to_owned();
+        for range in self
+            .unrecognized
+            .iter()
+            .rev()
+            .filter(|range| (first.start..last.end).contains(&range.start))
+        {
+            text.drain(range.start - first.start..range.end - first.start);
+        }
+        let message = match text.as_str() {
             _ if first.kind == Tokens::END => "no viable alternative at input '<EOF>'".to_owned(),
             text if matches!(text.get(1..), Some("true" | "false" | "null")) => {
                 format!("mismatched input '{}' expecting IDENTIFIER", &text[1..])

@@ -55,7 +55,8 @@ impl Value<'_> {
             Self::Double(value) => float::general(*value),
             Self::String(text) => text.to_string(),
             Self::Duration(nanos) => gocompat::duration::format(*nanos),
-            Self::Bool(_) | Self::Int(_) | Self::Timestamp(_) | Self::Type(_) => self.to_string(),
+            Self::Timestamp(instant) => instant.to_string(),
+            Self::Bool(_) | Self::Int(_) | Self::Type(_) => self.to_string(),
             _ => format!("<{}>", self.type_name()),
         }
     }
@@ -76,6 +77,18 @@ impl Value<'_> {
             Self::Map(_) => "*types.baseMap",
             Self::Optional(_) => "*types.Optional",
             Self::Type(_) => "*types.Type",
+            Self::Opaque(opaque) => match opaque.library() {
+                Library::Ip(_) => "cel.IP",
+                Library::Cidr(_) => "cel.CIDR",
+                Library::Url(_) => "cel.URL",
+                Library::Quantity {
+                    computed: false, ..
+                } => "cel.Quantity",
+                Library::Quantity { .. } => "*cel.Quantity",
+                Library::Semver(_) => "cel.Semver",
+                Library::Format(_) => "cel.Format",
+                Library::Check(..) | Library::Decision(_) => self.type_name(),
+            },
             _ => self.type_name(),
         }
     }

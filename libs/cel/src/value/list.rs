@@ -10,6 +10,9 @@ use super::{Extent, Value, reserve_elements, view};
 use crate::error::{Error, Result, fail};
 use crate::schema::{Kind, ListType, Schema};
 
+/// The values of the key fields of an element of a list of type `map`.
+type EntryKey<'a> = Vec<Option<Key<'a>>>;
+
 /// A list.
 #[derive(Clone, Debug)]
 pub struct List<'a>(Storage<'a>);
@@ -215,7 +218,7 @@ impl<'a> List<'a> {
         self.iter().map(|element| set_key(&element?)).collect()
     }
 
-    fn positions(&self, fields: &'a [String]) -> Result<HashMap<Vec<Option<Key<'a>>>, usize>> {
+    fn positions(&self, fields: &'a [String]) -> Result<HashMap<EntryKey<'a>, usize>> {
         self.iter()
             .enumerate()
             .map(|(position, element)| Ok((map_key(&element?, fields), position)))
@@ -232,7 +235,7 @@ fn set_key<'a>(element: &Value<'a>) -> Result<Option<Key<'a>>> {
     }
 }
 
-fn map_key<'a>(element: &Value<'a>, fields: &'a [String]) -> Vec<Option<Key<'a>>> {
+fn map_key<'a>(element: &Value<'a>, fields: &'a [String]) -> EntryKey<'a> {
     let field = |name: &'a String| match element {
         Value::Map(map) => Key::of(&map.field(name).ok()??),
         _ => None,
