@@ -1,11 +1,9 @@
-//! HorizontalPodAutoscaler (HPA) controller: scales a workload by the resource usage of its pods.
+//! HorizontalPodAutoscaler (HPA) controller: scales a workload by resource, custom and external metrics.
 //!
-//! Usage comes from `metrics.k8s.io`, which is queried every 15 s while any HPA exists.
-//!
-//! Source of the rules: Kubernetes, `pkg/controller/podautoscaler`. Only resource metrics are supported; Pods, Object
-//! and External metrics are reported as failures in the status.
+//! Each HPA is reconciled every 15 s. A workload at zero replicas stays there, unless the HPA itself scaled it to zero.
 
 pub mod behavior;
+mod metrics;
 mod status;
 pub mod usage;
 
@@ -13,9 +11,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::selector::LabelSelector;
 use async_trait::async_trait;
 use jiff::Timestamp;
-use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscaler, MetricSpec};
+use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
@@ -24,13 +23,14 @@ use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error, FailureLog, call, discovery};
 use serde_json::Value;
+use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use behavior::Past;
-use status::{reason, set, status, target};
-use usage::{Proposal, Target};
+use metrics::Workload;
+use status::{is_true, reason, set};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_autoscaler::*;
@@ -38,8 +38,8 @@ pub use crate::deprecated::in_autoscaler::*;
 const NAME: &str = "horizontal-pod-autoscaler-controller";
 /// The interval between reconciles of each HPA.
 const PERIOD: Duration = Duration::from_secs(15);
-/// The fraction by which usage may differ from the target before the HPA scales.
-const TOLERANCE: f64 = 0.1;
+/// The condition that tells a workload that the HPA scaled to zero from one that its owner paused.
+const SCALED_TO_ZERO: &str = "ScaledToZero";
 
 /// The HorizontalPodAutoscaler controller.
 #[derive(Debug)]
@@ -157,7 +157,7 @@ impl Sync<'_> {
         let status = autoscaler.status.get_or_insert_default();
         status.current_replicas = Some(current).filter(|current| *current > 0);
         status.observed_generation = autoscaler.metadata.generation;
-        let (wanted, why) = if current == 0 {
+        let (wanted, why) = if current == 0 && !is_true(autoscaler, SCALED_TO_ZERO) {
             let message = "scaling is disabled since the replica count of the target is zero";
             set(
                 autoscaler,
@@ -212,6 +212,10 @@ impl Sync<'_> {
             let message = format!("New size: {wanted}; reason: {why}");
             self.events
                 .record(autoscaler, EventType::Normal, "SuccessfulRescale", message);
+            if wanted == 0 {
+                let message = "the HPA controller scaled the workload to zero";
+                set(autoscaler, SCALED_TO_ZERO, true, SCALED_TO_ZERO, message);
+            }
             let now = Timestamp::now();
             self.past
                 .lock()
@@ -219,6 +223,16 @@ impl Sync<'_> {
                 .or_default()
                 .change(wanted - current, now);
             autoscaler.status.get_or_insert_default().last_scale_time = Some(Time(now));
+        }
+        if wanted > 0 && is_true(autoscaler, SCALED_TO_ZERO) {
+            let message = "the HPA controller did not scale the workload to zero";
+            set(
+                autoscaler,
+                SCALED_TO_ZERO,
+                false,
+                "NotScaledToZero",
+                message,
+            );
         }
         autoscaler.status.get_or_insert_default().desired_replicas = wanted;
         Ok(())
@@ -274,29 +288,40 @@ impl Sync<'_> {
             return Err(Error::Malformed("selector is required".to_owned()));
         }
         let metrics = autoscaler.spec.metrics.clone().unwrap_or_default();
-        let items = self.usage(&key.namespace, &selector).await;
+        let parsed = LabelSelector::parse(&selector);
+        let parsed = parsed.map_err(|error| Error::Malformed(error.to_string()))?;
+        let behavior = autoscaler.spec.behavior.clone();
+        let status_replicas = scale["status"]["replicas"].as_i64().unwrap_or_default();
+        let workload = Workload {
+            client: &self.client,
+            namespace: &key.namespace,
+            selector: &selector,
+            pods: self.informers.pods.within(&key.namespace, |pod| {
+                parsed.matches(|label| pod.labels().get(label).map(String::as_str))
+            }),
+            spec_replicas: current,
+            status_replicas: i32::try_from(status_replicas).unwrap_or(i32::MAX),
+            behavior: behavior.as_ref(),
+            pod_metrics: OnceCell::new(),
+        };
         let mut best: Option<(i32, String)> = None;
-        let (mut told, mut failed) = (Vec::new(), None);
+        let (mut statuses, mut failed) = (Vec::new(), None);
         for metric in &metrics {
-            let found = match &items {
-                Ok(items) => self.propose(key, metric, &selector, items, current),
-                Err(error) => Err(format!("unable to get metrics for resource: {error}")),
-            };
-            match found {
-                Ok((proposal, name)) => {
-                    told.push(status(metric, proposal));
+            match workload.recommend(metric).await {
+                Ok(found) => {
+                    statuses.push(found.status);
                     if best
                         .as_ref()
-                        .is_none_or(|(replicas, _)| proposal.replicas > *replicas)
+                        .is_none_or(|(replicas, _)| found.replicas > *replicas)
                     {
-                        best = Some((proposal.replicas, name));
+                        best = Some((found.replicas, found.description));
                     }
                 }
                 Err(error) => failed = failed.or(Some((reason(metric), error))),
             }
         }
         autoscaler.status.get_or_insert_default().current_metrics =
-            Some(told).filter(|it| !it.is_empty());
+            Some(statuses).filter(|it| !it.is_empty());
         let shrinks = best
             .as_ref()
             .is_none_or(|(replicas, _)| *replicas < current);
@@ -322,7 +347,6 @@ impl Sync<'_> {
             autoscaler.spec.min_replicas.unwrap_or(1),
             autoscaler.spec.max_replicas,
         );
-        let behavior = autoscaler.spec.behavior.clone();
         let decision = {
             let mut past = self.past.lock();
             let past = past.entry(key.clone()).or_default();
@@ -349,63 +373,6 @@ impl Sync<'_> {
             "All metrics below target".to_owned()
         };
         Ok((decision.replicas, why))
-    }
-
-    async fn usage(&self, namespace: &str, selector: &str) -> Result<Vec<Value>, Error> {
-        use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-        let selector = utf8_percent_encode(selector, NON_ALPHANUMERIC);
-        let path = format!(
-            "/apis/metrics.k8s.io/v1beta1/namespaces/{namespace}/pods?labelSelector={selector}"
-        );
-        let list = call::get(&self.client, &path).await?;
-        Ok(call::array(&list, "/items").to_vec())
-    }
-
-    fn propose(
-        &self,
-        key: &Key,
-        metric: &MetricSpec,
-        selector: &str,
-        items: &[Value],
-        current: i32,
-    ) -> Result<(Proposal, String), String> {
-        let (resource, container, wanted) = match (&metric.resource, &metric.container_resource) {
-            (Some(it), _) => (&it.name, "", &it.target),
-            (_, Some(it)) => (&it.name, it.container.as_str(), &it.target),
-            _ => {
-                return Err(format!(
-                    "metric source type {} is not supported",
-                    metric.type_
-                ));
-            }
-        };
-        let target = target(wanted)?;
-        let selector =
-            api::selector::LabelSelector::parse(selector).map_err(|error| error.to_string())?;
-        let pods = self.informers.pods.within(&key.namespace, |pod| {
-            selector.matches(|label| pod.labels().get(label).map(String::as_str))
-        });
-        let usage = usage::read(items, resource, container);
-        let of = (resource.as_str(), container);
-        let found = usage::propose(
-            &pods,
-            &usage,
-            of,
-            target,
-            current,
-            TOLERANCE,
-            Timestamp::now(),
-        )?;
-        let name = match target {
-            Target::Utilization(_) if container.is_empty() => {
-                format!("{resource} resource utilization (percentage of request)")
-            }
-            Target::Utilization(_) => {
-                format!("{resource} container resource utilization (percentage of request)")
-            }
-            Target::Value(_) => format!("{resource} resource"),
-        };
-        Ok((found, name))
     }
 }
 

@@ -69,6 +69,13 @@ pub(super) fn status(metric: &MetricSpec, found: Proposal) -> MetricStatus {
     }
 }
 
+/// Whether the HPA has this condition, with the status `True`.
+pub(super) fn is_true(autoscaler: &HorizontalPodAutoscaler, kind: &str) -> bool {
+    let status = autoscaler.status.iter();
+    let mut conditions = status.flat_map(|status| status.conditions.iter().flatten());
+    conditions.any(|condition| condition.type_ == kind && condition.status == "True")
+}
+
 /// Sets a condition; since when it is so is kept.
 pub(super) fn set(
     autoscaler: &mut HorizontalPodAutoscaler,

@@ -30,6 +30,17 @@ pub struct Usage {
     window: SignedDuration,
 }
 
+impl Usage {
+    /// The value of a custom metric, whose time does not matter.
+    pub(super) fn of_value(value: i64) -> Self {
+        Self {
+            value,
+            at: Timestamp::UNIX_EPOCH,
+            window: SignedDuration::ZERO,
+        }
+    }
+}
+
 /// What each pod should use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
@@ -148,6 +159,14 @@ fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
     all.map(of).sum()
 }
 
+/// The total of the values in pairs of value and request. An adapter can report any value.
+fn sum(pairs: &[(i64, i64)]) -> i64 {
+    pairs
+        .iter()
+        .map(|(value, _)| *value)
+        .fold(0, i64::saturating_add)
+}
+
 /// Computes the replica count at which each pod's usage meets the target.
 ///
 /// # Errors
@@ -177,7 +196,7 @@ pub fn propose(
         }
     }
     let ratio = |values: &[(i64, i64)]| {
-        let used: i64 = values.iter().map(|(value, _)| value).sum();
+        let used = sum(values);
         #[allow(clippy::cast_precision_loss, reason = "a ratio")]
         match target {
             Target::Utilization(percent) => {
@@ -196,10 +215,10 @@ pub fn propose(
         return Err("did not receive metrics for targeted pods (pods might be unready)".to_owned());
     }
     let first = ratio(&known);
-    let used: i64 = known.iter().map(|(value, _)| value).sum();
+    let used = sum(&known);
     let requested: i64 = known.iter().map(|(_, request)| request).sum();
     let count = i64::try_from(known.len()).unwrap_or(i64::MAX);
-    let percent = i32::try_from(100 * used / requested.max(1)).unwrap_or(i32::MAX);
+    let percent = i32::try_from(used.saturating_mul(100) / requested.max(1)).unwrap_or(i32::MAX);
     let proposal = |replicas| Proposal {
         replicas,
         utilization: matches!(target, Target::Utilization(_)).then_some(percent),
