@@ -30,6 +30,11 @@ pub(crate) fn start(
     grace: Duration,
 ) -> CancellationToken {
     let stop = CancellationToken::new();
+    for name in ["controller-manager", "scheduler"] {
+        let stop = stop.clone();
+        let components = &server.shared().components;
+        components.register(name, move || !stop.is_cancelled());
+    }
     // Upstream's controllers read as their manager, who may list and watch everything there is.
     let manager = Shared::own_user();
     let range: Result<Range, _> = CLUSTER_CIDR.parse();
