@@ -12,6 +12,7 @@ use controllers::Settings;
 use controllers::certificates::Signer;
 use controllers::node_ipam::Range;
 use controllers::node_lifecycle;
+use controllers::service_account_token::ServiceAccountTokens;
 use reconcile::{Controller, supervise};
 use scheduler::Scheduler;
 use tokio_util::sync::CancellationToken;
@@ -26,15 +27,19 @@ const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// period.
 pub(crate) fn start(
     server: &Arc<Server>,
-    authority: &pki::Pair,
+    pki: &pki::Pki,
     grace: Duration,
-) -> CancellationToken {
-    let stop = CancellationToken::new();
+) -> anyhow::Result<CancellationToken> {
+    let (stop, authority) = (CancellationToken::new(), &pki.ca);
     for name in ["controller-manager", "scheduler"] {
         let stop = stop.clone();
         let components = &server.shared().components;
         components.register(name, move || !stop.is_cancelled());
     }
+    let tokens = ServiceAccountTokens::new(&pki.service_account.private, &authority.cert_pem);
+    let tokens: Arc<dyn Controller> = Arc::new(tokens.map_err(anyhow::Error::msg)?);
+    let client = rbac::client(server, "system:kube-controller-manager", &[]);
+    tokio::spawn(supervise(vec![tokens], client, stop.clone()));
     // Upstream's controllers read as their manager, who may list and watch everything there is.
     let manager = Shared::own_user();
     let range: Result<Range, _> = CLUSTER_CIDR.parse();
@@ -64,5 +69,5 @@ pub(crate) fn start(
         let client = kube::Client::new(local, "default");
         tokio::spawn(supervise(vec![one], client, stop.clone()));
     }
-    stop
+    Ok(stop)
 }

@@ -332,7 +332,7 @@ impl Up {
         let Ok(Ready { address, server }) = api_ready.await else {
             return std::future::pending().await;
         };
-        let stop = control_plane::start(&server, &pki.ca, self.node_monitor_grace_period);
+        let stop = control_plane::start(&server, pki, self.node_monitor_grace_period)?;
         usage::start(&server, &stop);
         let host = match address.ip() {
             ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),

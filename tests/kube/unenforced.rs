@@ -88,14 +88,13 @@ fn the_api_server_warns() {
 #[test]
 fn the_controller_manager_warns() {
     expect(
-        "kube-controller-manager --kubeconfig=none --controllers=*,bootstrapsigner,-cronjob,-csrapproving,-jobs \
+        "kube-controller-manager --kubeconfig=none --controllers=*,bootstrapsigner,route,-cronjob,-csrapproving,-jobs \
          --service-account-private-key-file=key --cluster-cidr=10.244.0.0/16 --cluster-signing-key-file=key",
         NO_CONFIG,
         "Error: ",
         &[
-            "--controllers=bootstrapsigner",
+            "--controllers=route",
             "--controllers=-jobs",
-            "--service-account-private-key-file=key",
             "--cluster-cidr",
             "--cluster-signing-key-file",
         ],

@@ -46,7 +46,7 @@ pub struct Flags {
     pub leader_elect_resource_name: String,
 
     // Controllers
-    /// Controllers to run, comma-separated: * enables all, NAME enables one, -NAME disables one; an unknown name logs a warning
+    /// Controllers to run, comma-separated: * enables all but bootstrapsigner and tokencleaner, NAME enables one, -NAME disables one; an unknown name logs a warning
     #[arg(
         long,
         default_value = "*",
@@ -100,7 +100,7 @@ pub struct Flags {
     /// PEM CA bundle with which pods verify the API server, published as the ConfigMap kube-root-ca.crt
     #[arg(long)]
     pub root_ca_file: Option<PathBuf>,
-    /// Private key for signing legacy service account tokens
+    /// PEM private key that signs the tokens in Secrets of type kubernetes.io/service-account-token
     #[arg(long)]
     pub service_account_private_key_file: Option<PathBuf>,
     /// PEM CA certificate for signing CertificateSigningRequests
@@ -141,7 +141,8 @@ impl Flags {
         } else {
             name
         };
+        let is_default = !names::OFF_BY_DEFAULT.contains(&name);
         let is_disabled = has("-", name) || has("-", whole);
-        !is_disabled && (has("", name) || has("", whole) || has("", "*"))
+        !is_disabled && (has("", name) || has("", whole) || is_default && has("", "*"))
     }
 }

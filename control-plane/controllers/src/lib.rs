@@ -9,6 +9,8 @@
 //! | [`namespace`] | terminating Namespaces: deletes their content and finalizes them |
 //! | [`garbage`] | dependents of deleted owners |
 //! | [`service_account`] | the ServiceAccount `default` in every active namespace |
+//! | [`service_account_token`] | Secrets of type `kubernetes.io/service-account-token` |
+//! | [`bootstrap_signer`], [`token_cleaner`] | the signatures in `cluster-info`; expired bootstrap tokens |
 //! | [`root_ca`] | the ConfigMap `kube-root-ca.crt` in every namespace |
 //! | [`cluster_role_aggregation`] | the rules of aggregated ClusterRoles |
 //! | [`resource_quota`] | the `status` of ResourceQuotas |
@@ -30,6 +32,7 @@
 pub mod all;
 mod amount;
 pub mod autoscaler;
+mod bootstrap_signer;
 pub mod certificates;
 pub mod cluster_role_aggregation;
 pub mod cron_job;
@@ -58,11 +61,13 @@ pub mod root_ca;
 pub mod run;
 mod selector;
 pub mod service_account;
+pub mod service_account_token;
 pub mod shared_informer;
 pub mod shared_informers;
 pub mod stateful_set;
 pub mod taint_eviction;
 mod template;
+mod token_cleaner;
 pub mod ttl_after_finished;
 pub mod volume_binder;
 pub mod volume_protection;

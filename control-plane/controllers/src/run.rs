@@ -18,10 +18,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Settings;
 use crate::all::all_with;
+use crate::bootstrap_signer::BootstrapSigner;
 use crate::certificates::Signer;
 use crate::flags::{Flags, names};
 use crate::node_ipam::Range;
 use crate::node_lifecycle::{self, zones::Rates};
+use crate::service_account_token::{self, ServiceAccountTokens};
+use crate::token_cleaner::TokenCleaner;
 
 /// Why the process ends.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -29,7 +32,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (flags, mut warnings) = match unenforced::parse::<Flags>(arguments, &names::RULES) {
+    let (flags, mut warnings) = match unenforced::parse::<Flags>(arguments, &[]) {
         Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
@@ -105,9 +108,20 @@ async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
     let config = connection(flags).await?;
     let client = reconcile::client::connect(config.clone())?;
     let (config, client) = (&config, &client);
+    let key_file = flags.service_account_private_key_file.as_deref();
+    let key_file = key_file.filter(|_| flags.is_enabled(service_account_token::NAME));
+    let tokens = key_file.map(|path| ServiceAccountTokens::new(path, &settings.root_ca));
+    let tokens = tokens.transpose()?;
     let work = |stop: CancellationToken| async move {
         let mut running = tokio::task::JoinSet::new();
-        for (account, one) in all_with(settings, flags.is_enabled(names::CSR_APPROVING)) {
+        if let Some(tokens) = tokens {
+            let loops: Vec<Arc<dyn Controller>> = vec![Arc::new(tokens)];
+            running.spawn(supervise(loops, client.clone(), stop.clone()));
+        }
+        let mut all = all_with(settings, flags.is_enabled(names::CSR_APPROVING));
+        all.push(("bootstrap-signer", Arc::new(BootstrapSigner)));
+        all.push(("token-cleaner", Arc::new(TokenCleaner)));
+        for (account, one) in all {
             if !flags.is_enabled(one.name()) {
                 continue;
             }

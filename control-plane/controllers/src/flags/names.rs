@@ -1,13 +1,12 @@
 //! The controller names that `--controllers` accepts, and the `kube-controller-manager` flags that have no effect.
 
-use unenforced::{Rule, Warnings, no_effect};
+use unenforced::Warnings;
 
 use super::Flags;
+use crate::{bootstrap_signer, service_account_token, token_cleaner};
 
-#[rustfmt::skip]
-pub(crate) const RULES: [Rule; 1] = [
-    no_effect("service-account-private-key-file", "Secrets of type kubernetes.io/service-account-token get no token; use the TokenRequest API"),
-];
+/// The controllers that `*` does not enable.
+pub(super) const OFF_BY_DEFAULT: [&str; 2] = [bootstrap_signer::NAME, token_cleaner::NAME];
 
 /// One controller here does the work of Kubernetes' three.
 pub(super) const CSR: &str = "certificatesigningrequest-controller";
@@ -18,11 +17,14 @@ pub(super) const CSR_PARTS: [&str; 3] = [CSR_APPROVING, CSR_SIGNING, CSR_CLEANER
 
 /// The controllers that exist here, each with the older name that Kubernetes still takes.
 #[rustfmt::skip]
-pub(super) const IMPLEMENTED: [(&str, Option<&str>); 31] = [
+pub(super) const IMPLEMENTED: [(&str, Option<&str>); 34] = [
     (CSR, None),
     (CSR_APPROVING, Some("csrapproving")),
     (CSR_CLEANER, Some("csrcleaner")),
     (CSR_SIGNING, Some("csrsigning")),
+    (bootstrap_signer::NAME, Some("bootstrapsigner")),
+    (service_account_token::NAME, Some("serviceaccount-token")),
+    (token_cleaner::NAME, Some("tokencleaner")),
     ("clusterrole-aggregation-controller", Some("clusterrole-aggregation")),
     ("cronjob-controller", Some("cronjob")),
     ("daemonset-controller", Some("daemonset")),

@@ -6,6 +6,8 @@ fn controllers_are_chosen_by_name() {
     assert!(parse("*").is_enabled("job-controller"));
     assert!(!parse("*,-job-controller").is_enabled("job-controller"));
     assert!(!parse("job-controller").is_enabled("cronjob-controller"));
+    assert!(!parse("*").is_enabled("token-cleaner-controller"));
+    assert!(parse("*,tokencleaner").is_enabled("token-cleaner-controller"));
     let flags = Flags::parse_from([
         "x",
         "--node-monitor-grace-period=1m30s",
@@ -41,6 +43,8 @@ fn the_table_of_names_has_exactly_the_controllers_that_run() {
     let all = crate::all(settings);
     let mut running: Vec<&str> = all.iter().map(|(_, one)| one.name()).collect();
     running.extend(names::CSR_PARTS);
+    running.extend(names::OFF_BY_DEFAULT);
+    running.push(crate::service_account_token::NAME);
     running.sort_unstable();
     let mut listed = names::IMPLEMENTED.map(|(name, _)| name);
     listed.sort_unstable();

@@ -19,6 +19,7 @@ mod roles;
 mod rollout;
 mod services;
 mod sets;
+mod tokens;
 mod volumes;
 
 use cluster::Cluster;
@@ -28,6 +29,7 @@ async fn workloads_are_brought_to_what_is_wanted() {
     let cluster = Cluster::start().await;
     extremes::far_dates(&cluster).await;
     extremes::long_deadlines(&cluster).await;
+    tokens::follow_their_accounts(&cluster).await;
     scenarios(&cluster).await;
     // A debug build restarts a controller that panics; a release build aborts.
     assert!(!cluster.processes.log("up").contains("panicked"));
