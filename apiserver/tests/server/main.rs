@@ -16,6 +16,7 @@ mod documents;
 mod encryption;
 mod flow_control;
 mod health;
+mod negotiation;
 mod switches;
 mod validation;
 mod websocket;
