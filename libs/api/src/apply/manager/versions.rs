@@ -57,7 +57,10 @@ pub(super) struct Versioned<'a> {
 impl<'a> Versioned<'a> {
     /// The same with a tree of its own.
     pub(super) fn into_owned<'s>(self, request: &Request<'s>) -> Versioned<'s> {
-        let schema = request.versions.schema(&self.version).unwrap_or(request.schema);
+        let schema = request
+            .versions
+            .schema(&self.version)
+            .unwrap_or(request.schema);
         let value = Cow::Owned(self.typed.value.into_owned());
         Versioned {
             typed: Typed {
