@@ -306,7 +306,7 @@ impl Drop for Record {
         if state.event.response_status.is_null() {
             state.event.response_status = json!({"metadata": {}, "status": "Success", "message": "Connection closed early", "code": 200});
         }
-        // Nobody is left to wait for the backends.
+        // A destructor cannot wait for the backends.
         drop(self.submit(Stage::ResponseComplete));
     }
 }

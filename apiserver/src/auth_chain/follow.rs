@@ -17,7 +17,7 @@ pub(super) async fn follow_kind(
     on_change: impl Fn(&str, &str, Option<Value>),
 ) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
-    // What has been told of, so that what goes while nobody looks is told of, too.
+    // The keys reported so far, so that a deletion missed between two snapshots is reported too.
     let mut told: HashSet<Box<str>> = HashSet::new();
     loop {
         let snapshot = cache.snapshot(&folder);

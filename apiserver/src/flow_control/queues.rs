@@ -80,7 +80,7 @@ impl<T> Queues<T> {
         }
     }
 
-    /// Starts a request at once if its seats are free and nobody waits.
+    /// Starts a request at once if its seats are free and no request is queued.
     pub(super) fn try_start(&mut self, seats: usize) -> bool {
         let is_free = seats == 0 || (self.waiting_seats == 0 && self.fits(seats));
         if is_free {

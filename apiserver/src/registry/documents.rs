@@ -39,7 +39,7 @@ fn with<T>(
 impl Documents {
     /// Returns the named document, building it on first use.
     pub fn get(&self, name: &str, make: impl FnOnce() -> Option<Vec<u8>>) -> Option<Bytes> {
-        // Whoever asks for the same meanwhile waits for it instead of making it twice.
+        // Concurrent requests wait for the lock instead of building the document twice.
         let mut made = self.made.lock();
         if let Some(found) = made.get(name) {
             return Some(found.clone());

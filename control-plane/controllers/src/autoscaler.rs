@@ -38,7 +38,7 @@ pub use crate::deprecated::in_autoscaler::*;
 const NAME: &str = "horizontal-pod-autoscaler-controller";
 /// The interval between reconciles of each HPA.
 const PERIOD: Duration = Duration::from_secs(15);
-/// The condition that tells a workload that the HPA scaled to zero from one that its owner paused.
+/// The condition that distinguishes a workload that the HPA scaled to zero from one that its owner paused.
 const SCALED_TO_ZERO: &str = "ScaledToZero";
 
 /// The HorizontalPodAutoscaler controller.

@@ -79,7 +79,7 @@ impl<'input> Parser<'input> {
     }
 
     fn error(&self) -> Error {
-        // SAFETY: the parser is initialized, and no call into libyaml is under way.
+        // SAFETY: the parser is initialized, and no call into libyaml is in progress.
         let parser = unsafe { &*self.raw };
         Error {
             // SAFETY: `problem` is null or a static C string.
