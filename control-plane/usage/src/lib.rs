@@ -116,7 +116,11 @@ impl Usage {
     ///
     /// If the object does not exist or has no metrics, or a selector is invalid.
     pub async fn serve(&self, query: &Query) -> Result<Value, Status> {
-        let found = call::get_metadata(&self.client, &path(query)).await;
+        let path = path(query);
+        let found = match query.name.is_empty() {
+            true => call::list_metadata(&self.client, &path).await,
+            false => (call::get_metadata(&self.client, &path).await).map(|object| vec![object]),
+        };
         let found = found.map_err(api_status)?;
         let metrics = self.metrics().await;
         let kind = match query.is_pods {
@@ -129,16 +133,16 @@ impl Usage {
             true => objects::pod(&metrics, &of["metadata"], now),
             false => objects::node(&metrics, &of["metadata"], now),
         };
+        let mut items = found.iter().filter_map(object);
         if query.name.is_empty() {
-            let items = call::array(&found, "/items").iter();
             return Ok(json!({
                 "kind": format!("{kind}List"),
                 "apiVersion": version,
                 "metadata": {},
-                "items": items.filter_map(object).collect::<Vec<Value>>(),
+                "items": items.collect::<Vec<Value>>(),
             }));
         }
-        let mut object = object(&found).ok_or_else(|| unknown(query))?;
+        let mut object = items.next().ok_or_else(|| unknown(query))?;
         object["kind"] = kind.into();
         object["apiVersion"] = version.into();
         Ok(object)

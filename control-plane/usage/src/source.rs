@@ -20,13 +20,13 @@ const SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Scrapes all kubelets and returns their samples by node name, omitting those that fail.
 pub(crate) async fn scrape(client: &Client, failures: &FailureLog) -> Vec<(String, Sample)> {
     let nodes = Resource::core("nodes", "Node", false);
-    let list = call::get_metadata(client, &nodes.collection("")).await;
+    let list = call::list_metadata(client, &nodes.collection("")).await;
     let list = list.unwrap_or_else(|error| {
         failures.warn("list nodes for metrics", "nodes", error);
-        serde_json::Value::Null
+        Vec::new()
     });
-    let names = call::array(&list, "/items").iter();
-    let names: Vec<String> = names
+    let names: Vec<String> = list
+        .iter()
         .map(|node| call::text(node, "/metadata/name").to_owned())
         .collect();
     let query = stream::iter(names).map(|name| async {

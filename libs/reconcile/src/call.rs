@@ -277,8 +277,9 @@ pub async fn edit_ownership(
 async fn pages(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, Error> {
     let mut items = Vec::new();
     let mut next = String::new();
+    let separator = if path.contains('?') { '&' } else { '?' };
     loop {
-        let mut page = format!("{path}?limit={PAGE}");
+        let mut page = format!("{path}{separator}limit={PAGE}");
         if !next.is_empty() {
             let next = utf8_percent_encode(&next, NON_ALPHANUMERIC);
             page.push_str(&format!("&continue={next}"));
