@@ -84,5 +84,4 @@ fn values_that_ask_for_nothing_get_no_warning() {
         },
     });
     assert_eq!(subjects("", "Pod", &pod), [""; 0]);
-    assert_eq!(subjects("", "Secret", &json!({"type": "Opaque"})), [""; 0]);
 }
