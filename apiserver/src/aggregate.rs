@@ -5,21 +5,13 @@
 //! APIServices (cache) ─▶ controller ─┬─▶ autoregister: one APIService per locally served group version
 //!                                    ├─▶ probe: availability and discovery ─▶ status
 //!                                    └─▶ served: one route per group version
-//! request ─▶ authentication, authorization ─▶ route ─┬─▶ remote: TLS to the Service, with identity headers
-//!                                                    └─▶ inner: a function call
 //! ```
 //!
-//! `registration`, `autoregister`, `available` and `trust::combined` are pure.
+//! Requests follow those routes in `extension_api`. `autoregister` and `trust::combined` are pure.
 
 mod autoregister;
-mod available;
 mod controller;
-mod handler;
-mod inner;
 mod probe;
-mod registration;
-mod remote;
-pub(crate) mod swagger;
 mod trust;
 
 #[cfg(test)]
@@ -27,108 +19,29 @@ mod tests;
 
 use std::sync::Arc;
 
-use api::discovery::Extension;
-use jiff::Timestamp;
-use serde_json::Value;
 use tokio::sync::watch;
 
-use available::Availability;
-pub(crate) use handler::answer;
-pub use inner::{Inner, ReadHandler, ReadRequest};
-pub use remote::Remote;
 pub use trust::Trust;
 
-use crate::flags::Flags;
+pub use crate::extension_api::{
+    Aggregation, Inner, ReadHandler, ReadRequest, Remote, Route, To, prepare_create,
+};
+use crate::extension_api::{GROUP, available, registration, remote};
 use crate::registry::ServedResource;
 use crate::server::{Gvr, Server};
-use crate::service_resolver as resolver;
-use crate::verb::deletion::time;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_aggregate::*;
 
-/// The group of APIServices.
-const GROUP: &str = "apiregistration.k8s.io";
 /// The storage key prefix of APIServices.
 const STORAGE_PREFIX: &str = "apiregistration.k8s.io/apiservices";
 /// How requests name them: group, version, resource.
 const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
 
-/// The route to an aggregated group version.
-#[derive(Debug, PartialEq)]
-pub struct Route {
-    /// The group version's discovery information.
-    pub api: Extension,
-    /// Its entry in the OpenAPI index, if it has one.
-    pub open_api: Option<Value>,
-    /// The backend that serves it.
-    pub to: To,
-}
-
-/// The backend of an aggregated group version.
-#[derive(Clone, Debug)]
-pub enum To {
-    /// An in-process component.
-    Inner(Inner),
-    /// The service that the APIService names, if it is available.
-    Service(Arc<Remote>, bool),
-}
-
-impl PartialEq for To {
-    fn eq(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Inner(one), Self::Inner(other)) => Arc::ptr_eq(&one.answer, &other.answer),
-            (Self::Service(one, is_available), Self::Service(other, was_available)) => {
-                Arc::ptr_eq(one, other) && is_available == was_available
-            }
-            _ => false,
-        }
-    }
-}
-
-/// The settings of the aggregation layer, and the group versions served in process.
-#[derive(Debug)]
-pub struct Aggregation {
-    /// The client certificate presented to extension API servers.
-    identity: tls::Settings,
-    /// Whether to connect to endpoints instead of the ClusterIP (`--enable-aggregator-routing`).
-    pub(crate) by_endpoint: bool,
-    inner: watch::Sender<Vec<Inner>>,
-}
-
-impl Aggregation {
-    /// Creates the aggregation layer from the settings of the flags.
-    #[must_use]
-    pub fn new(flags: &Flags) -> Self {
-        let path = |file: &Option<std::path::PathBuf>| file.clone().unwrap_or_default();
-        Self {
-            identity: tls::Settings {
-                cert: path(&flags.proxy_client_cert_file),
-                key: path(&flags.proxy_client_key_file),
-                ..tls::Settings::default()
-            },
-            by_endpoint: flags.enable_aggregator_routing,
-            inner: watch::Sender::default(),
-        }
-    }
-
-    /// Registers an in-process group version, which is served unless an APIService assigns it to another server.
-    pub fn add(&self, inner: Inner) {
-        self.inner.send_modify(|all| all.push(inner));
-    }
-}
-
 /// Returns whether a resource is `apiservices`.
 #[must_use]
 pub fn is_registration(endpoint: &ServedResource) -> bool {
     (&*endpoint.group, &*endpoint.plural) == (GROUP, "apiservices")
-}
-
-/// Marks a new local APIService as available.
-pub fn prepare_create(object: &mut Value, now: Timestamp) {
-    if object["spec"]["service"].is_null() {
-        available::set(object, &Availability::local(), &time(now));
-    }
 }
 
 /// Runs the APIService controller and publishes the `extension-apiserver-authentication` ConfigMap, until `stop`

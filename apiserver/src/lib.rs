@@ -22,6 +22,7 @@ pub mod controllers;
 pub mod custom;
 mod deprecated;
 pub mod documents;
+mod extension_api;
 pub mod fault;
 mod feature_gates;
 pub mod flags;

@@ -17,9 +17,9 @@ use api::wire::DecodeError;
 use serde_json::Value;
 
 use self::documents::Documents;
-use crate::aggregate::Route;
 use crate::cache::ObjectShape;
 use crate::custom::Custom;
+use crate::extension_api::Route;
 use crate::object::set_kind;
 use crate::storage::keys;
 

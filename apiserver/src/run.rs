@@ -65,6 +65,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     log(options.flags.v.max(1));
+    warn_of_absent_plugins(&options.flags, &mut warnings);
     ignored::check(&options, &mut warnings);
     production::check(&options, &mut warnings);
     warnings.log();
@@ -297,5 +298,22 @@ fn of_files(cert: &Path, key: &Path) -> tls::Settings {
         cert: cert.to_owned(),
         key: key.to_owned(),
         ..tls::Settings::default()
+    }
+}
+
+fn warn_of_absent_plugins(flags: &Flags, warnings: &mut unenforced::Warnings) {
+    let (enabled, disabled) = (
+        &flags.enable_admission_plugins,
+        &flags.disable_admission_plugins,
+    );
+    // An invalid list stops the server later, with its own error.
+    let Ok(chain) = Chain::new(enabled, disabled) else {
+        return;
+    };
+    for name in chain.absent() {
+        warnings.add(
+            format_args!("--enable-admission-plugins={name}"),
+            "the plugin is not implemented, so requests are admitted without it",
+        );
     }
 }

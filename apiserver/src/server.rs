@@ -46,7 +46,7 @@ use crate::verb::{
     admit, bind, component_status, create, delete, get, list, patch, review, scale, update,
     watch as watching, write_options,
 };
-use crate::{aggregate, audit, chain, connect, documents, metrics};
+use crate::{audit, chain, connect, documents, extension_api, metrics};
 pub(crate) use filters::Filters;
 use filters::{AUDIT_ID, read_body};
 pub(crate) use managed::Write;
@@ -253,7 +253,7 @@ impl Server {
         let served = self.served();
         if let Some(route) = served.route(&info.path) {
             let asked = (&user, &info, &query);
-            return aggregate::answer(&self.cache, route, asked, parts, body).await;
+            return extension_api::answer(&self.cache, route, asked, parts, body).await;
         }
         if !info.is_resource {
             if let Some((name, check)) = crate::health::named(&info.path) {

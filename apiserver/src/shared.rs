@@ -5,13 +5,13 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use crate::admission::Chain;
-use crate::aggregate::{Aggregation, Route};
 use crate::auth_chain::AuthChain;
 use crate::authn::User;
 use crate::chain::budget::Budget;
 use crate::chain::limit::Limits;
 use crate::components::Components;
 use crate::connect::Kubelets;
+use crate::extension_api::{Aggregation, Route};
 use crate::health::Made;
 use crate::metrics::Metrics;
 use crate::registry::Served;

@@ -21,8 +21,8 @@ use super::remote::Remote;
 use super::{APISERVICES, Inner, Route, STORAGE_PREFIX, To};
 use crate::fault::Result;
 use crate::object;
+use crate::object::time;
 use crate::server::Server;
-use crate::verb::deletion::time;
 
 /// The delay before retrying a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

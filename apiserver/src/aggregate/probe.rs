@@ -18,9 +18,9 @@ use super::remote::Remote;
 use super::{APISERVICES, STORAGE_PREFIX};
 use crate::cache::{Cache, Entry};
 use crate::connect::dial;
+use crate::object::time;
 use crate::server::Server;
 use crate::service_resolver::{SERVICE, SERVICES, SLICES};
-use crate::verb::deletion::time;
 
 /// The interval between probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);

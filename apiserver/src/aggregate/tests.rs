@@ -1,17 +1,21 @@
-//! What is decided without anybody being asked.
+//! Tests of the pure parts of the aggregation layer.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
+use api::discovery::Extension;
 use api::resources::Registry;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::autoregister::{Desired, Step, SyncPolicy, steps, wanted};
 use super::available::{is_available, precheck, says, set};
 use super::registration::{Reference, Registration};
-use super::resolver::{of_endpoint, of_service};
 use super::*;
 use crate::authn::{ClientRoots, FrontProxy};
+use crate::extension_api::available::Availability;
+use crate::flags::Flags;
+use crate::service_resolver::{of_endpoint, of_service};
 
 /// An APIService with this label.
 fn registered(name: &str, label: Option<&str>, priority: i64) -> Value {

@@ -8,15 +8,15 @@ use super::resolver;
 
 /// The status, reason and message of the `Available` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Availability {
-    pub(super) is_available: bool,
-    pub(super) reason: &'static str,
-    pub(super) message: String,
+pub(crate) struct Availability {
+    pub(crate) is_available: bool,
+    pub(crate) reason: &'static str,
+    pub(crate) message: String,
 }
 
 impl Availability {
     /// The condition of a locally served group version.
-    pub(super) fn local() -> Self {
+    pub(crate) fn local() -> Self {
         Self {
             is_available: true,
             reason: "Local",
@@ -25,7 +25,7 @@ impl Availability {
     }
 
     /// The condition of a server that passed its probe.
-    pub(super) fn passed() -> Self {
+    pub(crate) fn passed() -> Self {
         Self {
             is_available: true,
             reason: "Passed",
@@ -34,7 +34,7 @@ impl Availability {
     }
 
     /// The condition of an unavailable server.
-    pub(super) fn not(reason: &'static str, message: String) -> Self {
+    pub(crate) fn not(reason: &'static str, message: String) -> Self {
         Self {
             is_available: false,
             reason,
@@ -51,7 +51,7 @@ impl Availability {
 }
 
 /// Checks the Service and its EndpointSlices for a reason that the server cannot be reached, before it is probed.
-pub(super) fn precheck(
+pub(crate) fn precheck(
     reference: &Reference,
     service: Option<&Value>,
     slices: &[Value],
@@ -95,12 +95,12 @@ fn condition(object: &Value) -> Option<&Value> {
 }
 
 /// Whether an APIService says that it is available.
-pub(super) fn is_available(object: &Value) -> bool {
+pub(crate) fn is_available(object: &Value) -> bool {
     condition(object).is_some_and(|it| it["status"] == "True")
 }
 
 /// Returns whether an APIService already has this condition.
-pub(super) fn says(object: &Value, verdict: &Availability) -> bool {
+pub(crate) fn says(object: &Value, verdict: &Availability) -> bool {
     let same = |it: &Value| {
         it["status"] == verdict.status()
             && it["reason"] == verdict.reason
@@ -110,7 +110,7 @@ pub(super) fn says(object: &Value, verdict: &Availability) -> bool {
 }
 
 /// Sets an APIService's condition, with `now` as its transition time if the status changes.
-pub(super) fn set(object: &mut Value, verdict: &Availability, now: &str) {
+pub(crate) fn set(object: &mut Value, verdict: &Availability, now: &str) {
     let before = condition(object).filter(|it| it["status"] == verdict.status());
     let since = before.map_or_else(|| now.into(), |it| it["lastTransitionTime"].clone());
     let made = json!({

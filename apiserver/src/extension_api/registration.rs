@@ -8,34 +8,34 @@ use crate::object;
 
 /// The fields of an APIService that routing needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Registration {
+pub(crate) struct Registration {
     /// The APIService's name, `<version>.<group>`.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The API group.
-    pub(super) group: String,
+    pub(crate) group: String,
     /// The API version.
-    pub(super) version: String,
+    pub(crate) version: String,
     /// `groupPriorityMinimum` and `versionPriority`.
-    pub(super) priorities: (i64, i64),
+    pub(crate) priorities: (i64, i64),
     /// Who serves it, if it is not this server.
-    pub(super) service: Option<Reference>,
+    pub(crate) service: Option<Reference>,
 }
 
 /// A service that serves a group version.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Reference {
-    pub(super) namespace: String,
-    pub(super) name: String,
-    pub(super) port: u16,
+pub(crate) struct Reference {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) port: u16,
     /// Who vouches for its certificate (PEM); if it is empty, those whom this machine trusts.
-    pub(super) authorities: Vec<u8>,
+    pub(crate) authorities: Vec<u8>,
     /// Whether the server's certificate goes unverified (`insecureSkipTLSVerify`).
-    pub(super) is_unchecked: bool,
+    pub(crate) is_unchecked: bool,
 }
 
 impl Registration {
     /// Reads the registration from an APIService object.
-    pub(super) fn of(object: &Value) -> Self {
+    pub(crate) fn of(object: &Value) -> Self {
         let spec = &object["spec"];
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let number = |value: &Value| value.as_i64().unwrap_or_default();
@@ -61,19 +61,19 @@ impl Registration {
 
     /// Returns whether requests for it may be proxied. Those for the core group and for APIServices themselves never
     /// are, so that a bad APIService can always be fixed.
-    pub(super) fn is_movable(&self) -> bool {
+    pub(crate) fn is_movable(&self) -> bool {
         !self.group.is_empty() && self.group != super::GROUP
     }
 }
 
 impl Reference {
     /// The name that its certificate has to be for.
-    pub(super) fn host(&self) -> String {
+    pub(crate) fn host(&self) -> String {
         format!("{}.{}.svc", self.name, self.namespace)
     }
 
     /// Its key in the cache.
-    pub(super) fn key(&self) -> String {
+    pub(crate) fn key(&self) -> String {
         format!("{}/{}", self.namespace, self.name)
     }
 }

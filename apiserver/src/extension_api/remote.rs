@@ -25,7 +25,7 @@ const DOCUMENT_MAX: usize = 8 * 1024 * 1024;
 /// A client for one extension API server.
 #[derive(Debug)]
 pub struct Remote {
-    pub(super) reference: Reference,
+    pub(crate) reference: Reference,
     /// Why there is none: what the APIService or the flags name cannot be used.
     client: Result<tls::Client, String>,
     by_endpoint: bool,
@@ -33,7 +33,7 @@ pub struct Remote {
 
 /// Why a proxied request got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ProxyError {
+pub(crate) enum ProxyError {
     /// The connection cannot be set up: what the APIService says of it is wrong.
     Setup(String),
     /// The service leads nowhere.
@@ -51,7 +51,7 @@ impl std::fmt::Display for ProxyError {
 
 impl Remote {
     /// The server that an APIService names.
-    pub(super) fn new(reference: Reference, aggregation: &Aggregation) -> Arc<Self> {
+    pub(crate) fn new(reference: Reference, aggregation: &Aggregation) -> Arc<Self> {
         let trust = match (&*reference.authorities, reference.is_unchecked) {
             (_, true) => Trust::Anybody,
             (&[], false) => Trust::Checked,
@@ -66,7 +66,7 @@ impl Remote {
     }
 
     /// The service and its EndpointSlices.
-    pub(super) fn objects(&self, cache: &Cache) -> (Option<Value>, Vec<Value>) {
+    pub(crate) fn objects(&self, cache: &Cache) -> (Option<Value>, Vec<Value>) {
         let (namespace, name) = (&self.reference.namespace, &self.reference.name);
         (
             resolver::service(cache, namespace, name),
@@ -75,7 +75,7 @@ impl Remote {
     }
 
     /// Host and port of the server.
-    pub(super) fn place(&self, cache: &Cache) -> Result<resolver::HostPort, ProxyError> {
+    pub(crate) fn place(&self, cache: &Cache) -> Result<resolver::HostPort, ProxyError> {
         let service = (&*self.reference.namespace, &*self.reference.name);
         resolver::resolve(cache, service, self.reference.port, self.by_endpoint)
             .map_err(ProxyError::NoPlace)
@@ -102,7 +102,7 @@ impl Remote {
     ///
     /// # Errors
     /// The backend did not respond.
-    pub(super) async fn pass<B>(
+    pub(crate) async fn pass<B>(
         &self,
         cache: &Cache,
         user: &User,
@@ -132,7 +132,7 @@ impl Remote {
     ///
     /// # Errors
     /// The backend did not respond.
-    pub(super) async fn get(
+    pub(crate) async fn get(
         &self,
         place: &resolver::HostPort,
         path: &str,

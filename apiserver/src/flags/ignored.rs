@@ -3,7 +3,6 @@
 use unenforced::{Rule, Warnings, no_effect};
 
 use super::Options;
-use crate::admission::Chain;
 
 #[rustfmt::skip]
 pub(crate) const RULES: [Rule; 3] = [
@@ -15,18 +14,6 @@ pub(crate) const RULES: [Rule; 3] = [
 /// Adds the warnings that depend on values and on other flags.
 pub(crate) fn check(options: &Options, warnings: &mut Warnings) {
     let flags = &options.flags;
-    // An invalid list stops the server later, with its own error.
-    if let Ok(chain) = Chain::new(
-        &flags.enable_admission_plugins,
-        &flags.disable_admission_plugins,
-    ) {
-        for name in chain.absent() {
-            warnings.add(
-                format_args!("--enable-admission-plugins={name}"),
-                "the plugin is not implemented, so requests are admitted without it",
-            );
-        }
-    }
     for name in &flags.tls_cipher_suites {
         if tls::is_known_but_not_offered(name) {
             warnings.add(

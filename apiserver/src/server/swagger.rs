@@ -6,9 +6,9 @@ use http::header::ACCEPT;
 use http::{HeaderMap, Response};
 use serde_json::Value;
 
-use crate::aggregate::swagger::{contributes, download};
 use crate::cache::Cache;
 use crate::chain::joined;
+use crate::extension_api::swagger::{contributes, download};
 use crate::fault::{Result, Status};
 use crate::registry::Served;
 use crate::response;
