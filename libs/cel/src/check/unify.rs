@@ -19,6 +19,13 @@ pub(super) struct Unifier {
     exhausted: bool,
 }
 
+/// What remains to be done to unify two types.
+enum Goal {
+    Agree(Type, Type),
+    /// Rebinds a variable, once its binding has agreed with another type.
+    Widen(usize, Type),
+}
+
 impl Unifier {
     pub(super) fn is_exhausted(&self) -> bool {
         self.exhausted
@@ -92,49 +99,51 @@ impl Unifier {
         succeeded
     }
 
+    /// Solves `left ≈ right` by reducing it to smaller goals, depth first.
     fn unify(&mut self, left: &Type, right: &Type) -> bool {
-        if !self.step() {
-            return true;
-        }
-        if let Type::Variable(variable) = right {
-            let was_bound = self.bindings[*variable].is_some();
-            let unified = self.widen(*variable, left);
-            if unified || was_bound {
-                return unified;
+        let mut goals = vec![Goal::Agree(left.clone(), right.clone())];
+        while let Some(goal) = goals.pop() {
+            match goal {
+                _ if !self.step() => break,
+                Goal::Widen(variable, ty) => {
+                    // A variable keeps its binding if the wider one would be cyclic.
+                    self.bind(variable, &ty);
+                }
+                Goal::Agree(left, right) => match self.reduce(&left, &right) {
+                    Some(smaller) => goals.extend(smaller.into_iter().rev()),
+                    None => return false,
+                },
             }
         }
-        match (left, right) {
-            (Type::Variable(variable), _) => self.widen(*variable, right),
-            (Type::Dyn | Type::Any | Type::Error, _)
-            | (_, Type::Dyn | Type::Any | Type::Error)
-            | (Type::Meta(_), Type::Meta(_)) => true,
-            (Type::Null, other) | (other, Type::Null) => is_nullable(other),
-            _ => {
-                left.same_constructor(right)
-                    && left
-                        .parameters()
-                        .zip(right.parameters())
-                        .all(|(left, right)| self.unify(left, right))
-            }
-        }
+        true
     }
 
-    /// Makes a variable cover a type.
-    fn widen(&mut self, variable: usize, ty: &Type) -> bool {
-        if *ty == Type::Variable(variable) {
-            return true;
+    /// The goals on which the agreement of two types depends; `None` if they cannot agree.
+    fn reduce(&mut self, left: &Type, right: &Type) -> Option<Vec<Goal>> {
+        if !matches!(left, Type::Variable(_)) && !matches!(right, Type::Variable(_)) {
+            return reduce_constructors(left, right);
         }
-        let Some(bound) = self.bindings[variable].clone() else {
-            return self.bind(variable, ty);
-        };
-        if ty.same(&bound) {
-            return true;
+        // Of two variables, the right one adapts if it can.
+        for (side, other) in [(right, left), (left, right)] {
+            let Type::Variable(variable) = *side else {
+                continue;
+            };
+            let current = self.bindings[variable].clone();
+            if side == other || current.as_ref().is_some_and(|current| other.same(current)) {
+                return Some(Vec::new());
+            }
+            if let Some(current) = current {
+                let wider = more_general(other, &current).clone();
+                return Some(vec![
+                    Goal::Agree(other.clone(), current),
+                    Goal::Widen(variable, wider),
+                ]);
+            }
+            if self.bind(variable, other) {
+                return Some(Vec::new());
+            }
         }
-        let unified = self.unify(ty, &bound);
-        if unified {
-            self.bind(variable, more_general(ty, &bound));
-        }
-        unified
+        None
     }
 
     fn bind(&mut self, variable: usize, ty: &Type) -> bool {
@@ -180,6 +189,21 @@ impl Unifier {
         self.exhausted |= self.steps > STEPS_PER_OPERATION || self.copies > MAX_COPIES;
         !self.exhausted
     }
+}
+
+/// [`Unifier::reduce`] for two types of which neither is a variable.
+fn reduce_constructors(left: &Type, right: &Type) -> Option<Vec<Goal>> {
+    let either = |test: fn(&Type) -> bool| test(left) || test(right);
+    let both = |test: fn(&Type) -> bool| test(left) && test(right);
+    let is_trivial = either(|ty| ty.is_dyn() || matches!(ty, Type::Error))
+        || both(|ty| matches!(ty, Type::Meta(_)));
+    let has_null = either(|ty| matches!(ty, Type::Null));
+    if is_trivial || has_null {
+        return (is_trivial || both(is_nullable)).then(Vec::new);
+    }
+    let pairs = left.parameters().zip(right.parameters());
+    let goals = pairs.map(|(left, right)| Goal::Agree(left.clone(), right.clone()));
+    left.same_constructor(right).then(|| goals.collect())
 }
 
 /// A signature's type with its variables renumbered; `None` if it has none.
