@@ -1,6 +1,6 @@
 //! The static cost of calls, and the sizes of their results.
 
-use super::{Bounds, Entries, Estimate, Estimator};
+use super::{Bounds, Entries, Estimate, Estimator, is_scalar};
 use crate::library::{Cost, PER_BYTE, PER_PATTERN_BYTE, scaled, selector_cost};
 use crate::syntax::Kind;
 use crate::types::{self, Type};
@@ -66,32 +66,45 @@ impl<'e> Estimator<'e, '_> {
                     (all + 1, operand.size, operand.entries())
             }
             _ => {
-                let (mut cost, mut size) = (None, None);
-                for overload in overloads {
-                    let (own_cost, own_size) = self.overload(name, overload.cost, operands);
-                    (cost, size) = (union(cost, Some(own_cost)), union(size, own_size));
-                    match overload.cost {
-                        Cost::IndexList | Cost::IndexMap => {
-                            let step = if overload.cost == Cost::IndexList {
-                                "@items"
-                            } else {
-                                "@values"
-                            };
-                            node.origin.path =
-                                self.paths.extend(operands[0].estimate.origin.path, step);
-                            size = operands[0].entries().map(|entries| entries.values);
-                        }
-                        Cost::ConcatLists | Cost::ConcatText => {
-                            node.origin.entries =
-                                Entries::union(operands[0].entries(), operands[1].entries())
-                        }
-                        _ => {}
-                    }
-                    size = size.or_else(|| self.size(node));
+                let models: Vec<Cost> = overloads.iter().map(|overload| overload.cost).collect();
+                let (costs, sizes): (Vec<_>, Vec<_>) = models
+                    .iter()
+                    .map(|model| self.overload(name, *model, operands))
+                    .unzip();
+                node.cost = all + costs.into_iter().reduce(Bounds::union).unwrap_or(ONE);
+                // A scalar counts as 1, unless the first overload bounds its size.
+                let is_unit = matches!(sizes.first(), Some(None)) && is_scalar(&node.expr.ty);
+                let sizes = sizes.into_iter().flatten().chain(is_unit.then_some(ONE));
+                let element = self.element(&models, operands, node);
+                node.size = element.or(sizes.reduce(Bounds::union));
+                if models.contains(&Cost::ConcatLists) || models.contains(&Cost::ConcatText) {
+                    node.origin.entries =
+                        Entries::union(operands[0].entries(), operands[1].entries());
                 }
-                (node.cost, node.size) = (all + cost.unwrap_or(ONE), size.or(node.size));
             }
         }
+    }
+
+    /// If the call indexes a list or a map, gives it the path of the element and returns the element's size.
+    fn element(
+        &mut self,
+        models: &[Cost],
+        operands: &[Operand<'e>],
+        node: &mut Estimate<'e>,
+    ) -> Option<Bounds> {
+        let container = operands.first()?;
+        let in_literal = container.entries().map(|entries| entries.values);
+        let mut size = None;
+        for model in models {
+            let step = match model {
+                Cost::IndexList => "@items",
+                Cost::IndexMap => "@values",
+                _ => continue,
+            };
+            node.origin.path = self.paths.extend(container.estimate.origin.path, step);
+            size = in_literal.or_else(|| self.size(node));
+        }
+        size
     }
 
     /// The cost of the call itself, and the size of its result if the function bounds it.
@@ -262,10 +275,6 @@ impl Operand<'_> {
     fn constant(&self) -> Option<i64> {
         self.estimate.expr.literal().map(Value::expect_int)?.ok()
     }
-}
-
-fn union(left: Option<Bounds>, right: Option<Bounds>) -> Option<Bounds> {
-    left.into_iter().chain(right).reduce(Bounds::union)
 }
 
 fn comparison(left: Bounds, right: Bounds) -> Bounds {
