@@ -87,57 +87,42 @@ fn diagnose_v4(text: &str) -> Problem<'_> {
     None
 }
 
+/// The problem of the leftmost field that has one, or else that of the number of groups.
 fn diagnose_v6(text: &str) -> Problem<'_> {
-    let mut rest = text.strip_prefix("::").unwrap_or(text);
-    let mut elided = rest.len() < text.len();
-    let mut groups = 0;
-    while groups < 8 && !rest.is_empty() {
-        let after = rest.trim_start_matches(|c: char| c.is_ascii_hexdigit());
-        match rest.len() - after.len() {
-            0 => {
-                return Some((
-                    "each colon-separated field must have at least one digit",
-                    rest,
-                ));
-            }
-            5.. => return Some(("each group must have 4 or less digits", rest)),
-            _ => {}
-        }
-        if after.starts_with('.') {
-            if !elided && groups != 6 {
-                return Some((
-                    "embedded IPv4 address must replace the final 2 fields of the address",
-                    rest,
-                ));
-            }
-            if groups > 6 {
-                return Some((
-                    "too many hex fields to fit an embedded IPv4 at the end of the address",
-                    rest,
-                ));
-            }
-            if let Some(problem) = diagnose_v4(rest) {
-                return Some(problem);
-            }
-            (groups, rest) = (groups + 2, "");
-            break;
-        }
-        groups += 1;
-        rest = match after.as_bytes() {
-            [] => after,
-            [b':'] => return Some(("colon must be followed by more characters", after)),
-            [b':', b':', ..] if elided => return Some(("multiple :: in address", &after[1..])),
-            [b':', b':', ..] => {
-                elided = true;
-                &after[2..]
-            }
-            [b':', ..] => &after[1..],
-            _ => return Some(("unexpected character, want colon", after)),
-        };
-    }
-    Some(match groups {
-        _ if !rest.is_empty() => ("trailing garbage after address", rest),
-        8 => ("the :: must expand to at least one field of zeros", ""),
-        _ => ("address string too short", ""),
+    let first = if text.starts_with("::") { 2 } else { 0 };
+    let colons = text[first..].match_indices(':');
+    let mut starts = std::iter::once(first).chain(colons.map(|(at, _)| first + at + 1));
+    let problem = starts.find_map(|start| diagnose_field(&text[..start], &text[start..]));
+    problem.or(match count_groups(text) + usize::from(text.contains('.')) {
+        8 => Some(("the :: must expand to at least one field of zeros", "")),
+        _ => Some(("address string too short", "")),
     })
+}
+
+/// Judges the field at the start of `rest`. The fields in `before` have no problem.
+fn diagnose_field<'a>(before: &str, rest: &'a str) -> Problem<'a> {
+    let (groups, is_elided) = (count_groups(before), before.contains("::"));
+    let follows_group = before.ends_with(':') && !before.ends_with("::");
+    let digits = rest.bytes().take_while(u8::is_ascii_hexdigit).count();
+    let problem = match (digits, rest.as_bytes().get(digits)) {
+        (0, None) => {
+            return follows_group.then_some(("colon must be followed by more characters", ":"));
+        }
+        (0, Some(b':')) if follows_group => is_elided.then_some("multiple :: in address")?,
+        _ if groups == 8 => "trailing garbage after address",
+        (0, _) => "each colon-separated field must have at least one digit",
+        (5.., _) => "each group must have 4 or less digits",
+        (_, None | Some(b':')) => return None,
+        (_, Some(b'.')) => match (groups, is_elided) {
+            (6, _) | (0..6, true) => return diagnose_v4(rest),
+            (_, true) => "too many hex fields to fit an embedded IPv4 at the end of the address",
+            (_, false) => "embedded IPv4 address must replace the final 2 fields of the address",
+        },
+        _ => return Some(("unexpected character, want colon", &rest[digits..])),
+    };
+    Some((problem, rest))
+}
+
+fn count_groups(text: &str) -> usize {
+    text.split(':').filter(|field| !field.is_empty()).count()
 }
