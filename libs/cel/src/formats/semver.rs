@@ -59,22 +59,23 @@ impl Version {
 
     /// Also accepts a leading `v`, leading zeros, and a missing minor or patch number.
     pub(crate) fn parse_normalized(text: &str) -> Result<Self, String> {
-        let without_zeros = |part: &str| match part.trim_start_matches('0') {
-            _ if part.len() <= 1 => part.to_owned(),
-            rest if rest.starts_with(|c: char| c.is_ascii_digit()) => rest.to_owned(),
-            rest => format!("0{rest}"),
-        };
-        let mut parts: Vec<String> = text
-            .strip_prefix('v')
-            .unwrap_or(text)
-            .splitn(3, '.')
-            .map(without_zeros)
-            .collect();
-        if parts.len() < 3 && parts.last().is_some_and(|last| last.contains(['+', '-'])) {
+        let text = text.strip_prefix('v').unwrap_or(text);
+        let missing = 2_usize.saturating_sub(text.matches('.').count());
+        let last = text.rsplit('.').next().unwrap_or_default();
+        if missing > 0 && last.contains(['+', '-']) {
             return Err("short version cannot contain PreRelease/Build meta data".to_owned());
         }
-        parts.resize(3, "0".to_owned());
-        Self::parse(&parts.join("."))
+        let given: Vec<String> = text.splitn(3, '.').map(with_canonical_number).collect();
+        Self::parse(&format!("{}{}", given.join("."), ".0".repeat(missing)))
+    }
+}
+
+/// Writes the number at the start of a part without leading zeros. A part of several bytes that has none gets a 0.
+fn with_canonical_number(part: &str) -> String {
+    let (digits, suffix) = part.split_at(part.bytes().take_while(u8::is_ascii_digit).count());
+    match part.len() {
+        0 | 1 => part.to_owned(),
+        _ => format!("{:0>1}{suffix}", digits.trim_start_matches('0')),
     }
 }
 
