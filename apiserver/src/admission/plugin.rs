@@ -5,7 +5,7 @@ use std::fmt;
 use serde_json::Value;
 
 use super::request::{Operation, Request};
-use crate::fault::Result;
+use crate::fault::{Result, Status};
 
 /// Read access to other objects for plugins. The server reads from its watch cache, so results may be stale.
 pub trait Lookup {
@@ -39,4 +39,10 @@ pub trait Plugin: fmt::Debug + Send + Sync {
     fn validate(&self, _: &Request<'_>, _: Option<&Value>, _: &dyn Lookup) -> Result<()> {
         Ok(())
     }
+}
+
+/// Returns the Namespace of a request, or a 404.
+pub(super) fn namespace_of(request: &Request<'_>, lookup: &dyn Lookup) -> Result<Value> {
+    let namespace = lookup.get("", "namespaces", "", request.namespace);
+    namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))
 }

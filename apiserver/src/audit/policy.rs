@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::authn::User;
 use crate::chain::info::Info;
+use crate::config_file::remove_nulls;
 
 /// How much of a request is recorded.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
@@ -190,16 +191,4 @@ impl Resources {
 /// An empty list allows everything.
 fn allows(list: &[String], matches: impl Fn(&str) -> bool) -> bool {
     list.is_empty() || list.iter().any(|item| matches(item))
-}
-
-/// A key without a value means the default.
-fn remove_nulls(value: &mut Value) {
-    match value {
-        Value::Object(fields) => {
-            fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(remove_nulls);
-        }
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
-        _ => {}
-    }
 }

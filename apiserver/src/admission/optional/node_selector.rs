@@ -7,7 +7,7 @@ use api::validate::name;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::admission::plugin::{Lookup, Plugin};
+use crate::admission::plugin::{Lookup, Plugin, namespace_of};
 use crate::admission::request::{Operation, Request};
 use crate::admission::unstructured::{self, annotation, entries};
 use crate::fault::{Result, Status};
@@ -55,9 +55,7 @@ impl PodNodeSelector {
         pod: &Value,
         lookup: &dyn Lookup,
     ) -> Result<Labels> {
-        let namespace = lookup.get("", "namespaces", "", request.namespace);
-        let namespace =
-            namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))?;
+        let namespace = namespace_of(request, lookup)?;
         let selector = match annotation(&namespace, ANNOTATION) {
             Some(text) => parse(text).map_err(|error| Status::failure(Reason::Unknown, error))?,
             None => self.default.clone(),

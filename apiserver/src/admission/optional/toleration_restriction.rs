@@ -5,7 +5,7 @@ use api::validate::pod::qos_class;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::admission::plugin::{Lookup, Plugin};
+use crate::admission::plugin::{Lookup, Plugin, namespace_of};
 use crate::admission::request::{Operation, Request};
 use crate::admission::runtime_class::{covers, merge};
 use crate::admission::unstructured::{self, annotation, items};
@@ -112,9 +112,7 @@ fn of_namespace(
     key: &str,
     lookup: &dyn Lookup,
 ) -> Result<Option<Vec<Value>>> {
-    let namespace = lookup.get("", "namespaces", "", request.namespace);
-    let namespace =
-        namespace.ok_or_else(|| Status::not_found("", "namespaces", request.namespace))?;
+    let namespace = namespace_of(request, lookup)?;
     let parse = |text: &str| match text {
         "" => Ok(Vec::new()),
         _ => serde_json::from_str::<Vec<Toleration>>(text).map(|tolerations| values(&tolerations)),
