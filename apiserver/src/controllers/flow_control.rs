@@ -26,7 +26,7 @@ const CONSUMER: &str = "api-priority-and-fairness-config-consumer-v1";
 
 const BOOTSTRAP_INTERVAL: Duration = Duration::from_secs(60);
 const BORROWING_INTERVAL: Duration = Duration::from_secs(10);
-/// How long readiness waits for the first writes, which an admission webhook may hold up.
+/// How long readiness waits for the first writes.
 const FIRST_PASS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Changes that arrive within this time are handled together.
 const DEBOUNCE: Duration = Duration::from_millis(20);
