@@ -271,18 +271,14 @@ fn whoever_may_only_read_opens_no_streams() {
         "Impersonate-User: eve",
     ];
     let before = heard.lock().len();
-    let refused = admin.send(
-        "GET",
-        &format!("{PODS}/one/exec?command=x&stdout=1"),
-        &upgrade,
-        b"",
-    );
-    assert_eq!(refused.code, 403, "{}", refused.text());
-    assert!(
-        refused.text().contains("cannot create resource"),
-        "{}",
-        refused.text()
-    );
+    let path = format!("{PODS}/one/exec?command=x&stdout=1");
+    // Until the binding takes effect, `get` is denied too.
+    let may_only_get = || {
+        let denied = admin.send("GET", &path, &upgrade, b"");
+        assert_eq!(denied.code, 403, "{}", denied.text());
+        denied.text().contains("cannot create resource")
+    };
+    assert!(harness::eventually(crate::LIMIT, may_only_get));
     assert_eq!(heard.lock().len(), before);
 }
 

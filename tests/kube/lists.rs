@@ -52,7 +52,7 @@ fn streamed_lists_have_the_bytes_of_whole_ones() {
         for (form, key) in [("", "items"), (METADATA, "items"), (TABLE, "rows")] {
             let in_json = get(&admin, &path, &format!("{JSON}{form}"));
             let whole = in_json.value();
-            assert_eq!(whole[key].as_array().unwrap().len(), count);
+            assert_eq!(whole[key].as_array().map_or(0, Vec::len), count);
             assert_eq!(
                 in_json.header("transfer-encoding") == "chunked",
                 count == 60

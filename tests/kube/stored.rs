@@ -161,6 +161,11 @@ fn compare(admin: &Client, object: &Recorded, found: &mut Vec<String>) {
         let mut after = admin.get(&path).value();
         let labels = after["metadata"]["labels"].as_object_mut().unwrap();
         assert!(labels.remove("changed").is_some(), "{path}");
+        // The generation of an EndpointSlice also counts changes of its labels.
+        if after["kind"] == "EndpointSlice" {
+            let generation = after["metadata"]["generation"].as_i64().unwrap();
+            after["metadata"]["generation"] = (generation - 1).into();
+        }
         views.push(("update", after));
     } else {
         found.push(format!("update {path}: {}", updated.message()));

@@ -89,31 +89,31 @@ macro_rules! backend_flags {
             mode: Mode,
             /// Events that wait in batch mode before further ones are dropped
             #[arg(id = concat!("audit-", $backend, "-batch-buffer-size"), long = concat!("audit-", $backend, "-batch-buffer-size"), value_name = "EVENTS", default_value = "10000")]
-            buffer_size: u32,
+            batch_buffer_size: u32,
             /// Maximum events per batch
             #[arg(id = concat!("audit-", $backend, "-batch-max-size"), long = concat!("audit-", $backend, "-batch-max-size"), value_name = "EVENTS", default_value = $size)]
-            max_size: usize,
+            batch_max_size: usize,
             /// Time after which a batch is written even if it is not full
             #[arg(id = concat!("audit-", $backend, "-batch-max-wait"), long = concat!("audit-", $backend, "-batch-max-wait"), value_name = "DURATION", default_value = $wait, value_parser = duration)]
-            max_wait: Duration,
+            batch_max_wait: Duration,
             /// Limit the rate of batches
             #[arg(id = concat!("audit-", $backend, "-batch-throttle-enable"), long = concat!("audit-", $backend, "-batch-throttle-enable"), value_name = "BOOL", default_value = $throttle, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
-            throttle_enable: bool,
+            batch_throttle_enable: bool,
             /// Average batches per second, if throttled
             #[arg(id = concat!("audit-", $backend, "-batch-throttle-qps"), long = concat!("audit-", $backend, "-batch-throttle-qps"), value_name = "RATE", default_value = $qps)]
-            throttle_qps: f64,
+            batch_throttle_qps: f64,
             /// Batches that may be written in a burst, if throttled
             #[arg(id = concat!("audit-", $backend, "-batch-throttle-burst"), long = concat!("audit-", $backend, "-batch-throttle-burst"), value_name = "BATCHES", default_value = $burst)]
-            throttle_burst: u32,
+            batch_throttle_burst: u32,
             /// Limit the size of events and batches
             #[arg(id = concat!("audit-", $backend, "-truncate-enabled"), long = concat!("audit-", $backend, "-truncate-enabled"), value_name = "BOOL", default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
             truncate_enabled: bool,
             /// Size above which a batch is split, if truncating
             #[arg(id = concat!("audit-", $backend, "-truncate-max-batch-size"), long = concat!("audit-", $backend, "-truncate-max-batch-size"), value_name = "BYTES", default_value = "10485760")]
-            max_batch_bytes: usize,
+            truncate_max_batch_size: usize,
             /// Size above which an event loses its objects, or else is dropped, if truncating
             #[arg(id = concat!("audit-", $backend, "-truncate-max-event-size"), long = concat!("audit-", $backend, "-truncate-max-event-size"), value_name = "BYTES", default_value = "102400")]
-            max_event_bytes: usize,
+            truncate_max_event_size: usize,
             /// API version of the events
             #[arg(id = concat!("audit-", $backend, "-version"), long = concat!("audit-", $backend, "-version"), value_name = "VERSION", default_value = VERSION, value_parser = [VERSION])]
             _version: String,
@@ -121,14 +121,14 @@ macro_rules! backend_flags {
 
         impl $flags {
             pub(crate) fn delivery(&self) -> Delivery {
-                let throttle = (self.throttle_qps, self.throttle_burst);
-                let truncate = (self.max_event_bytes, self.max_batch_bytes);
+                let throttle = (self.batch_throttle_qps, self.batch_throttle_burst);
+                let truncate = (self.truncate_max_event_size, self.truncate_max_batch_size);
                 Delivery {
                     mode: self.mode,
-                    buffer_size: self.buffer_size as usize,
-                    max_size: self.max_size,
-                    max_wait: self.max_wait,
-                    throttle: self.throttle_enable.then_some(throttle),
+                    buffer_size: self.batch_buffer_size as usize,
+                    max_size: self.batch_max_size,
+                    max_wait: self.batch_max_wait,
+                    throttle: self.batch_throttle_enable.then_some(throttle),
                     truncate: self.truncate_enabled.then_some(truncate),
                 }
             }

@@ -10,13 +10,14 @@ use super::{Session, named};
 use crate::cluster::Cluster;
 
 /// Resources that reject an update without `resourceVersion`, on every subresource but `scale`.
-const VERSION_REQUIRED: [&str; 19] = [
+const VERSION_REQUIRED: [&str; 20] = [
     "apiservices.apiregistration.k8s.io",
     "clustertrustbundles.certificates.k8s.io",
     "csidrivers.storage.k8s.io",
     "csinodes.storage.k8s.io",
     "csistoragecapacities.storage.k8s.io",
     "customresourcedefinitions.apiextensions.k8s.io",
+    "devicetaintrules.resource.k8s.io",
     "leases.coordination.k8s.io",
     "mutatingadmissionpolicies.admissionregistration.k8s.io",
     "mutatingadmissionpolicybindings.admissionregistration.k8s.io",
