@@ -75,20 +75,17 @@ where
     B::Error: std::fmt::Display,
 {
     let Request { info, query, parts } = asked;
-    let may = match &*info.subresource {
-        "log" => parts.method == http::Method::GET,
-        "proxy" => true,
-        _ => matches!(parts.method.as_str(), "GET" | "POST"),
-    };
-    if !may {
-        return Err(Status::method_not_allowed());
-    }
+    check_method(&info.subresource, &parts.method)?;
     query::check(query, &info.subresource, &info.name)?;
     cache.catch_up().await?;
     let place = Location::of(cache, kubelets, info, query)?;
     match (&*info.subresource, place) {
-        // A pod without a node has said nothing yet.
-        ("log", None) => Ok(crate::chain::reply::bytes(200, "text/plain", Bytes::new())),
+        // A pod without a node has no log yet.
+        ("log", None) => {
+            let mut response = crate::chain::reply::bytes(204, "text/plain", Bytes::new());
+            response.headers_mut().remove(http::header::CONTENT_TYPE);
+            Ok(response)
+        }
         (_, None) => Err(Status::bad_request(format!(
             "pod {} does not have a host assigned",
             info.name
@@ -96,6 +93,15 @@ where
         ("log", Some(place)) => forward::log(kubelets, &place, info).await,
         ("proxy", Some(place)) => forward::proxy(kubelets, place, info, parts, body).await,
         (_, Some(place)) => stream::open(kubelets, &place, parts).await,
+    }
+}
+
+/// Checks that a connect subresource has this HTTP method.
+pub(crate) fn check_method(subresource: &str, method: &http::Method) -> Result<()> {
+    match (subresource, method.as_str()) {
+        ("proxy", _) | (_, "GET") => Ok(()),
+        (_, "POST") if subresource != "log" => Ok(()),
+        _ => Err(Status::method_not_allowed()),
     }
 }
 

@@ -33,16 +33,6 @@ pub fn answer(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Bo
             check_route(parts, &accept, &[Encoding::Json.media_type()])?;
             Ok(indented(reply::encoded(200, Encoding::Json, &version())))
         }
-        ["api", _, "watch" | "proxy"] | ["apis", _, _, "watch" | "proxy"] => {
-            let path = &info.path;
-            let cause = format!(
-                "failed to create RequestInfo: unable to determine kind and namespace from url, {path}"
-            );
-            let mut response =
-                reply::error_text(500, format!("Internal Server Error: {path:?}: {cause}\n"));
-            response.headers_mut().remove(CACHE_CONTROL);
-            Ok(response)
-        }
         ["api" | "apis", ..] => discover(served, parts, &accept, &steps),
         ["openapi", "v3"] => open_api(parts, served.documents.index(served)),
         ["openapi", "v3", "api", version] => {
@@ -62,6 +52,22 @@ pub fn answer(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Bo
         ["openapi", "v2"] => open_api(parts, served.documents.v2(served)),
         _ => Ok(reply::page_not_found()),
     }
+}
+
+/// The response to a path that ends where its resource should follow. It precedes authentication and flow control.
+pub(crate) fn malformed(info: &Info) -> Option<Response<Body>> {
+    let path = &info.path;
+    let steps: Vec<&str> = path.trim_matches('/').split('/').collect();
+    let (["api", _, "watch" | "proxy"] | ["apis", _, _, "watch" | "proxy"]) = steps[..] else {
+        return None;
+    };
+    let cause = format!(
+        "failed to create RequestInfo: unable to determine kind and namespace from url, {path}"
+    );
+    let mut response =
+        reply::error_text(500, format!("Internal Server Error: {path:?}: {cause}\n"));
+    response.headers_mut().remove(CACHE_CONTROL);
+    Some(response)
 }
 
 /// The response to an API path that nothing serves: a `Status` within a built-in group, and text elsewhere.
@@ -93,7 +99,10 @@ fn discover(
     if let ["api"] = steps {
         check_route(parts, accept, &reply::MEDIA)?;
     }
-    let (group, document) = match (steps, aggregated(accept)) {
+    // Kubernetes knows the profile `nopeer` only without the trailing slash.
+    let is_known = |clause: &&str| parts.uri.path() != "/apis/" || !clause.contains("profile=");
+    let form = accept.split(',').filter(is_known).find_map(aggregated);
+    let (group, document) = match (steps, form) {
         (["api"], Some(form)) => {
             return document_of(parts, served, "api", form, || {
                 discovery::aggregated_core(registry, form)
@@ -156,21 +165,16 @@ fn open_api(parts: &Parts, document: Option<Bytes>) -> Result<Response<Body>> {
     Ok(response)
 }
 
-/// Which aggregated form a client prefers, if it takes one.
-fn aggregated(accept: &str) -> Option<Aggregated> {
-    accept.split(',').find_map(|clause| {
-        let has = |text: &str| clause.contains(text);
-        if !has("as=APIGroupDiscoveryList") || !has("g=apidiscovery.k8s.io") {
-            return None;
-        }
-        if has("v=v2beta1") {
-            Some(Aggregated::V2Beta1)
-        } else if has("v=v2") {
-            Some(Aggregated::V2)
-        } else {
-            None
-        }
-    })
+/// The aggregated form that a clause of an `Accept` header names, if any.
+fn aggregated(clause: &str) -> Option<Aggregated> {
+    let has = |text: &str| clause.contains(text);
+    if !has("as=APIGroupDiscoveryList") || !has("g=apidiscovery.k8s.io") {
+        None
+    } else if has("v=v2beta1") {
+        Some(Aggregated::V2Beta1)
+    } else {
+        has("v=v2").then_some(Aggregated::V2)
+    }
 }
 
 /// Serves an aggregated discovery document, which every client requests first. Its ETag lets clients that have it skip

@@ -75,7 +75,7 @@ pub(crate) fn builtin(group: &str, kind: &str) -> Option<&'static Strategy> {
         ("flowcontrol.apiserver.k8s.io", "FlowSchema" | "PriorityLevelConfiguration") => {
             &flow_control::FLOW_CONTROL
         }
-        ("networking.k8s.io", "IPAddress") => &Strategy::DEFAULT,
+        ("networking.k8s.io", "IPAddress") => &network::IP_ADDRESS,
         ("networking.k8s.io", "Ingress") => &network::INGRESS,
         ("networking.k8s.io", "IngressClass" | "NetworkPolicy") => &network::SPEC_ONLY,
         ("networking.k8s.io", "ServiceCIDR") => &network::SERVICE_CIDR,

@@ -229,6 +229,11 @@ impl Server {
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
+        if !info.is_resource
+            && let Some(response) = documents::malformed(&info)
+        {
+            return Ok(response);
+        }
         let peer = parts.extensions.get::<Peer>().cloned().unwrap_or_default();
         let user = match parts.extensions.get::<Own>() {
             Some(Own(user)) => user.clone(),

@@ -128,7 +128,10 @@ fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result
     let namespace = request.namespace;
     let found = lookup.get("", "serviceaccounts", namespace, name);
     found.ok_or_else(|| {
-        let missing = Status::not_found("", "serviceaccount", name);
+        let missing = match &api::validate::name::path_segment(name, false)[..] {
+            [] => Status::not_found("", "serviceaccount", name).to_string(),
+            faults => format!("invalid resource name {name:?}: [{}]", faults.join(" ")),
+        };
         let why = format!("error looking up service account {namespace}/{name}: {missing}");
         request.forbidden(Some(pod), why)
     })

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::deletion::Deletion;
 use super::strategy::{Strategy, Subresource, items_mut};
+use crate::object;
 
 pub(super) const EVENT: Strategy = Strategy {
     create_on_update: true,
@@ -23,6 +24,12 @@ pub(super) const LEASE: Strategy = Strategy {
 
 pub(super) const LIMIT_RANGE: Strategy = Strategy {
     create_on_update: true,
+    prepare_create: |_, new| {
+        if object::name(new).is_empty() {
+            let uid = uuid::Uuid::new_v4().to_string();
+            object::set(new, "name", Some(uid.into()));
+        }
+    },
     ..Strategy::DEFAULT
 };
 

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use api::status::field::{Error, Path};
 use api::validate::tree::{items, text};
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::deletion::Deletion;
-use super::strategy::{SPEC, Strategy, Subresource};
+use super::strategy::{SPEC, Strategy, Subresource, items_mut};
 use crate::authn::SERVICE_ACCOUNT_PREFIX;
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
-use crate::chain;
 use crate::request_context::RequestContext;
+use crate::{chain, object};
 
 const ADMIN_LABEL: &str = "resource.kubernetes.io/admin-access";
 const NODE_NAME: &str = "authentication.kubernetes.io/node-name";
@@ -26,6 +27,12 @@ pub(super) const DEVICE_CLASS: Strategy = Strategy {
 pub(super) const DEVICE_TAINT_RULE: Strategy = Strategy {
     unconditional_update: false,
     generation: SPEC,
+    decoded: |rule| {
+        rule.pointer_mut("/spec/taint")
+            .into_iter()
+            .for_each(default_time_added)
+    },
+    prepare_update: restart_changed_taint,
     subresources: &[Subresource::STATUS_ONLY],
     ..Strategy::DEFAULT
 };
@@ -43,6 +50,11 @@ pub(super) const RESOURCE_SLICE: Strategy = Strategy {
             "/spec/devices/*/attributes/*/versions",
         ],
     ],
+    decoded: |slice| {
+        for device in items_mut(slice, "/spec/devices") {
+            items_mut(device, "/taints").for_each(default_time_added);
+        }
+    },
     ..DEVICE_CLASS
 };
 
@@ -79,6 +91,20 @@ pub(super) const RESOURCE_CLAIM_TEMPLATE: Strategy = Strategy {
     deletion: Deletion::RETURNS_OBJECT,
     ..Strategy::DEFAULT
 };
+
+fn default_time_added(taint: &mut Value) {
+    if taint.is_object() && taint["timeAdded"].is_null() {
+        taint["timeAdded"] = object::time(Timestamp::now()).into();
+    }
+}
+
+/// Tolerations count from `timeAdded`, so a new effect gets a new time unless the client sets one.
+fn restart_changed_taint(ctx: &RequestContext, new: &mut Value, old: &Value) {
+    let (taint, before) = (&new["spec"]["taint"], &old["spec"]["taint"]);
+    if taint["effect"] != before["effect"] && taint["timeAdded"] == before["timeAdded"] {
+        new["spec"]["taint"]["timeAdded"] = object::time(ctx.now).into();
+    }
+}
 
 fn allocated(status: &Value) -> &[Value] {
     items(&status["allocation"]["devices"]["results"])

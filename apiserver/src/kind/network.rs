@@ -27,6 +27,11 @@ pub(super) const ENDPOINT_SLICE: Strategy = Strategy {
 
 pub(super) const INGRESS: Strategy = Strategy::SPEC_AND_STATUS;
 
+pub(super) const IP_ADDRESS: Strategy = Strategy {
+    generate_name: str::to_owned,
+    ..Strategy::DEFAULT
+};
+
 /// IngressClass and NetworkPolicy.
 pub(super) const SPEC_ONLY: Strategy = Strategy {
     generation: SPEC,

@@ -48,6 +48,8 @@ pub(crate) struct Strategy {
     pub(crate) disabled: &'static [&'static [&'static str]],
     /// Completes an object that was just decoded and defaulted.
     pub(crate) decoded: fn(&mut Value),
+    /// Makes a name from `generateName`.
+    pub(crate) generate_name: fn(&str) -> String,
     /// Checks permissions that depend on the object's content.
     pub(crate) authorize: Inspect<Result<()>>,
     /// Reserves values that are unique in the cluster.
@@ -146,6 +148,7 @@ impl Strategy {
         pod_template: None,
         disabled: &[],
         decoded: |_| {},
+        generate_name: object::generate_name,
         authorize: |_, _, _| Ok(()),
         allocator: None,
         prepare_create: |_, _| {},

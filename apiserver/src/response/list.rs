@@ -52,7 +52,15 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
         metadata.entry("continue").or_insert("".into());
     }
     let (mut empty, key) = items.empty_list(metadata);
-    if listed.items.is_empty() && matches!(ctx.accepted.form, Form::Metadata(_)) {
+    let is_null_if_empty = match ctx.accepted.form {
+        Form::Plain => false,
+        Form::Metadata(_) => true,
+        Form::Table(_) => {
+            ctx.endpoint.printer.is_default()
+                || &*ctx.endpoint.plural == "customresourcedefinitions"
+        }
+    };
+    if listed.items.is_empty() && is_null_if_empty {
         empty[key] = Value::Null;
         return Ok(super::encoded(200, ctx.accepted.encoding, &empty));
     }

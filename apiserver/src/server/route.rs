@@ -16,6 +16,7 @@ use crate::connect;
 use crate::custom::Custom;
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
+use crate::verb::patch;
 
 const PATCH_TYPES: [&str; 4] = [
     "application/json-patch+json",
@@ -46,10 +47,13 @@ pub(super) fn check(
     if let Some(custom) = &resource.custom {
         warnings.extend(deprecation(resource, custom));
         check_custom(info, resource)?;
+        if info.verb == "patch" {
+            patch::type_of(&parts.headers, resource)?;
+        }
     } else if resource.subresource(&info.subresource).is_some()
         && connect::is_elsewhere(&info.resource, &info.subresource)
     {
-        return Ok(());
+        return connect::check_method(&info.subresource, &parts.method);
     } else {
         check_builtin(info, &parts.method, resource)?;
         check_media_types(info, parts)?;

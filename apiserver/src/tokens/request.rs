@@ -124,6 +124,16 @@ impl Issuer {
         let spec = &request["spec"];
         let mut seconds = spec["expirationSeconds"].as_i64().unwrap_or(DEFAULT);
         check_seconds(seconds)?;
+        if spec["attestations"]
+            .as_object()
+            .is_some_and(|it| !it.is_empty())
+        {
+            return Err(RequestError::Invalid {
+                field: "spec.attestations",
+                value: spec["attestations"].clone(),
+                why: "attestations may only be specified with a webhook bound object reference",
+            });
+        }
         let audiences = spec["audiences"].as_array().into_iter().flatten();
         let audiences: Vec<String> = audiences
             .filter_map(|one| Some(one.as_str()?.into()))

@@ -77,7 +77,10 @@ impl Configuration {
         let (schema, id) = expected.schema;
         api::wire::normalize(schema, id, &mut new)
             .map_err(|error| self.unconvertible(expected, error.to_string()))?;
-        decode::default(ctx, expected, &mut new)?;
+        match decode::is_custom(ctx) {
+            true => api::crd::defaults_keeping_nulls(schema, id, &mut new),
+            false => decode::default(ctx, expected, &mut new)?,
+        }
         decode::name(&mut new, &expected.kind);
         match (&self.duplicates, ctx.field_validation()?) {
             (Some(report), FieldValidation::Strict) => {

@@ -37,15 +37,12 @@ pub(super) fn of<'a>(
     Ok(Cow::Owned(old))
 }
 
-/// Gives the empty lists and maps of `new` the form that they have in the stored object.
-pub(super) fn align(ctx: &RequestContext, stored: &Found, new: &mut Value) -> Result<()> {
-    align_with(ctx, &stored.object, new)
-}
-
-/// Like [`align`], for an object of the kind of the request body.
-pub(super) fn align_with(ctx: &RequestContext, live: &Value, new: &mut Value) -> Result<()> {
-    if ctx.endpoint.custom.is_none() && ctx.info.subresource != "scale" {
-        semantic::align_empty(ctx.schema()?.1, new, live);
+/// Gives the empty lists and maps of `new` the form that they have in `old`, or else will have in storage.
+pub(super) fn drop_empty_lists(ctx: &RequestContext, new: &mut Value, old: &Value) -> Result<()> {
+    if ctx.endpoint.custom.is_none() {
+        let id = ctx.schema()?.1;
+        semantic::drop_empty_lists(id, new);
+        semantic::align_empty(id, new, old);
     }
     Ok(())
 }

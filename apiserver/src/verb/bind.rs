@@ -84,6 +84,7 @@ fn validate(ctx: &RequestContext, binding: &Value) -> Result<()> {
     }
     match text(&target["name"]) {
         "" => errors.push(Error::required(&path.child("name"), "")),
+        _ if !errors.is_empty() => {}
         node => {
             let faults = api::validate::name::is_subdomain_name(node, false).into_iter();
             errors.extend(faults.map(|why| Error::invalid(&path.child("name"), node, why)));

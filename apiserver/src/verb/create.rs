@@ -13,11 +13,11 @@ use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::chain;
 use crate::fault::{Result, Status};
-use crate::object;
 pub use crate::object::generate_name as generate;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
+use crate::{kind, object};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_verb_create::*;
@@ -87,7 +87,8 @@ pub async fn create_with_managed_fields(
     let mut tries = 1;
     loop {
         let mut candidate = object.clone();
-        object::set(&mut candidate, "name", Some(generate(prefix).into()));
+        let name = (kind::of(&ctx.endpoint).generate_name)(prefix);
+        object::set(&mut candidate, "name", Some(name.into()));
         match create_named(cache, ctx, &admission, candidate).await {
             Err(status) if status.reason == Reason::AlreadyExists && tries < NAME_TRIES => {
                 tries += 1
@@ -149,7 +150,7 @@ async fn create_named(
     outcome
 }
 
-fn clear_system_fields(object: &mut Value) {
+pub(super) fn clear_system_fields(object: &mut Value) {
     for field in SYSTEM_FIELDS {
         object::set(object, field, None);
     }

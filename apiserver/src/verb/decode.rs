@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
-pub(super) use self::kind::patched_kind_error;
+pub(super) use self::kind::{check_patched_custom, patched_kind_error};
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 pub use crate::object::set_kind as name;
@@ -93,6 +93,12 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     let is_custom = is_custom(ctx);
     if !is_custom {
         kind::check_builtin(declared.clone(), &expected.kind, bytes)?;
+    } else if declared.kind.is_empty() {
+        let error = kind::missing(bytes);
+        return Err(match ctx.field_validation()? {
+            FieldValidation::Ignore => refuse(expected, &error),
+            _ => kind::unrecognized(&expected.kind, error, bytes),
+        });
     }
     let (schema, id) = expected.schema;
     let read = match encoding {
@@ -106,12 +112,7 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     } = read.map_err(|error| refuse(expected, &error))?;
     apply_field_validation(ctx, expected, problems)?;
     if is_custom {
-        kind::check_custom(
-            &declared,
-            &expected.kind,
-            crate::object::name(&value),
-            bytes,
-        )?;
+        kind::check_custom(&declared, &expected.kind, crate::object::name(&value))?;
     }
     default(ctx, expected, &mut value)?;
     name(&mut value, &expected.kind);
@@ -158,7 +159,7 @@ pub(super) fn default_for(
         api::crd::defaults(schema, id, value);
         return Ok(());
     }
-    api::defaults::apply(id, value);
+    api::defaults::apply_to_request(id, value);
     let is_whole = endpoint.resource.type_id == Some(id);
     if is_whole {
         (crate::kind::of(endpoint).decoded)(value);

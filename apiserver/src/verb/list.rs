@@ -107,6 +107,9 @@ pub(crate) fn options(ctx: &RequestContext) -> Result<(ListOptions, Selector)> {
     let selector = Selector::of(ctx, &options)?;
     let is_watch = ctx.info.verb == "watch";
     if !is_watch && selector.only(ctx.endpoint.namespaced).is_some() {
+        if !options.next.is_empty() {
+            Token::read(&options.next)?;
+        }
         // One object needs no pages.
         (options.limit, options.next) = (0, String::new());
     }

@@ -52,10 +52,11 @@ fn with<T>(
     let expected = decode::Expected::of(ctx)?;
     let agent = ctx.headers.get(http::header::USER_AGENT);
     let agent = agent.and_then(|agent| agent.to_str().ok());
-    let manager = match ctx.is_loopback() {
-        true => "kube-apiserver".into(),
-        false => apply::manager_of_agent(ctx.query.text("fieldManager"), agent.unwrap_or_default()),
+    let agent = match ctx.is_loopback() {
+        true => "kube-apiserver",
+        false => agent.unwrap_or_default(),
     };
+    let manager = apply::manager_of_agent(ctx.query.text("fieldManager"), agent);
     let (schema, id) = expected.schema;
     let api_version = expected.kind.api_version();
     let Gvk { kind, .. } = expected.kind;

@@ -4,8 +4,8 @@ mod document;
 pub(super) mod go_errors;
 
 use bytes::Bytes;
-use http::Response;
 use http::header::CONTENT_TYPE;
+use http::{HeaderMap, Response};
 use serde_json::Value;
 
 pub(super) use self::document::Document;
@@ -14,12 +14,13 @@ use super::decode::Expected;
 use super::update::{self, Edit};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
+use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::serve::Body;
 
 /// The type of a patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PatchType {
+pub(crate) enum PatchType {
     /// JSON patch (RFC 6902).
     Json,
     /// JSON merge patch (RFC 7396).
@@ -65,14 +66,19 @@ pub fn changed(
     Document::parse(patch_type(ctx)?, body)?.apply(ctx, object, expected)
 }
 
-/// Returns the type of the patch in the body. Custom resources have no merge keys for a strategic one.
+/// Returns the type of the patch in the body.
 pub(super) fn patch_type(ctx: &RequestContext) -> Result<PatchType> {
-    let header = ctx.headers.get(CONTENT_TYPE);
+    type_of(&ctx.headers, &ctx.endpoint)
+}
+
+/// Returns the type of patch that the headers declare. Custom resources have no merge keys for a strategic one.
+pub(crate) fn type_of(headers: &HeaderMap, resource: &ServedResource) -> Result<PatchType> {
+    let header = headers.get(CONTENT_TYPE);
     let header = header.and_then(|it| it.to_str().ok()).unwrap_or_default();
     let media = header.split(';').next().unwrap_or_default();
     let supported = TYPES
         .into_iter()
-        .filter(|(_, kind)| ctx.endpoint.custom.is_none() || *kind != PatchType::Strategic);
+        .filter(|(_, kind)| resource.custom.is_none() || *kind != PatchType::Strategic);
     let found = supported.clone().find(|(name, _)| *name == media);
     found.map(|(_, kind)| kind).ok_or_else(|| {
         let names: Vec<&str> = supported.map(|(name, _)| name).collect();

@@ -9,13 +9,13 @@ use http::Response;
 use serde_json::Value;
 
 use super::admit::Admission;
-use super::create::match_namespace;
+use super::create::{clear_system_fields, match_namespace};
 use super::decode::{self, Expected};
 use super::managed_fields;
 use crate::admission::Operation;
 use crate::authz::chain::wait;
 use crate::authz::review::access::{AccessReview, Subject};
-use crate::authz::review::{self, ReviewError};
+use crate::authz::review::{self, FieldError, ReviewError};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -52,6 +52,7 @@ pub(crate) async fn evaluate(ctx: &RequestContext, body: &Bytes) -> Result<Respo
         schema: ctx.schema()?,
     };
     let mut review = decode::object(ctx, body, &expected)?;
+    clear_system_fields(&mut review);
     match ctx.endpoint.namespaced {
         true => match_namespace(ctx, &mut review)?,
         false => object::set(&mut review, "namespace", None),
@@ -85,11 +86,14 @@ async fn review_access(
     review: &Value,
     subject: Subject<'_>,
 ) -> Result<Value> {
-    let access = AccessReview::new(review, subject).map_err(|error| refuse(ctx, error))?;
     let errors = review::validate_selectors(review);
-    if !errors.is_empty() {
-        return Err(invalid(ctx, &errors));
-    }
+    let access = match AccessReview::new(review, subject) {
+        Err(ReviewError::Invalid(wrong)) => {
+            return Err(invalid(ctx, &[field_errors(wrong), errors].concat()));
+        }
+        _ if !errors.is_empty() => return Err(invalid(ctx, &errors)),
+        access => access.map_err(|error| refuse(ctx, error))?,
+    };
     let fields = access.fields();
     let verdict = ctx
         .shared
@@ -122,15 +126,14 @@ fn normalize(expected: &Expected<'_>, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
+fn field_errors(wrong: Vec<FieldError>) -> Vec<Error> {
+    let error = |it: FieldError| Error::invalid(&Path::new(it.field), it.value, it.why);
+    wrong.into_iter().map(error).collect()
+}
+
 fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
     match error {
-        ReviewError::Invalid(wrong) => {
-            let errors: Vec<Error> = wrong
-                .into_iter()
-                .map(|wrong| Error::invalid(&Path::new(wrong.field), wrong.value, wrong.why))
-                .collect();
-            invalid(ctx, &errors)
-        }
+        ReviewError::Invalid(wrong) => invalid(ctx, &field_errors(wrong)),
         ReviewError::BadRequest(why) => Status::bad_request(why),
         ReviewError::Internal(why) => Status::internal(why),
     }

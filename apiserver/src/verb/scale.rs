@@ -13,6 +13,8 @@ use serde_json::{Value, json};
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
+use super::list::freshen;
+use super::options::get_version;
 use super::store::{self, Found};
 use super::update::{self, Edit};
 use super::{baseline, convert, patch, strategy};
@@ -98,7 +100,7 @@ pub(super) async fn admit(
 }
 
 async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
-    cache.catch_up().await?;
+    freshen(cache, get_version(&ctx.query)?).await?;
     let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
     let entry = entry.ok_or_else(|| ctx.not_found())?;
     let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;

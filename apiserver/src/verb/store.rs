@@ -81,9 +81,10 @@ pub async fn create(
     lease: i64,
 ) -> Result<Value> {
     let key = key(cache, ctx, rest);
+    let sent = object["metadata"].get("resourceVersion").cloned();
     match put(cache, ctx, &key, None, &mut object, lease).await? {
         // A dry run assigns no revision.
-        Ok(0) => {}
+        Ok(0) => object::set(&mut object, "resourceVersion", sent),
         Ok(revision) => set_revision(&mut object, revision),
         Err(Current { stored }) => return Err(exists(ctx, &object, stored.as_ref())),
     }

@@ -4,6 +4,7 @@ use api::status::Reason;
 use api::status::field::{Error, Path};
 use serde_json::Value;
 
+use super::baseline;
 use super::store::Found;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -85,6 +86,7 @@ pub(super) fn before_create(
     new: &mut Value,
 ) -> Result<()> {
     let strategy = kind::of(&ctx.endpoint);
+    baseline::drop_empty_lists(ctx, new, &Value::Null)?;
     (strategy.authorize)(ctx, new, None)?;
     in_storage_version(ctx, new, &Value::Null, |new, _| {
         strategy.before_create(ctx, new)
@@ -120,6 +122,8 @@ pub(super) fn before_update(
     old: &Value,
 ) -> Result<()> {
     let strategy = kind::of(&ctx.endpoint);
+    let sent = object::is_deleting(old).then(|| new.clone());
+    baseline::drop_empty_lists(ctx, new, old)?;
     let stored = |field: &str| old["metadata"].get(field).filter(|it| !it.is_null());
     object::set(new, "generation", stored("generation").cloned());
     if !ctx.query.is_dry_run() {
@@ -143,7 +147,12 @@ pub(super) fn before_update(
     in_storage_version(ctx, new, old, |new, old| {
         strategy.count_generation(ctx, new, old)
     })?;
-    validate(cache, ctx, new, Some(old))
+    validate(cache, ctx, new, Some(old))?;
+    // The update that removes the last finalizer is returned without passing through storage.
+    if let Some(sent) = sent.filter(|_| is_released(new) && ctx.endpoint.custom.is_none()) {
+        api::semantic::align_empty(ctx.schema()?.1, new, &sent);
+    }
+    Ok(())
 }
 
 /// Parses an object's resource version; 0 if it has none.

@@ -66,7 +66,7 @@ pub fn change(
     found: &Found,
     mut new: Value,
 ) -> Result<Change> {
-    baseline::align(ctx, found, &mut new)?;
+    baseline::drop_empty_lists(ctx, &mut new, &found.object)?;
     new = managed_fields::written(ctx, Some(&found.object), new)?;
     update_with_managed_fields(cache, ctx, found, new)
 }
@@ -83,7 +83,6 @@ pub fn update_with_managed_fields(
 ) -> Result<Change> {
     let admission = Admission::new(cache, ctx, Operation::Update);
     strategy::check_precondition(cache, ctx, "uid", &new, &found.object)?;
-    baseline::align(ctx, found, &mut new)?;
     let old = baseline::of(ctx, found, &new)?;
     admission.admit(&mut new, Some(&old.object))?;
     strategy::prepare_update(ctx, &mut new, &old)?;
@@ -135,7 +134,6 @@ impl Edit<'_> {
                 configuration.apply(ctx, converted, Some(live), &expected)?
             }
         };
-        baseline::align_with(ctx, live, &mut new)?;
         if !matches!(self, Self::Apply(_)) {
             new = managed_fields::written_across(ctx, converted, Some(live), new)?;
         }
@@ -160,7 +158,9 @@ impl Edit<'_> {
         create::match_namespace(ctx, &mut new)?;
         strategy::match_name(ctx, &mut new)?;
         strategy::resource_version(&new)?;
-        crate::object::set(&mut new, "resourceVersion", None);
+        if !ctx.query.is_dry_run() {
+            crate::object::set(&mut new, "resourceVersion", None);
+        }
         Ok(new)
     }
 }
@@ -212,7 +212,6 @@ async fn admit(
     let mut old = baseline::of(ctx, found, &new)?;
     admission.mutate(&mut new, Some(&old.object)).await?;
     if admission.is_dynamic() {
-        baseline::align(ctx, found, &mut new)?;
         old = baseline::of(ctx, found, &new)?;
     }
     owner_references::deduplicate_admitted(ctx, &mut new);

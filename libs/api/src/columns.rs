@@ -139,6 +139,12 @@ impl Printer {
         (Self(Kind::Custom(columns)), wrong)
     }
 
+    /// Whether the kind has no columns of its own.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        matches!(self.0, Kind::Builtin(kind) if std::ptr::eq(kind, &raw const DEFAULT))
+    }
+
     /// Returns the column definitions.
     #[must_use]
     pub fn columns(&self) -> Vec<Column> {

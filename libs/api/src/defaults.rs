@@ -18,6 +18,7 @@ use serde_json::{Map, Value};
 
 use crate::quantity::Quantity;
 use crate::schema::{Field, Schema, Shape, Slot, Type, TypeId, builtin};
+use crate::semantic;
 
 /// How deep objects are walked; no kind is deeper that has defaults.
 const DEPTH_MAX: usize = 64;
@@ -25,6 +26,12 @@ const DEPTH_MAX: usize = 64;
 /// Sets what is not set in an object of a built-in kind. The tree is canonical; it may not be after
 /// (`crate::wire::normalize` makes it so again).
 pub fn apply(id: TypeId, object: &mut Value) {
+    apply_to_request(id, object);
+    semantic::drop_empty_lists(id, object);
+}
+
+/// Like [`apply`], but keeps the empty lists that storage will turn into `null`. Field management tracks them.
+pub fn apply_to_request(id: TypeId, object: &mut Value) {
     object_of(builtin(), id, object, 0);
 }
 
@@ -103,9 +110,6 @@ fn object_of(schema: &Schema, id: TypeId, object: &mut Value, depth: usize) {
             if is_resource_list(of, field) {
                 round_to_milli(value);
             }
-            if is_stored_as_null(of, field, value) {
-                *value = Value::Null;
-            }
             within(schema, &field.slot, value, depth);
         }
     }
@@ -135,15 +139,6 @@ fn set_default(fields: &mut Fields, field: &Field, default: &Value) {
     if fields.get(&*field.json).is_none_or(is_unset) {
         fields.insert(field.json.to_string(), default.clone());
     }
-}
-
-/// Protobuf cannot tell an empty list from none. Were it kept, an unchanged spec would differ from the stored one.
-fn is_stored_as_null(of: &Type, field: &Field, value: &Value) -> bool {
-    value.as_array().is_some_and(Vec::is_empty)
-        && !field.omit
-        && &*field.json != "items"
-        && of.name.starts_with("io.k8s.api.")
-        && matches!(field.slot.shape, Shape::List(_))
 }
 
 fn is_resource_list(of: &Type, field: &Field) -> bool {

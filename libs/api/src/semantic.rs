@@ -1,7 +1,7 @@
 //! Semantic equality of built-in objects: removes differences between two canonical objects that carry no meaning.
 //!
 //! Kubernetes compares objects by `equality.Semantic.DeepEqual`. Here they are compared with `==`, after these
-//! functions have removed such differences. Both visit only the subtrees that differ.
+//! functions have removed such differences. The `align` functions visit only the subtrees that differ.
 
 #[cfg(test)]
 mod tests;
@@ -30,6 +30,52 @@ pub fn align_quantities(id: TypeId, object: &mut Value, other: &Value) {
         let parse = |value: &Value| Quantity::parse(value.as_str()?).ok();
         matches!(shape, Shape::Quantity) && parse(a).is_some_and(|a| Some(a) == parse(b))
     });
+}
+
+/// Whether there is an empty list anywhere in a tree.
+fn has_empty_list(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.is_empty() || items.iter().any(has_empty_list),
+        Value::Object(fields) => fields.values().any(has_empty_list),
+        _ => false,
+    }
+}
+
+/// Replaces the empty lists of a canonical object with `null`, which is what they are after a round trip through protobuf.
+pub fn drop_empty_lists(id: TypeId, object: &mut Value) {
+    if has_empty_list(object) {
+        drop_within(&Shape::Object(id), object);
+    }
+}
+
+fn drop_within(shape: &Shape, value: &mut Value) {
+    match (shape, value) {
+        (Shape::Object(id), Value::Object(fields)) => {
+            let of = builtin().get(*id);
+            let is_protobuf = of.name.starts_with("io.k8s.api.");
+            for (name, value) in fields {
+                let Some(field) = of.field(name) else {
+                    continue;
+                };
+                let is_list = matches!(field.slot.shape, Shape::List(_)) && name != "items";
+                if is_protobuf && is_list && !field.omit && is_empty(value) {
+                    *value = Value::Null;
+                }
+                drop_within(&field.slot.shape, value);
+            }
+        }
+        (Shape::Map(of), Value::Object(entries)) => {
+            for value in entries.values_mut() {
+                drop_within(&of.value.shape, value);
+            }
+        }
+        (Shape::List(of), Value::Array(items)) => {
+            for item in items {
+                drop_within(&of.item.shape, item);
+            }
+        }
+        _ => {}
+    }
 }
 
 fn is_empty(value: &Value) -> bool {

@@ -13,7 +13,7 @@ use super::{Expression, types};
 pub(crate) struct Scope {
     object: Type,
     params: Option<Type>,
-    /// `None` unless the policy has variables.
+    /// `None` unless the policy has variables or mutations.
     variables: Option<BTreeMap<String, Type>>,
     uses_namespace: bool,
 }
@@ -36,7 +36,8 @@ impl Scope {
         Self {
             object,
             params: spec["paramKind"].is_object().then_some(params),
-            variables: (!items(&spec["variables"]).is_empty()).then(BTreeMap::new),
+            variables: (!items(&spec["variables"]).is_empty() || spec["mutations"].is_array())
+                .then(BTreeMap::new),
             uses_namespace: false,
         }
     }

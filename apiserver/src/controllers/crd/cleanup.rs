@@ -57,6 +57,13 @@ async fn finish(server: &Server, definition: &Value) -> Result<()> {
         )
         .await?;
     }
+    // Others may still hold the CRD, and their users see this condition.
+    if object::finalizers(definition).any(|it| it != FINALIZER) {
+        let at = terminating(Termination::Completed);
+        server
+            .change_own(definitions, "", name, "status", at)
+            .await?;
+    }
     let release = |found: &mut Value| {
         if object::text(found, "uid") == uid {
             let others = object::finalizers(found).filter(|it| *it != FINALIZER);

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api::status::Reason;
 use api::status::field::{Error, Path};
 use api::validate::tree::{items, text};
 use serde_json::{Value, json};
@@ -73,32 +74,52 @@ async fn reserve_ips(
     }
     let mut ips = items(&spec["clusterIPs"]).to_vec();
     ips.resize(ips.len().max(families.len()), "".into());
-    let owner = (object::namespace(new), object::name(new));
+    // A dry run leaves a malformed name to the validation of the Service.
+    let name = if io.ctx.query.is_dry_run() {
+        "dry-run"
+    } else {
+        object::name(new)
+    };
+    let owner = (object::namespace(new), name);
     for at in stored.len()..families.len() {
         let Some(cidr) = io.ctx.shared.ranges.of_family(text(&families[at])) else {
             continue;
         };
         let requested = text(&ips[at]);
+        let unavailable = |why: &str| {
+            let detail = format!("failed to allocate IP {requested}")
+                .trim_end()
+                .to_owned();
+            let path = Path::new("spec.clusterIPs");
+            invalid(
+                new,
+                &[Error::invalid(
+                    &path,
+                    ips.clone(),
+                    format!("{detail}: {why}"),
+                )],
+            )
+        };
+        let explain = |status: Status| match status.reason {
+            Reason::Invalid => unavailable(&status.message),
+            _ => status,
+        };
         let ip = if requested.is_empty() {
-            addresses::take_any(io, cidr, owner).await?.ok_or_else(|| {
-                let name = owner.1;
+            let taken = addresses::take_any(io, cidr, owner).await;
+            taken.map_err(explain)?.ok_or_else(|| {
+                let name = object::name(new);
                 Status::internal(format!(
                     "failed to allocate a serviceIP for Service {name:?}: range is full"
                 ))
             })?
         } else {
-            let unavailable = |why: &str| {
-                let detail = format!("failed to allocate IP {requested}: {why}");
-                let path = Path::new("spec.clusterIPs");
-                invalid(new, &[Error::invalid(&path, ips.clone(), detail)])
-            };
             let ip = requested.parse::<IpAddr>().ok();
             let Some(ip) = ip.filter(|ip| cidr.holds(*ip)) else {
                 return Err(unavailable(
                     "the provided network does not match the current range",
                 ));
             };
-            if !addresses::take(io, ip, owner).await? {
+            if !addresses::take(io, ip, owner).await.map_err(explain)? {
                 return Err(unavailable("provided IP is already allocated"));
             }
             ip

@@ -101,6 +101,8 @@ fn undecodable(found: &Gvk, expected: &Gvk, bytes: &[u8]) -> Result<Option<Strin
         )
     } else if found.kind == expected.kind && (is_known || is_beta) {
         return Err(other_version(found, expected));
+    } else if let Some(error) = mismatch(found, bytes).filter(|_| is_known) {
+        error.to_string()
     } else if is_known {
         unconvertible(found, crate::go::package(&expected.group), &expected.kind)
     } else {
@@ -109,27 +111,55 @@ fn undecodable(found: &Gvk, expected: &Gvk, bytes: &[u8]) -> Result<Option<Strin
     Ok(Some(cause))
 }
 
-/// Checks the body of a custom resource, which must have both its kind and version.
-pub(super) fn check_custom(found: &Gvk, expected: &Gvk, name: &str, bytes: &[u8]) -> Result<()> {
-    if found.kind.is_empty() {
-        let cause = format!(
-            "Object 'Kind' is missing in '{}'",
-            String::from_utf8_lossy(bytes)
-        );
-        return Err(unrecognized(expected, cause, bytes));
-    }
+/// Why a JSON body is not even of the kind that it declares.
+fn mismatch(declared: &Gvk, bytes: &[u8]) -> Option<DecodeError> {
+    let id = match &*declared.kind {
+        "Status" => builtin().named("io.k8s.apimachinery.pkg.apis.meta.v1.Status"),
+        _ => builtin().kind(declared),
+    };
+    let id = id.filter(|_| bytes.starts_with(b"{"))?;
+    wire::json::read(builtin(), id, bytes).err()
+}
+
+/// The error for the body of a custom resource that has no kind.
+pub(super) fn missing(bytes: &[u8]) -> DecodeError {
+    let body = String::from_utf8_lossy(bytes);
+    DecodeError::Value(format!("Object 'Kind' is missing in '{body}'"))
+}
+
+/// Checks the kind and version in the body of a custom resource.
+pub(super) fn check_custom(found: &Gvk, expected: &Gvk, name: &str) -> Result<()> {
     if (&found.group, &found.version) != (&expected.group, &expected.version) {
         return Err(other_version(found, expected));
     }
-    if found.kind != expected.kind {
-        let error = Error::invalid(
-            &Path::new("kind"),
-            &*found.kind,
-            format!("must be {}", expected.kind),
-        );
-        return Err(Status::invalid(&found.group, &found.kind, name, &[error]));
+    check_unchanged(found, expected, name)
+}
+
+/// Checks that a patch has left the kind and version of a custom resource alone.
+pub(in crate::verb) fn check_patched_custom(object: &Value, expected: &Gvk) -> Result<()> {
+    let found = Gvk::parse(text(&object["apiVersion"]), text(&object["kind"]));
+    check_unchanged(
+        &with_defaults(found, expected),
+        expected,
+        crate::object::name(object),
+    )
+}
+
+fn check_unchanged(found: &Gvk, expected: &Gvk, name: &str) -> Result<()> {
+    let fields = [
+        ("kind", found.kind.to_string(), expected.kind.to_string()),
+        ("apiVersion", found.api_version(), expected.api_version()),
+    ];
+    let errors: Vec<Error> = (fields.into_iter())
+        .filter(|(_, found, expected)| found != expected)
+        .map(|(field, found, expected)| {
+            Error::invalid(&Path::new(field), found, format!("must be {expected}"))
+        })
+        .collect();
+    match errors.is_empty() {
+        true => Ok(()),
+        false => Err(Status::invalid(&found.group, &found.kind, name, &errors)),
     }
-    Ok(())
 }
 
 /// Checks the body of options, which may be of any group and version.

@@ -84,6 +84,9 @@ impl<'a> Document<'a> {
             FieldValidation::Warn => problems.into_iter().for_each(|problem| ctx.warn(problem)),
             _ => {}
         }
+        if decode::is_custom(ctx) {
+            decode::check_patched_custom(&patched, &expected.kind)?;
+        }
         let mut new = read.value;
         crate::verb::managed_fields::keep_reset(ctx, &patched["metadata"], &mut new);
         decode::default(ctx, expected, &mut new)?;

@@ -105,12 +105,22 @@ fn first_mismatch(schema: &Schema, shape: &Shape, value: &Value) -> Option<Strin
             .iter()
             .find_map(|it| first_mismatch(schema, &of.item.shape, it)),
         (Shape::Object(_), _) => Some(format!("cannot restore struct from: {kind}")),
-        (Shape::Map(_), _) => Some(format!("cannot restore map from {name}")),
+        (Shape::Map(_), _) => Some(format!("cannot restore map from {kind}")),
         (Shape::String | Shape::Bytes, Value::String(_)) | (Shape::Bool, Value::Bool(_)) => None,
         (Shape::List(_) | Shape::Bytes, _) => Some(format!("cannot restore slice from {name}")),
         (Shape::String, _) if kind == "int64" => Some("cannot convert int64 to string".to_owned()),
         (Shape::String, _) => unrecognized("string"),
         (Shape::Bool, _) => unrecognized("bool"),
+        (Shape::Int32, _) if kind == "float64" => {
+            Some("cannot convert float64 to int32".to_owned())
+        }
+        (Shape::Int64, _) if kind == "float64" => {
+            Some("cannot convert float64 to int64".to_owned())
+        }
+        (Shape::Time | Shape::MicroTime, _) if kind != "string" => Some(format!(
+            "json: cannot unmarshal {} into Go value of type string",
+            json_type(value)
+        )),
         (Shape::Int32, _) if kind != "int64" => unrecognized("int32"),
         (Shape::Int64, _) if kind != "int64" => unrecognized("int64"),
         _ => None,

@@ -11,6 +11,11 @@ pub fn defaults(schema: &Schema, id: TypeId, object: &mut Value) {
     drop_nulls(schema, &Shape::Object(id), object);
 }
 
+/// Like [`defaults`], for the result of a server-side apply: a `null` that is not allowed stays, and fails validation.
+pub fn defaults_keeping_nulls(schema: &Schema, id: TypeId, object: &mut Value) {
+    fill(schema, &Shape::Object(id), object);
+}
+
 fn replaced(slot: &Slot, value: &mut Value) {
     if value.is_null()
         && !slot.nullable

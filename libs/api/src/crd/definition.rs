@@ -167,8 +167,14 @@ fn stored_versions(new: &Value, errors: &mut Vec<Error>) {
         return;
     }
     let versions = items(&new["spec"]["versions"]);
-    for version in versions.iter().filter(|it| it["storage"] == true) {
-        if !stored.contains(&version["name"]) {
+    for (at, version) in versions.iter().enumerate() {
+        // A repeated name counts as stored only once.
+        let is_repeated = || {
+            versions[..at]
+                .iter()
+                .any(|it| it["name"] == version["name"])
+        };
+        if version["storage"] == true && (!stored.contains(&version["name"]) || is_repeated()) {
             let detail = format!("must have the storage version {}", text(&version["name"]));
             errors.push(Error::invalid(&path, list.clone(), detail));
         }

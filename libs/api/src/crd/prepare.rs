@@ -7,8 +7,18 @@ use serde_json::{Map, Value, json};
 
 use super::get::{empty, items, text};
 
-/// Fills defaults of a definition: the singular name, the kind of lists, the conversion strategy.
+/// Fills defaults of a definition: the singular name, the kind of lists, the conversion strategy, the stored versions.
 pub fn default_definition(definition: &mut Value) {
+    let mut versions = items(&definition["spec"]["versions"]).iter();
+    let stored = versions
+        .find(|it| it["storage"] == true)
+        .map(|it| json!([it["name"]]));
+    if let Some(stored) = stored
+        && let Some(versions) = definition.pointer_mut("/status/storedVersions")
+        && empty(versions)
+    {
+        *versions = stored;
+    }
     let kind = text(&definition["spec"]["names"]["kind"]).to_owned();
     let Some(spec) = definition.get_mut("spec").and_then(Value::as_object_mut) else {
         return;

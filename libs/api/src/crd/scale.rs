@@ -217,11 +217,7 @@ fn mismatch(path: &[String], value: &Value, wanted: &'static str) -> ScaleError 
     };
     ScaleError::Type {
         path: format!(".{}", path.join(".")),
-        value: match value {
-            Value::String(text) => text.clone(),
-            Value::Null => "<nil>".into(),
-            other => other.to_string(),
-        },
+        value: crate::go::plain(value),
         found,
         wanted,
     }

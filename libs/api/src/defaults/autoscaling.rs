@@ -35,7 +35,10 @@ fn behavior(fields: &mut Fields) {
         let rules = fields.get_mut(name).and_then(Value::as_object_mut);
         if let (Some(rules), Value::Object(wanted)) = (rules, wanted) {
             for (key, value) in wanted {
-                set(rules, &key, || value);
+                // These are pointers in Go, so an empty string is a value.
+                if rules.get(&key).is_none_or(Value::is_null) {
+                    rules.insert(key, value);
+                }
             }
         }
     }

@@ -15,11 +15,17 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     let spec = &object["spec"];
     let (group, version) = (text(&spec["group"]), text(&spec["version"]));
     let mut errors = Vec::new();
-    let named = text(&object["metadata"]["name"]);
     let required = format!("{version}.{group}");
-    if named != required {
-        let detail = format!("must be `spec.version+\".\"+spec.group`: {required:?}");
-        errors.push(Error::invalid(&Path::new("metadata.name"), named, detail));
+    for field in ["generateName", "name"] {
+        let named = text(&object["metadata"][field]);
+        if !named.is_empty() && named != required && name::path_segment(named, false).is_empty() {
+            let detail = format!("must be `spec.version+\".\"+spec.group`: {required:?}");
+            errors.push(Error::invalid(
+                &Path::new("metadata").child(field),
+                named,
+                detail,
+            ));
+        }
     }
     if group.is_empty() && version != "v1" {
         let detail = "only v1 may have an empty group and it better be legacy kube";

@@ -1,6 +1,6 @@
 //! ControllerRevision validation.
 
-use super::field::Field;
+use super::field::{Field, IMMUTABLE};
 
 pub(super) fn create(revision: &Field<'_>) {
     revision.get("revision").not_negative();
@@ -14,5 +14,9 @@ pub(super) fn create(revision: &Field<'_>) {
 
 pub(super) fn update(revision: &Field<'_>) {
     revision.get("revision").not_negative();
-    revision.get("data").immutable("");
+    // The data are compared as bytes: an empty list is not the same as none.
+    let data = revision.get("data");
+    if data.value != data.old {
+        data.invalid(IMMUTABLE);
+    }
 }

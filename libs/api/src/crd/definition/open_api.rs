@@ -93,6 +93,10 @@ fn walk(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mu
         &path.child("items"),
         errors,
     );
+    for (key, definition) in schema["definitions"].as_object().into_iter().flatten() {
+        let path = path.child("definitions");
+        walk(definition, context.below(), &path.key(key), errors);
+    }
     extensions(schema, path, errors);
     super::rules::check(schema, path, errors);
 }

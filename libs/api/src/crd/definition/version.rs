@@ -175,6 +175,13 @@ fn schema(
     if keyword_errors.iter().any(is_unsupported) {
         return [errors, keyword_errors].concat();
     }
+    if names_meta_schema(schema) {
+        let detail = "OpenAPIV3Schema 'schema' is not supported";
+        let unsupported = keyword_errors
+            .is_empty()
+            .then(|| Error::invalid(&path, "", detail));
+        return [errors, keyword_errors, Vec::from_iter(unsupported)].concat();
+    }
     let mut violations = structural::check(schema, &path);
     if violations.is_empty() {
         violations = defaults::check(schema, &path, rules);
@@ -183,6 +190,17 @@ fn schema(
         rules.check_rules(version, &path, &mut keyword_errors);
     }
     [errors, violations, keyword_errors].concat()
+}
+
+/// Whether a schema, or one within it, has `$schema`.
+fn names_meta_schema(schema: &Value) -> bool {
+    let properties = schema["properties"].as_object().into_iter().flatten();
+    let lists = ["allOf", "anyOf", "oneOf"].map(|key| items(&schema[key]));
+    let mut nested = (["items", "additionalProperties", "not"].into_iter())
+        .filter_map(|key| schema.get(key))
+        .chain(properties.map(|(_, property)| property))
+        .chain(lists.into_iter().flatten());
+    !empty(&schema["$schema"]) || nested.any(names_meta_schema)
 }
 
 /// What may stand at the root if the status is a subresource, by Go's names.
@@ -298,6 +316,10 @@ fn columns(given: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 fn selectable(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     const MOST: usize = 8;
     let path = path.child("selectableFields");
+    if !empty(&version["selectableFields"]) && !version["schema"]["openAPIV3Schema"].is_object() {
+        let detail = "may only be set when validations.schema is included";
+        return errors.push(Error::invalid(&path, "", detail));
+    }
     let mut seen = HashSet::new();
     for (index, given) in items(&version["selectableFields"]).iter().enumerate() {
         let at = path.index(index);

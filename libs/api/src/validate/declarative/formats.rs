@@ -136,7 +136,7 @@ pub(super) fn one_decision(conditions: &Field<'_>) {
     };
     if has("Approved") && has("Denied") {
         let [approved, denied] =
-            ["Approved", "Denied"].map(|kind| format!("Conditions[{{\"type\": \"{kind}\"}}]"));
+            ["Approved", "Denied"].map(|kind| format!("conditions[{{\"type\": \"{kind}\"}}]"));
         conditions.invalid_as(
             format!("{{{approved}, {denied}}}"),
             format!("must specify at most one of: `{approved}`, `{denied}`"),

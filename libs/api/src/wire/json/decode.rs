@@ -205,6 +205,15 @@ impl<'s, 'a> Decoder<'s, 'a> {
             (Shape::Map(of), Start::Object) => self.map(&of.value, before),
             (Shape::Bytes, Start::Array) => self.byte_list(),
             (Shape::Object(id), _) if self.loose && self.schema.get(*id).loose => self.any(),
+            (
+                Shape::String
+                | Shape::Bool
+                | Shape::Int32
+                | Shape::Int64
+                | Shape::Double
+                | Shape::List(_),
+                Start::Object,
+            ) if self.loose => self.pruned(),
             (shape, _) if self.loose && !matches!(shape, Shape::Object(_)) => self.any(),
             (Shape::Object(_) | Shape::List(_) | Shape::Strings | Shape::Map(_), start) => {
                 self.wrong(start)?;
@@ -212,6 +221,18 @@ impl<'s, 'a> Decoder<'s, 'a> {
             }
             (shape, start) => self.leaf(shape, start),
         }
+    }
+
+    /// An object in place of a value that has no fields: all of them are unknown.
+    fn pruned(&mut self) -> Result<Value, Fail> {
+        let mut more = self.scan.enter()?;
+        while more {
+            let key = self.scan.key()?;
+            self.path.unknown(&key);
+            self.scan.skip()?;
+            more = self.scan.more(true)?;
+        }
+        Ok(Value::Object(Map::new()))
     }
 
     /// An error to report when all is read: the next value is not of the type that its place has.

@@ -13,8 +13,10 @@ pub(super) fn parsing(error: &sys::yaml::Error) -> DecodeError {
         0 => error.context_line,
         line => line + u64::from(error.is_lexical),
     };
+    // go-yaml keeps a typo that libyaml has corrected.
+    let problem = error.problem.replace("hexadecimal", "hexdecimal");
     match line {
-        0 => fault(&error.problem),
-        line => fault(format!("line {line}: {}", error.problem)),
+        0 => fault(problem),
+        line => fault(format!("line {line}: {problem}")),
     }
 }
