@@ -290,7 +290,7 @@
   spec: {selectors: &devices [{cel: {expression: "device.driver == 'example.com'"}}], config: [{opaque: {driver: example.com, parameters: {a: b}}}]}
 - apiVersion: resource.k8s.io/v1
   kind: DeviceTaintRule
-  spec: {deviceSelector: {driver: example.com, pool: a, device: a}, taint: {key: a, value: b, effect: NoExecute}}
+  spec: {deviceSelector: {driver: example.com, pool: a, device: a}, taint: {key: a, value: b, effect: NoExecute, timeAdded: "2001-02-03T04:05:06Z"}}
   status: {conditions: *conditions}
 - apiVersion: resource.k8s.io/v1
   kind: ResourceClaim
@@ -311,7 +311,7 @@
     driver: example.com
     nodeName: node
     pool: {name: a, generation: 1, resourceSliceCount: 1}
-    devices: [{name: a, attributes: {a: {int: 1}, b: {version: 1.0.0}, c: {string: a}}, capacity: {memory: {value: 1Gi}}, taints: [{key: a, effect: NoSchedule}]}]
+    devices: [{name: a, attributes: {a: {int: 1}, b: {version: 1.0.0}, c: {string: a}}, capacity: {memory: {value: 1Gi}}, taints: [{key: a, effect: NoSchedule, timeAdded: "2001-02-03T04:05:06Z"}]}]
 - apiVersion: storagemigration.k8s.io/v1
   kind: StorageVersionMigration
   spec: {resource: {group: apps, resource: deployments}}

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::client::succeeded;
 use crate::episode::Episode;
 use crate::target::{items, text};
-use crate::{deliberate, mask};
+use crate::{deliberate, divergence, mask};
 
 /// One way in which the responses to a step differ.
 pub(crate) struct Difference {
@@ -29,6 +29,8 @@ pub(crate) struct Detail {
 #[derive(Default)]
 pub(crate) struct Comparison {
     pub(crate) differences: Vec<Difference>,
+    /// The deliberate differences that were recognized.
+    pub(crate) deliberate: Vec<&'static str>,
     /// Steps that were not compared, because an earlier write had left their object in different states.
     pub(crate) skipped: usize,
 }
@@ -43,6 +45,7 @@ pub(crate) fn canonical(mut responses: Vec<Value>) -> Vec<Value> {
 pub(crate) fn compare(episode: &Episode, real: &[Value], ours: &[Value]) -> Comparison {
     let mut comparison = Comparison::default();
     let mut diverged = BTreeSet::new();
+    let all = real;
     for (at, (step, (real, ours))) in episode.steps.iter().zip(real.iter().zip(ours)).enumerate() {
         if real == ours {
             continue;
@@ -51,6 +54,13 @@ pub(crate) fn compare(episode: &Episode, real: &[Value], ours: &[Value]) -> Comp
             || (step.object.is_empty() && step.method == "GET" && !diverged.is_empty())
         {
             comparison.skipped += 1;
+            continue;
+        }
+        if let Some(name) = divergence::recognize(episode, at, all, ours) {
+            comparison.deliberate.push(name);
+            if step.writes() || step.method == "GET" {
+                diverged.insert(&step.object);
+            }
             continue;
         }
         let mut add = |signature: String, details| {

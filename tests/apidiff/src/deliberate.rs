@@ -1,5 +1,6 @@
 //! The deliberate differences from Kubernetes, which are removed from both responses. docs/differences.md explains each.
 
+use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -24,6 +25,7 @@ pub(crate) fn remove(response: &mut Value) {
             column_descriptions(body);
             build_information(body);
             patched_object(body);
+            causes(body);
         }
     }
 }
@@ -91,6 +93,51 @@ fn patched_object(status: &mut Value) {
             }
         }
     }
+}
+
+/// Each cause is listed once, and quotes values as [`quoted_values`] describes.
+fn causes(status: &mut Value) {
+    let Some(Value::Array(causes)) = status.pointer_mut("/details/causes") else {
+        return;
+    };
+    let mut seen = HashSet::new();
+    causes.retain(|cause| seen.insert(cause.to_string()));
+    let mut replaced = Vec::new();
+    for message in causes
+        .iter_mut()
+        .filter_map(|cause| cause.get_mut("message"))
+    {
+        let plain = quoted_values(text(message));
+        replaced.push((std::mem::replace(message, plain.clone().into()), plain));
+    }
+    if let Some(Value::String(message)) = status.get_mut("message") {
+        for (quoted, plain) in replaced {
+            *message = message.replacen(text(&quoted), &plain, 1);
+        }
+    }
+}
+
+/// An empty list or map is quoted as `null`, also in a diff, and the metadata of a review with sorted keys.
+fn quoted_values(message: &str) -> String {
+    let review = (message.strip_prefix("Invalid value: "))
+        .and_then(|rest| rest.split_once(": must be empty"))
+        .and_then(|(json, rest)| Some((serde_json::from_str::<Value>(json).ok()?, rest)));
+    if let Some((metadata, rest)) = review {
+        return format!("Invalid value: {metadata}: must be empty{rest}");
+    }
+    static EMPTY: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#"(": ?|value: )(\[\]|\{\})"#).expect("the pattern is valid"));
+    let message = EMPTY.replace_all(message, "${1}null");
+    let Some((head, diff)) = message.split_once("\n@@") else {
+        return message.into_owned();
+    };
+    // How often each line was added, less how often it was removed.
+    let mut changes: BTreeMap<&str, i32> = BTreeMap::new();
+    for (sign, line) in diff.lines().filter_map(|line| line.split_at_checked(1)) {
+        *changes.entry(line).or_default() += i32::from(sign == "+") - i32::from(sign == "-");
+    }
+    changes.retain(|_, count| *count != 0);
+    format!("{head} {changes:?}")
 }
 
 /// The JSON in the annotations of an `autoscaling/v1` HorizontalPodAutoscaler has sorted keys.

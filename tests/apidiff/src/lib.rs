@@ -12,6 +12,7 @@ mod cache;
 mod client;
 mod compare;
 mod deliberate;
+mod divergence;
 mod edit;
 mod episode;
 mod generate;

@@ -42,7 +42,7 @@ pub struct Options {
     /// Report only these verbs or subresources, such as apply,status,update/scale
     #[arg(long, value_delimiter = ',')]
     verb: Vec<String>,
-    /// Run only these episodes, and print all their requests and responses
+    /// Run only these episodes; of a single one, print all requests and responses
     #[arg(long, value_delimiter = ',')]
     episode: Vec<String>,
     /// Directory for the real server's responses; the server starts only if some are missing
@@ -60,12 +60,12 @@ pub struct Options {
     /// The number of episodes that run at the same time
     #[arg(long, default_value_t = 8, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     jobs: usize,
-    /// Run the gate's episodes, and write their digests and known differences to this directory
+    /// Run the gate's episodes, and write their digests and deliberate differences to this directory
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["kind", "scenario", "verb", "episode", "seed", "seeds", "requests"])]
     record: Option<PathBuf>,
 }
 
-/// Runs the comparison and prints the report. Returns whether it passed; a recording always does.
+/// Runs the comparison and prints the report. Returns whether it passed.
 ///
 /// # Errors
 ///
@@ -131,7 +131,7 @@ pub async fn compare_live(options: &Options) -> anyhow::Result<bool> {
         {
             headers.retain(|name, _| !options.ignore_header.contains(name));
         }
-        if !options.episode.is_empty() {
+        if options.episode.len() == 1 {
             print_episode(&mut out, episode, &real, &ours)?;
         }
         if options.record.is_some() {
@@ -149,9 +149,9 @@ pub async fn compare_live(options: &Options) -> anyhow::Result<bool> {
     real.as_mut().map(Server::check_running).transpose()?;
     report.print(&mut out, options.top)?;
     if let Some(directory) = &options.record {
-        recording::write(directory, digests, &report.differing_episodes)?;
+        recording::write(directory, digests, &report.diverging_episodes)?;
     }
-    Ok(options.record.is_some() || report.differing_episodes.is_empty())
+    Ok(report.differing_episodes.is_empty())
 }
 
 impl Options {

@@ -6,8 +6,9 @@
 //! | the resourceVersion of a list or bookmark, in a message, or in a continue token | `<rv>` |
 //! | the current time, and ages in tables | `<now>`, `<age>` |
 //! | generated names, ClusterIPs, node ports, tokens, the server's port, Go pointers | a placeholder |
-//! | the order of causes, warnings and custom resources in discovery (Go's map order), and of managedFields (by the second) | sorted |
-//! | periodic bookmarks; the leading slash of a continue key | dropped |
+//! | the order of causes, warnings, reviewed rules and custom resources in discovery (Go's map order), and of managedFields (by the second) | sorted |
+//! | in errors, the index of a template's volume, and which undeclared field is found first (Go's map order) | a placeholder |
+//! | periodic bookmarks; whether a CRD's deletion ends within its first second; the leading slash of a continue key | dropped |
 //! | the objects of other episodes in discovery | dropped |
 //! | `Date`, `ETag`, and the framing of the body | dropped |
 
@@ -30,11 +31,11 @@ const DROPPED_HEADERS: [&str; 5] = [
 ];
 
 /// Patterns in any string, and their replacements.
-const PATTERNS: [(&str, &str); 10] = [
+const PATTERNS: [(&str, &str); 12] = [
     (r"-gen-[a-z0-9]{5}", "-gen-<random>"),
     (r"kube-api-access-[a-z0-9]{5}", "kube-api-access-<random>"),
     (r"10\.96\.[0-9]+\.[0-9]+", "<cluster-ip>"),
-    (r#"([: ])3[0-2][0-9]{3}([/:,}\n])"#, "$1<node-port>$2"),
+    (r#"([: ])3[0-2][0-9]{3}([/:,}\n]|$)"#, "$1<node-port>$2"),
     (r"eyJ[[:word:]-]+\.[[:word:]-]+\.[[:word:]-]+", "<token>"),
     (r"127\.0\.0\.1:[0-9]+", "127.0.0.1:<port>"),
     (r"0x[0-9a-f]{8,}", "<pointer>"),
@@ -43,6 +44,14 @@ const PATTERNS: [(&str, &str); 10] = [
         "$1<rv>",
     ),
     (r#"([rR]esourceVersion\\*"?: ?\\*")[0-9]+"#, "$1<rv>"),
+    (
+        r"(spec\.template\.spec\.volumes)\[[0-9]+\](\.name|\.persistentVolumeClaim)",
+        "$1[<index>]$2",
+    ),
+    (
+        r"(?s)\): (errors:)?[^)]*field not declared in schema.*",
+        "): <undeclared field>",
+    ),
     (r"(too old resource version: <rv>) \([0-9]+\)", "$1 (<rv>)"),
 ];
 const UID: &str = r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}";
@@ -174,6 +183,16 @@ impl Masker {
         }
         if map.get("kind").is_some_and(|kind| kind == "Status") {
             remove_causes_from_message(map);
+        }
+        if key == r#"k:{"type":"Terminating"}"# {
+            map.remove("f:lastTransitionTime");
+        }
+        if key == "status" {
+            for list in ["resourceRules", "nonResourceRules"] {
+                if let Some(Value::Array(rules)) = map.get_mut(list) {
+                    rules.sort_by_cached_key(Value::to_string);
+                }
+            }
         }
         for (key, value) in map.iter_mut() {
             self.value(key, value);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! responses.txt          <episode> <fingerprint of its requests> <digest of each canonical response> …
-//! known-differences.txt  <episode> <signature of its first difference>
+//! known-differences.txt  <episode> <its first deliberate difference>
 //! ```
 
 use std::collections::BTreeMap;

@@ -13,6 +13,10 @@ pub(crate) struct Report {
     groups: BTreeMap<String, Group>,
     /// The first signature of each episode that differs.
     pub(crate) differing_episodes: BTreeMap<String, String>,
+    /// The first deliberate difference of each episode that has one.
+    pub(crate) diverging_episodes: BTreeMap<String, String>,
+    /// How often each deliberate difference was recognized.
+    deliberate: BTreeMap<&'static str, usize>,
     episodes: usize,
     requests: usize,
     differing: usize,
@@ -40,6 +44,11 @@ impl Report {
         self.episodes += 1;
         self.requests += episode.steps.len();
         self.skipped += comparison.skipped;
+        for name in &comparison.deliberate {
+            *self.deliberate.entry(name).or_default() += 1;
+            let first = self.diverging_episodes.entry(episode.id.clone());
+            first.or_insert_with(|| (*name).to_owned());
+        }
         for response in real {
             *self
                 .codes
@@ -88,16 +97,23 @@ impl Report {
                 group.example
             )?;
         }
+        if !self.differing_episodes.is_empty() {
+            let episodes: Vec<&str> = self.differing_episodes.keys().map(String::as_str).collect();
+            writeln!(out, "to repeat: --episode {}", episodes.join(","))?;
+        }
+        for (name, count) in &self.deliberate {
+            writeln!(out, "{count} deliberate: {name}")?;
+        }
         writeln!(out, "status codes of the real server: {:?}", self.codes)?;
         writeln!(
             out,
-            "{} requests in {} episodes: {} differ in {} ways, and {} more follow from those; {} episodes differ",
+            "{} requests in {} episodes: {} differ in {} ways, {} deliberately, and {} more follow from those",
             self.requests,
             self.episodes,
             self.differing,
             self.groups.len(),
+            self.deliberate.values().sum::<usize>(),
             self.skipped,
-            self.differing_episodes.len(),
         )
     }
 }

@@ -267,6 +267,9 @@ fn is_settled(object: &Value) -> bool {
         return condition("Dangling")
             .is_some_and(|condition| text(&condition["message"]).contains(&level));
     }
+    if object["kind"] == "APIService" {
+        return condition("Available").is_some_and(|condition| condition["reason"] == "Local");
+    }
     let finalizers = items(&object["metadata"]["finalizers"]);
     condition("Established").is_some_and(|condition| condition["status"] == "True")
         && status["acceptedNames"] == spec["names"]

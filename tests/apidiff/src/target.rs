@@ -47,10 +47,13 @@ impl Target {
 
     /// Whether a controller inside the API server writes the status, some time after each change.
     pub(crate) fn has_controller(&self) -> bool {
-        matches!(&*self.kind, "CustomResourceDefinition" | "FlowSchema")
+        matches!(
+            &*self.kind,
+            "APIService" | "CustomResourceDefinition" | "FlowSchema"
+        )
     }
 
-    /// Whether the object leaves other episodes alone while it exists.
+    /// Whether the object leaves other episodes alone while it exists, and does not depend on the clock.
     pub(crate) fn is_isolated(&self, object: &Value) -> bool {
         let mentions = |text: &str| object.to_string().contains(text);
         match &*self.kind {
@@ -58,6 +61,8 @@ impl Target {
             "StorageClass" | "IngressClass" => !mentions("is-default-class"),
             // Services would get addresses from an IPv4 range.
             "ServiceCIDR" => !object["spec"].to_string().contains('.'),
+            // Whether a taint that gets the current time is a change depends on the clock.
+            "DeviceTaintRule" | "ResourceSlice" => has_time_on_taints(object),
             "APIService" => object["spec"]["service"].is_null(),
             _ if self.api_version.starts_with("admissionregistration.") => matches_nothing(object),
             _ => true,
@@ -212,4 +217,13 @@ fn matches_nothing(value: &Value) -> bool {
         Value::Array(items) => items.iter().all(matches_nothing),
         _ => true,
     }
+}
+
+fn has_time_on_taints(object: &Value) -> bool {
+    let spec = &object["spec"];
+    let mut taints = items(&spec["devices"])
+        .iter()
+        .flat_map(|device| items(&device["taints"]));
+    let has_time = |taint: &Value| taint["timeAdded"].is_string();
+    taints.all(has_time) && (object["kind"] != "DeviceTaintRule" || has_time(&spec["taint"]))
 }

@@ -91,7 +91,7 @@ const WATCH_STARTS: &[&str] = &[
     "limit=1",
     "continue=a",
     "allowWatchBookmarks=true",
-    "resourceVersion=1",
+    "resourceVersion=-1",
     "resourceVersion=999999999",
 ];
 
