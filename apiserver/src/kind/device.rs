@@ -8,7 +8,8 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::deletion::Deletion;
-use super::strategy::{SPEC, Strategy, Subresource, items_mut};
+use super::disabled::drop_unused;
+use super::strategy::{SPEC, Strategy, Subresource, increment_generation, items_mut};
 use crate::authn::SERVICE_ACCOUNT_PREFIX;
 use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
@@ -37,19 +38,29 @@ pub(super) const DEVICE_TAINT_RULE: Strategy = Strategy {
     ..Strategy::DEFAULT
 };
 
-pub(super) const RESOURCE_SLICE: Strategy = Strategy {
-    disabled: &[
-        &["/spec/partitionTypeAttribute"],
-        &["/spec/skipNodeOperations"],
-        &["/spec/devices/*/consumesCounters/*/compatibilityGroups"],
-        &["/spec/devices/*/nodeAllocatableResources"],
-        &[
-            "/spec/devices/*/attributes/*/bools",
-            "/spec/devices/*/attributes/*/ints",
-            "/spec/devices/*/attributes/*/strings",
-            "/spec/devices/*/attributes/*/versions",
-        ],
+/// The disabled features of a ResourceSlice.
+const SLICE_DISABLED: &[&[&str]] = &[
+    &["/spec/partitionTypeAttribute"],
+    &["/spec/skipNodeOperations"],
+    &["/spec/devices/*/consumesCounters/*/compatibilityGroups"],
+    &["/spec/devices/*/nodeAllocatableResources"],
+    &[
+        "/spec/devices/*/attributes/*/bools",
+        "/spec/devices/*/attributes/*/ints",
+        "/spec/devices/*/attributes/*/strings",
+        "/spec/devices/*/attributes/*/versions",
     ],
+];
+
+pub(super) const RESOURCE_SLICE: Strategy = Strategy {
+    prepare_create: |_, new| drop_unused(SLICE_DISABLED, new, &Value::Null),
+    // Unlike that of other kinds, its generation also counts the fields that are then dropped.
+    prepare_update: |_, new, old| {
+        if new["spec"] != old["spec"] {
+            increment_generation(new, old);
+        }
+        drop_unused(SLICE_DISABLED, new, old);
+    },
     decoded: |slice| {
         for device in items_mut(slice, "/spec/devices") {
             items_mut(device, "/taints").for_each(default_time_added);

@@ -71,10 +71,7 @@ impl Frames {
         }
         // Kubernetes converts an empty internal object, in which these fields are not optional.
         match (&*endpoint.group, &*endpoint.kind) {
-            ("apps", "Deployment" | "ReplicaSet" | "StatefulSet")
-            | ("", "ReplicationController")
-                if self.ctx.accepted.form != Form::Plain || !endpoint.group.is_empty() =>
-            {
+            ("apps", "Deployment" | "ReplicaSet" | "StatefulSet") => {
                 object["spec"]["replicas"] = 0.into()
             }
             ("apps", "DaemonSet") => {

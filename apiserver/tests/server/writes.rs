@@ -35,6 +35,8 @@ async fn strategies() {
     kinds::generations(client).await;
     kinds::approval_is_separate_from_signing(client).await;
     kinds::admin_access_needs_a_labelled_namespace(client).await;
+    kinds::device_taints_record_when_their_effect_began(client).await;
+    kinds::a_held_crd_reports_that_its_objects_are_gone(client).await;
     pods::binding_and_eviction(client).await;
     services::allocations_follow_the_service(client).await;
     services::a_rejected_service_is_not_charged(client).await;

@@ -8,7 +8,7 @@ use std::ffi::CStr;
 use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 
-use unsafe_libyaml_norway as libyaml;
+use unsafe_libyaml_norway as unsafe_libyaml;
 
 /// What the parser found next.
 #[derive(Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct Error {
 #[derive(Debug)]
 pub struct Parser<'input> {
     /// From `Box::into_raw`. The parser points to itself, so it must not move.
-    raw: *mut libyaml::yaml_parser_t,
+    raw: *mut unsafe_libyaml::yaml_parser_t,
     is_done: bool,
     input: PhantomData<&'input [u8]>,
 }
@@ -64,12 +64,12 @@ impl<'input> Parser<'input> {
     /// Creates a parser.
     #[must_use]
     pub fn new(input: &'input [u8]) -> Self {
-        let raw = Box::into_raw(Box::<libyaml::yaml_parser_t>::new_uninit()).cast();
+        let raw = Box::into_raw(Box::<unsafe_libyaml::yaml_parser_t>::new_uninit()).cast();
         // SAFETY: `raw` is valid for writes, and initialization sets all of it; it aborts if memory runs out. The
         // parser keeps a pointer to `input`, which `'input` keeps alive.
         unsafe {
-            assert!(libyaml::yaml_parser_initialize(raw).ok);
-            libyaml::yaml_parser_set_input_string(raw, input.as_ptr(), input.len() as u64);
+            assert!(unsafe_libyaml::yaml_parser_initialize(raw).ok);
+            unsafe_libyaml::yaml_parser_set_input_string(raw, input.as_ptr(), input.len() as u64);
         }
         Self {
             raw,
@@ -84,7 +84,7 @@ impl<'input> Parser<'input> {
         Error {
             // SAFETY: `problem` is null or a static C string.
             problem: unsafe { string(parser.problem.cast()) }.unwrap_or_default(),
-            is_lexical: parser.error == libyaml::YAML_SCANNER_ERROR,
+            is_lexical: parser.error == unsafe_libyaml::YAML_SCANNER_ERROR,
             line: parser.problem_mark.line,
             context_line: parser.context_mark.line,
         }
@@ -98,7 +98,7 @@ impl Iterator for Parser<'_> {
         while !self.is_done {
             let mut raw = MaybeUninit::uninit();
             // SAFETY: the parser is initialized and has not failed, and `raw` is valid for writes.
-            if !unsafe { libyaml::yaml_parser_parse(self.raw, raw.as_mut_ptr()) }.ok {
+            if !unsafe { unsafe_libyaml::yaml_parser_parse(self.raw, raw.as_mut_ptr()) }.ok {
                 self.is_done = true;
                 return Some(Err(self.error()));
             }
@@ -108,7 +108,7 @@ impl Iterator for Parser<'_> {
             // SAFETY: the event comes from the parser. It is copied before it is freed, and not used afterwards.
             let event = unsafe {
                 let event = copy(&raw);
-                libyaml::yaml_event_delete(&raw mut raw);
+                unsafe_libyaml::yaml_event_delete(&raw mut raw);
                 event
             };
             if let Some(event) = event {
@@ -116,7 +116,7 @@ impl Iterator for Parser<'_> {
             }
             self.is_done = !matches!(
                 kind,
-                libyaml::YAML_STREAM_START_EVENT | libyaml::YAML_DOCUMENT_START_EVENT
+                unsafe_libyaml::YAML_STREAM_START_EVENT | unsafe_libyaml::YAML_DOCUMENT_START_EVENT
             );
         }
         None
@@ -127,9 +127,10 @@ impl Drop for Parser<'_> {
     fn drop(&mut self) {
         // SAFETY: the parser is initialized, was allocated as this type of box, and is not used again.
         unsafe {
-            libyaml::yaml_parser_delete(self.raw);
+            unsafe_libyaml::yaml_parser_delete(self.raw);
             drop(Box::from_raw(
-                self.raw.cast::<MaybeUninit<libyaml::yaml_parser_t>>(),
+                self.raw
+                    .cast::<MaybeUninit<unsafe_libyaml::yaml_parser_t>>(),
             ));
         }
     }
@@ -139,32 +140,35 @@ impl Drop for Parser<'_> {
 ///
 /// # Safety
 /// The event must come from the parser, and not have been deleted.
-unsafe fn copy(event: &libyaml::yaml_event_t) -> Option<Event> {
+unsafe fn copy(event: &unsafe_libyaml::yaml_event_t) -> Option<Event> {
     // SAFETY: `type_` selects the member of the union. Anchors and tags are null or C strings, and a scalar's value is
     // an allocation of at least `length` bytes.
     unsafe {
         Some(match event.type_ {
-            libyaml::YAML_SCALAR_EVENT => {
+            unsafe_libyaml::YAML_SCALAR_EVENT => {
                 let scalar = event.data.scalar;
                 let value = std::slice::from_raw_parts(scalar.value, scalar.length as usize);
                 Event::Scalar {
                     text: String::from_utf8_lossy(value).into_owned(),
                     tag: string(scalar.tag),
-                    is_plain: scalar.style == libyaml::YAML_PLAIN_SCALAR_STYLE,
-                    is_double_quoted: scalar.style == libyaml::YAML_DOUBLE_QUOTED_SCALAR_STYLE,
+                    is_plain: scalar.style == unsafe_libyaml::YAML_PLAIN_SCALAR_STYLE,
+                    is_double_quoted: scalar.style
+                        == unsafe_libyaml::YAML_DOUBLE_QUOTED_SCALAR_STYLE,
                     anchor: string(scalar.anchor),
                 }
             }
-            libyaml::YAML_ALIAS_EVENT => {
+            unsafe_libyaml::YAML_ALIAS_EVENT => {
                 Event::Alias(string(event.data.alias.anchor).unwrap_or_default())
             }
-            libyaml::YAML_SEQUENCE_START_EVENT => {
+            unsafe_libyaml::YAML_SEQUENCE_START_EVENT => {
                 Event::Sequence(string(event.data.sequence_start.anchor))
             }
-            libyaml::YAML_MAPPING_START_EVENT => {
+            unsafe_libyaml::YAML_MAPPING_START_EVENT => {
                 Event::Mapping(string(event.data.mapping_start.anchor))
             }
-            libyaml::YAML_SEQUENCE_END_EVENT | libyaml::YAML_MAPPING_END_EVENT => Event::End,
+            unsafe_libyaml::YAML_SEQUENCE_END_EVENT | unsafe_libyaml::YAML_MAPPING_END_EVENT => {
+                Event::End
+            }
             _ => return None,
         })
     }
@@ -173,8 +177,8 @@ unsafe fn copy(event: &libyaml::yaml_event_t) -> Option<Event> {
 /// # Safety
 /// `pointer` must be null or a C string.
 unsafe fn string(pointer: *const u8) -> Option<String> {
-    // SAFETY: by the caller's promise, since it is not null.
     (!pointer.is_null()).then(|| {
+        // SAFETY: by the caller's promise, since it is not null.
         unsafe { CStr::from_ptr(pointer.cast()) }
             .to_string_lossy()
             .into_owned()

@@ -29,8 +29,8 @@ pub(crate) struct Detail {
 #[derive(Default)]
 pub(crate) struct Comparison {
     pub(crate) differences: Vec<Difference>,
-    /// The deliberate differences that were recognized.
-    pub(crate) deliberate: Vec<&'static str>,
+    /// The deliberate differences that were recognized, with their steps.
+    pub(crate) deliberate: Vec<(usize, &'static str)>,
     /// Steps that were not compared, because an earlier write had left their object in different states.
     pub(crate) skipped: usize,
 }
@@ -57,7 +57,7 @@ pub(crate) fn compare(episode: &Episode, real: &[Value], ours: &[Value]) -> Comp
             continue;
         }
         if let Some(name) = divergence::recognize(episode, at, all, ours) {
-            comparison.deliberate.push(name);
+            comparison.deliberate.push((at, name));
             if step.writes() || step.method == "GET" {
                 diverged.insert(&step.object);
             }

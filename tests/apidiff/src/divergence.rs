@@ -22,12 +22,12 @@ pub(crate) fn recognize(
     let says = |response: &Value, part: &str| response["body"].to_string().contains(part);
     let differs_only_in = |fields: &[&str]| without(real, fields) == without(ours, fields);
     let is_update = matches!(step.method, "PUT" | "PATCH");
-    let bookkeeping = ["generation", "managedFields", "resourceVersion"];
+    let bookkeeping = ["resourceVersion", "generation", "managedFields"];
 
     if is_update
-        && step.writes()
+        && succeeded(ours)
         && differs_only_in(&["resourceVersion"])
-        && is_new_version(real, at)
+        && !is_new_version(ours, at)
     {
         Some("an update that changes nothing")
     } else if ((is_update && differs_only_in(&bookkeeping))
@@ -142,6 +142,7 @@ fn has_empty(value: &Value) -> bool {
 }
 
 fn is_empty(value: &Value) -> bool {
-    value.as_array().is_some_and(Vec::is_empty)
+    value == ""
+        || value.as_array().is_some_and(Vec::is_empty)
         || value.as_object().is_some_and(|map| map.is_empty())
 }

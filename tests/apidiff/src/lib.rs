@@ -1,7 +1,7 @@
 //! The differential test of the API server: the same requests go to Pintle and to the real kube-apiserver.
 //!
 //! ```text
-//! seed ─generate─▶ episodes ─run─▶ responses ─mask, deliberate─▶ canonical responses ─compare─▶ report
+//! seed ─generate─▶ episodes ─run─▶ responses ─mask, deliberate─▶ canonical responses ─compare, divergence─▶ report
 //!                                  (the real server's are cached)         └─▶ digests, for the gate
 //! ```
 //!

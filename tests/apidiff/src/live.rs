@@ -60,7 +60,7 @@ pub struct Options {
     /// The number of episodes that run at the same time
     #[arg(long, default_value_t = 8, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     jobs: usize,
-    /// Run the gate's episodes, and write their digests and deliberate differences to this directory
+    /// Run the gate's episodes, and write their digests to this directory
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["kind", "scenario", "verb", "episode", "seed", "seeds", "requests"])]
     record: Option<PathBuf>,
 }
@@ -134,22 +134,22 @@ pub async fn compare_live(options: &Options) -> anyhow::Result<bool> {
         if options.episode.len() == 1 {
             print_episode(&mut out, episode, &real, &ours)?;
         }
+        let comparison = compare(episode, &real, &ours);
         if options.record.is_some() {
-            digests.push(recording::line(episode, &real));
+            let end = comparison
+                .deliberate
+                .first()
+                .map_or(real.len(), |(at, _)| *at);
+            digests.push(recording::line(episode, &real[..end]));
         }
-        report.add(
-            episode,
-            &real,
-            compare(episode, &real, &ours),
-            &options.verb,
-        );
+        report.add(episode, &real, comparison, &options.verb);
     }
     drop(results);
     ours.check_running()?;
     real.as_mut().map(Server::check_running).transpose()?;
     report.print(&mut out, options.top)?;
     if let Some(directory) = &options.record {
-        recording::write(directory, digests, &report.diverging_episodes)?;
+        recording::write(directory, digests)?;
     }
     Ok(report.differing_episodes.is_empty())
 }

@@ -35,7 +35,6 @@ const PATTERNS: [(&str, &str); 12] = [
     (r"-gen-[a-z0-9]{5}", "-gen-<random>"),
     (r"kube-api-access-[a-z0-9]{5}", "kube-api-access-<random>"),
     (r"10\.96\.[0-9]+\.[0-9]+", "<cluster-ip>"),
-    (r#"([: ])3[0-2][0-9]{3}([/:,}\n]|$)"#, "$1<node-port>$2"),
     (r"eyJ[[:word:]-]+\.[[:word:]-]+\.[[:word:]-]+", "<token>"),
     (r"127\.0\.0\.1:[0-9]+", "127.0.0.1:<port>"),
     (r"0x[0-9a-f]{8,}", "<pointer>"),
@@ -53,6 +52,7 @@ const PATTERNS: [(&str, &str); 12] = [
         "): <undeclared field>",
     ),
     (r"(too old resource version: <rv>) \([0-9]+\)", "$1 (<rv>)"),
+    (r#"([: ])3[0-2][0-9]{3}([/:,}\n]|$)"#, "$1<node-port>$2"),
 ];
 const UID: &str = r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}";
 /// Samples have times in 2001, and on [`SAMPLE_DATE`].

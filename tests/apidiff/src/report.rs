@@ -11,10 +11,7 @@ use crate::episode::{Body, Episode, Step};
 #[derive(Default)]
 pub(crate) struct Report {
     groups: BTreeMap<String, Group>,
-    /// The first signature of each episode that differs.
-    pub(crate) differing_episodes: BTreeMap<String, String>,
-    /// The first deliberate difference of each episode that has one.
-    pub(crate) diverging_episodes: BTreeMap<String, String>,
+    pub(crate) differing_episodes: BTreeSet<String>,
     /// How often each deliberate difference was recognized.
     deliberate: BTreeMap<&'static str, usize>,
     episodes: usize,
@@ -44,10 +41,8 @@ impl Report {
         self.episodes += 1;
         self.requests += episode.steps.len();
         self.skipped += comparison.skipped;
-        for name in &comparison.deliberate {
+        for (_, name) in &comparison.deliberate {
             *self.deliberate.entry(name).or_default() += 1;
-            let first = self.diverging_episodes.entry(episode.id.clone());
-            first.or_insert_with(|| (*name).to_owned());
         }
         for response in real {
             *self
@@ -66,9 +61,7 @@ impl Report {
         self.differing += steps.len();
         for difference in comparison.differences {
             let example = example(episode, &difference);
-            self.differing_episodes
-                .entry(episode.id.clone())
-                .or_insert_with(|| difference.signature.clone());
+            self.differing_episodes.insert(episode.id.clone());
             let group = self.groups.entry(difference.signature).or_default();
             group.count += 1;
             group.kinds.insert(episode.target.kind.clone());
@@ -98,7 +91,7 @@ impl Report {
             )?;
         }
         if !self.differing_episodes.is_empty() {
-            let episodes: Vec<&str> = self.differing_episodes.keys().map(String::as_str).collect();
+            let episodes: Vec<&str> = self.differing_episodes.iter().map(String::as_str).collect();
             writeln!(out, "to repeat: --episode {}", episodes.join(","))?;
         }
         for (name, count) in &self.deliberate {

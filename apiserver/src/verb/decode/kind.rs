@@ -25,12 +25,16 @@ pub(super) fn declared(encoding: Encoding, bytes: &[u8]) -> std::result::Result<
             (envelope.api_version.to_owned(), envelope.kind.to_owned())
         }
     };
+    parse(&api_version, &kind)
+}
+
+fn parse(api_version: &str, kind: &str) -> std::result::Result<Gvk, DecodeError> {
     if api_version.matches('/').count() > 1 {
         return Err(DecodeError::Value(format!(
             "unexpected GroupVersion string: {api_version}"
         )));
     }
-    Ok(Gvk::parse(&api_version, &kind))
+    Ok(Gvk::parse(api_version, kind))
 }
 
 /// The error for a body whose kind cannot be determined.
@@ -69,8 +73,15 @@ pub(super) fn check_builtin(declared: Gvk, expected: &Gvk, bytes: &[u8]) -> Resu
 
 /// Returns why a patched object of a built-in kind cannot be decoded as that kind.
 pub(in crate::verb) fn patched_kind_error(object: &Value, expected: &Gvk) -> Option<String> {
-    let declared = Gvk::parse(text(&object["apiVersion"]), text(&object["kind"]));
-    undecodable(&with_defaults(declared, expected), expected, &[]).ok()?
+    match parse(text(&object["apiVersion"]), text(&object["kind"])) {
+        Ok(declared) => {
+            let found = with_defaults(declared, expected);
+            let cause = undecodable(&found, expected, &[]).ok()??;
+            let mismatch = mismatch(&found, object.to_string().as_bytes());
+            Some(mismatch.map_or(cause, |error| error.to_string()))
+        }
+        Err(error) => Some(error.to_string()),
+    }
 }
 
 /// Returns the decoder's error for a kind. Another version of the expected kind decodes, and is the `Err`.

@@ -5,7 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
 use super::{APPS, CORE, deployment, merge, template};
-use crate::support::Client;
+use crate::support::{Client, until};
 
 pub(super) async fn generations(client: &Client) {
     let named = json!({"name": "g"});
@@ -93,4 +93,39 @@ pub(super) async fn admin_access_needs_a_labelled_namespace(client: &Client) {
     let label = json!({"metadata": {"labels": {"resource.kubernetes.io/admin-access": "true"}}});
     merge(client, CORE, label).await;
     client.post(path, &claim).await.ok();
+}
+
+pub(super) async fn device_taints_record_when_their_effect_began(client: &Client) {
+    const THEN: &str = "2001-02-03T04:05:06Z";
+    let rules = "/apis/resource.k8s.io/v1/devicetaintrules";
+    let added = |rule: Value| rule["spec"]["taint"]["timeAdded"].clone();
+    let taint = |taint: Value| json!({"metadata": {"name": "t"}, "spec": {"taint": taint}});
+    let created = taint(json!({"key": "a", "effect": "NoSchedule"}));
+    assert!(added(client.post(rules, &created).await.ok()).is_string());
+    for (change, keeps_time) in [
+        (json!({"timeAdded": THEN}), true),
+        (json!({"value": "b"}), true),
+        (json!({"effect": "NoExecute"}), false),
+    ] {
+        let patched = client
+            .patch(&format!("{rules}/t"), "merge", &taint(change))
+            .await;
+        assert_eq!(added(patched.ok()) == THEN, keeps_time);
+    }
+}
+
+pub(super) async fn a_held_crd_reports_that_its_objects_are_gone(client: &Client) {
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/helds.example.test";
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
+    let crd = json!({
+        "metadata": {"name": "helds.example.test", "finalizers": ["example.test/hold"]},
+        "spec": {"group": "example.test", "scope": "Cluster", "names": {"kind": "Held", "plural": "helds"}, "versions": [version]},
+    });
+    client.create_crd(&crd).await;
+    client.delete(path).await.ok();
+    until("the cleanup has completed", async || {
+        let status = client.get(path).await.ok()["status"].to_string();
+        status.contains("InstanceDeletionCompleted")
+    })
+    .await;
 }

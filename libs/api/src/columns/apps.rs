@@ -43,7 +43,7 @@ static CONTROLLER: Builtin = Builtin {
         let [names, images] = containers(object.at("spec.template.spec"));
         vec![
             object.name(),
-            object.int_or("spec.replicas", 1).into(),
+            object.int("spec.replicas").into(),
             object.int("status.replicas").into(),
             object.int("status.readyReplicas").into(),
             object.age(moment),

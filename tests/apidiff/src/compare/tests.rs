@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::episode::Step;
 use crate::generate::episode;
 
 fn object(version: &str, uid: char, time: &str) -> Value {
@@ -63,4 +64,20 @@ fn codes_warnings_and_causes_are_compared() {
     ] {
         assert_eq!(signatures(real(), ours).len(), 1);
     }
+}
+
+#[test]
+fn a_new_generation_is_deliberate_only_after_an_empty_optional_field() {
+    let recognized = |spec: Value, other_change: u8| {
+        let mut episode = episode("NetworkPolicy.v1.networking.k8s.io:write:1:0").unwrap();
+        episode.steps = vec![Step::new("update", "PUT", "/a").json(json!({"spec": spec}))];
+        let response = |generation: u8, other: u8| {
+            [json!({"code": 200, "body": {"metadata": {"generation": generation}, "spec": other}})]
+        };
+        let comparison = compare(&episode, &response(2, 0), &response(1, other_change));
+        (comparison.deliberate.len(), comparison.differences.len())
+    };
+    assert_eq!(recognized(json!({"ingress": []}), 0), (1, 0));
+    assert_eq!(recognized(json!({"ingress": []}), 1), (0, 1));
+    assert_eq!(recognized(json!({"podSelector": {}}), 0), (0, 1));
 }
