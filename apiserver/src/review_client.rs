@@ -29,13 +29,16 @@ const MAX_CACHED_BYTES: usize = 32 << 10;
 /// When the cache is full, the least recently used entry is dropped.
 const CACHE_ENTRIES: NonZeroUsize = NonZeroUsize::new(8192).expect("it is not zero");
 
+/// A status, and when it was received.
+type Cached<S> = (Instant, Arc<S>);
+
 /// A webhook whose reviews have a status of type `S`.
 pub(crate) struct ReviewClient<S> {
     client: Client,
     timeout: Duration,
     first_delay: Duration,
     /// By the digest of the review, so that no token is kept.
-    cache: Mutex<LruCache<[u8; 32], (Instant, Arc<S>)>>,
+    cache: Mutex<LruCache<[u8; 32], Cached<S>>>,
     failures: FailureLog,
 }
 

@@ -28,7 +28,8 @@ pub(super) fn table(
     levels: &BTreeMap<String, Arc<Level>>,
     has_details: bool,
 ) -> Option<String> {
-    let (columns, rows_of): (&[&str], fn(&State) -> Vec<Row>) = match name {
+    type Rows = fn(&State) -> Vec<Row>;
+    let (columns, rows_of): (&[&str], Rows) = match name {
         "dump_priority_levels" => (&[LEVELS], level),
         "dump_queues" => (&[QUEUES], queues),
         "dump_requests" if has_details => (&[REQUESTS, DETAILS], requests),

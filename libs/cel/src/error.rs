@@ -46,11 +46,18 @@ impl Error {
     }
 }
 
-/// `Err` of a formatted evaluation error.
-macro_rules! fail {
+/// A formatted evaluation error.
+macro_rules! error {
     ($($argument:tt)*) => {
-        Err($crate::error::Error::new(format!($($argument)*)))
+        $crate::error::Error::new(format!($($argument)*))
     };
 }
 
-pub(crate) use fail;
+/// `Err` of a formatted evaluation error.
+macro_rules! fail {
+    ($($argument:tt)*) => {
+        Err($crate::error::error!($($argument)*))
+    };
+}
+
+pub(crate) use {error, fail};

@@ -4,7 +4,7 @@ use gocompat::quote::quote;
 
 use super::{Evaluator, PER_CALL_LIMIT, constant, uncancelled};
 use crate::activation::{Activation, Lazy};
-use crate::error::{Error, Result, fail};
+use crate::error::{Error, Result, error, fail};
 use crate::library::{literals, messages};
 use crate::plan::{Key, Mode, Path, Root, Step};
 use crate::schema::unescape;
@@ -191,8 +191,8 @@ fn force<'a>(activation: &Activation<'a>, lazy: &Lazy<'a>) -> Result<Value<'a>> 
                     .set(activation.lazy_cost.get().saturating_add(evaluation.cost));
                 evaluation.result
             };
-            result.or_else(|error| {
-                fail!(
+            result.map_err(|error| {
+                error!(
                     "composited variable {} fails to evaluate: {error}",
                     quote(lazy.name)
                 )

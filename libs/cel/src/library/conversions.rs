@@ -2,7 +2,7 @@
 
 use super::operators::{in_range, signed, unsigned};
 use super::{Body, Cost, Registry};
-use crate::error::{Error, Result, fail};
+use crate::error::{Error, Result, error};
 use crate::formats::float;
 use crate::formats::time::{NANOS_PER_SECOND, Timestamp, duration_in};
 use crate::types;
@@ -85,7 +85,7 @@ pub(crate) fn timestamp(value: &Value<'_>) -> Result<Value<'static>> {
 pub(super) fn string(value: &Value<'_>) -> Result<String> {
     match (value, value.as_library()) {
         (Value::Bytes(bytes), _) => String::from_utf8(bytes.to_vec())
-            .or_else(|_| fail!("invalid UTF-8 in bytes, cannot convert to string")),
+            .map_err(|_| error!("invalid UTF-8 in bytes, cannot convert to string")),
         (Value::Duration(nanos), _) => Ok(format!("{}s", duration_in(*nanos, NANOS_PER_SECOND))),
         (_, Some(Library::Ip(address))) => Ok(address.to_string()),
         (_, Some(Library::Cidr(network))) => Ok(network.to_string()),

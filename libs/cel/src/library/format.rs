@@ -3,7 +3,7 @@
 use gocompat::quote::quote;
 
 use super::conversions;
-use crate::error::{Error, Result, fail};
+use crate::error::{Error, Result, error, fail};
 use crate::formats::float;
 use crate::formats::time::atoi;
 use crate::types::{DURATION, TIMESTAMP};
@@ -239,8 +239,8 @@ pub(super) fn format<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
 }
 
 fn text(value: &Value<'_>) -> Result<String> {
-    conversions::string(value).or_else(|error| {
-        fail!(
+    conversions::string(value).map_err(|error| {
+        error!(
             "could not convert argument {} to string",
             quote(error.to_string())
         )
