@@ -16,3 +16,10 @@ const OPTIONS: &[u8] =
 #[unsafe(export_name = "_rjem_malloc_conf")]
 #[used]
 pub static MALLOC_CONF: &u8 = &OPTIONS[0];
+
+/// Makes the linker load this module's object file. It would not for [`MALLOC_CONF`] alone if it has met jemalloc's
+/// weak definition first, which depends on the order of the crates.
+// SAFETY: no other symbol has this name.
+#[unsafe(export_name = "pintle_malloc_conf_anchor")]
+#[used]
+static ANCHOR: &&u8 = &MALLOC_CONF;
