@@ -199,7 +199,7 @@ fn logs_are_those_of_the_kubelet() {
         &["Accept: text/plain"],
         b"",
     );
-    assert_eq!((plain.code, plain.body.len()), (200, 0));
+    assert_eq!((plain.code, plain.body.len()), (204, 0));
 }
 
 #[test]

@@ -24,9 +24,15 @@ fn address(name: &Name, ttl: u32) -> Record {
 
 /// A server that answers its first questions like this, and no more.
 async fn server(truncated: bool, answers: usize) -> (SocketAddr, tokio::task::JoinHandle<()>) {
-    let udp = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let listen = udp.local_addr().unwrap();
-    let tcp = TcpListener::bind(listen).await.unwrap();
+    // A free UDP port may be in use for TCP.
+    let (udp, listen, tcp) = loop {
+        let udp = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let listen = udp.local_addr().unwrap();
+        match TcpListener::bind(listen).await {
+            Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {}
+            tcp => break (udp, listen, tcp.unwrap()),
+        }
+    };
     let reply = |bytes: &[u8], truncated: bool| {
         let asked = Message::from_vec(bytes).unwrap();
         let mut reply = Message::new(asked.metadata.id, MessageType::Response, OpCode::Query);
