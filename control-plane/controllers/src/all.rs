@@ -23,6 +23,7 @@ use crate::job::Jobs;
 use crate::namespace::Namespaces;
 use crate::node_ipam::{NodeIpam, Range};
 use crate::node_lifecycle::{self, NodeLifecycle};
+use crate::pod_certificate_cleaner::PodCertificateCleaner;
 use crate::pod_gc::PodGc;
 use crate::replica_set::Replicas;
 use crate::resource_quota::ResourceQuotas;
@@ -33,6 +34,7 @@ use crate::stateful_set::StatefulSets;
 use crate::taint_eviction::TaintEviction;
 use crate::ttl_after_finished::TtlAfterFinished;
 use crate::volume_binder::VolumeBinder;
+use crate::volume_protection::attributes_class::{self, AttributesClassProtection};
 use crate::volume_protection::{ClaimProtection, VolumeProtection};
 
 /// The cluster-specific settings of the controllers.
@@ -146,6 +148,14 @@ pub(crate) fn all_with(
         (
             "pv-protection-controller",
             Arc::new(VolumeProtection::new(informers)),
+        ),
+        (
+            attributes_class::NAME,
+            Arc::new(AttributesClassProtection::new(informers)),
+        ),
+        (
+            "podcertificaterequestcleaner",
+            Arc::new(PodCertificateCleaner::default()),
         ),
         (
             "ephemeral-volume-controller",

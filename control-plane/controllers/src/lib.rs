@@ -53,6 +53,7 @@ pub mod node_ipam;
 pub mod node_lifecycle;
 mod nodes;
 mod owner;
+mod pod_certificate_cleaner;
 pub mod pod_gc;
 mod pods;
 pub mod replica_set;

@@ -2,6 +2,8 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/volume/pvcprotection` and `pvprotection`.
 
+pub(crate) mod attributes_class;
+
 #[cfg(test)]
 mod tests;
 

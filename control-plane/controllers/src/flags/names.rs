@@ -3,7 +3,8 @@
 use unenforced::Warnings;
 
 use super::Flags;
-use crate::{bootstrap_signer, service_account_token, token_cleaner};
+use crate::volume_protection::attributes_class;
+use crate::{bootstrap_signer, pod_certificate_cleaner, service_account_token, token_cleaner};
 
 /// The controllers that `*` does not enable.
 pub(super) const OFF_BY_DEFAULT: [&str; 2] = [bootstrap_signer::NAME, token_cleaner::NAME];
@@ -17,7 +18,7 @@ pub(super) const CSR_PARTS: [&str; 3] = [CSR_APPROVING, CSR_SIGNING, CSR_CLEANER
 
 /// The controllers that exist here, each with the older name that Kubernetes still takes.
 #[rustfmt::skip]
-pub(super) const IMPLEMENTED: [(&str, Option<&str>); 34] = [
+pub(super) const IMPLEMENTED: [(&str, Option<&str>); 36] = [
     (CSR, None),
     (CSR_APPROVING, Some("csrapproving")),
     (CSR_CLEANER, Some("csrcleaner")),
@@ -25,6 +26,8 @@ pub(super) const IMPLEMENTED: [(&str, Option<&str>); 34] = [
     (bootstrap_signer::NAME, Some("bootstrapsigner")),
     (service_account_token::NAME, Some("serviceaccount-token")),
     (token_cleaner::NAME, Some("tokencleaner")),
+    (pod_certificate_cleaner::NAME, None),
+    (attributes_class::NAME, None),
     ("clusterrole-aggregation-controller", Some("clusterrole-aggregation")),
     ("cronjob-controller", Some("cronjob")),
     ("daemonset-controller", Some("daemonset")),

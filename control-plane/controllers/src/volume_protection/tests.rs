@@ -17,3 +17,16 @@ fn pods_use_claims_while_they_are_on_a_node() {
         assert_eq!(claims(&pod), expected, "{node} {phase}");
     }
 }
+
+#[test]
+fn a_claim_uses_the_attributes_classes_of_its_spec_and_status() {
+    let modification = json!({"status": "Pending", "targetVolumeAttributesClassName": "c"});
+    let status =
+        json!({"currentVolumeAttributesClassName": "b", "modifyVolumeStatus": modification});
+    let claim = json!({"spec": {"volumeAttributesClassName": "a"}, "status": status});
+    let claim = serde_json::from_value(claim).unwrap();
+    assert_eq!(
+        Vec::from_iter(attributes_class::of_claim(&claim)),
+        ["a", "b", "c"]
+    );
+}
