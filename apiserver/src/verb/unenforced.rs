@@ -41,8 +41,6 @@ const TABLE: &[Row] = &[
     (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic"),
     (Kind("networking.k8s.io", "ServiceCIDR"), "", |it| it["metadata"]["name"] != "kubernetes",
         "cluster IPs are allocated only from --service-cluster-ip-range"),
-    (Kind("certificates.k8s.io", "ClusterTrustBundle"), "", any, "the built-in kubelet does not project trust bundles"),
-    (Kind("certificates.k8s.io", "PodCertificateRequest"), "", any, "the built-in kubelet does not project pod certificates"),
     (Kind(RESOURCE, "DeviceClass"), "", any, NO_DRA),
     (Kind(RESOURCE, "DeviceTaintRule"), "", any, NO_DRA),
     (Kind(RESOURCE, "ResourceClaim"), "", any, NO_DRA),
@@ -66,6 +64,8 @@ const TABLE: &[Row] = &[
     (Pod, "spec.volumes.emptyDir", is_limited_on_disk, "the built-in kubelet applies sizeLimit only to the medium Memory"),
     (Container, "resources.limits", has_huge_pages, "the built-in kubelet does not limit huge pages"),
     (Pod, "metadata.annotations", has_bandwidth_annotation, "the built-in pod network does not limit bandwidth"),
+    (Pod, "spec.volumes.projected.sources.podCertificate.keyType", |it| it == "RSA3072" || it == "RSA4096" || it == "ECDSAP521",
+        "the built-in kubelet cannot generate this key, so the pod does not start; use ED25519, ECDSAP256 or ECDSAP384"),
     (Pod, "spec.resourceClaims", any, NO_DRA),
 ];
 

@@ -21,12 +21,14 @@ mod kubeconfig;
 mod leaf;
 mod names;
 mod request;
+mod stub;
 
 pub use ensure::{Pair, Pki, SigningKey, ensure};
 pub use error::PkiError;
 pub use kubeconfig::kubeconfig;
 pub use names::Names;
 pub use request::Request;
+pub use stub::StubRequest;
 
 #[cfg(test)]
 mod tests;

@@ -28,7 +28,8 @@ pub fn admit(
     allocatable: &List,
 ) -> Result<(), Failure> {
     sysctls(pod)?;
-    room(pod, others, allocatable)?;
+    operating_system(pod)?;
+    room(pod, others, node, allocatable)?;
     if let Some(node) = node {
         selected(pod, node)?;
         tolerated(pod, node)?;
@@ -68,7 +69,22 @@ fn sysctls(pod: &Pod) -> Result<(), Failure> {
     }
 }
 
-fn room(pod: &Pod, others: &[&Pod], allocatable: &List) -> Result<(), Failure> {
+fn operating_system(pod: &Pod) -> Result<(), Failure> {
+    match &pod.spec().os {
+        Some(os) if os.name != "linux" => Err(Failure::new(
+            "PodOSNotSupported",
+            "Failed to admit pod as the OS field doesn't match node OS",
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn room(
+    pod: &Pod,
+    others: &[&Pod],
+    node: Option<&Node>,
+    allocatable: &List,
+) -> Result<(), Failure> {
     let lacks = |name: &str, asked: i64, used: i64, all: i64| {
         Failure::new(
             &format!("OutOf{name}"),
@@ -87,7 +103,13 @@ fn room(pod: &Pod, others: &[&Pod], allocatable: &List) -> Result<(), Failure> {
             "cpu" => resources::milli(list, &name),
             _ => resources::whole(list, &name),
         };
-        let all = of(Some(allocatable)).unwrap_or(0);
+        let advertised = node.and_then(|node| node.status.as_ref()?.allocatable.as_ref());
+        let all = match (resources::is_extended(&name), of(advertised)) {
+            (false, _) => of(Some(allocatable)).unwrap_or(0),
+            (true, Some(all)) => all,
+            // It belongs to the cluster, not to a node.
+            (true, None) => continue,
+        };
         let others = others.iter().map(|other| resources::requests(other));
         let used = others
             .filter_map(|requests| requests.get(&name).copied())

@@ -1,6 +1,7 @@
 //! Node registration and status: creates the Node object, patches its status when it changes, and renews its Lease.
 
 mod conditions;
+mod extended;
 mod lease;
 
 use std::collections::BTreeMap;
@@ -125,6 +126,15 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
                         .failures
                         .warn("update the node status", name, Error::from(error))
                 }
+            }
+        }
+        if let Some(patch) = shared.node().and_then(|node| extended::patch(&node)) {
+            let (name, patch) = (&settings.node_name, Patch::Merge(patch));
+            if let Err(error) = api
+                .patch_status(name, &PatchParams::default(), &patch)
+                .await
+            {
+                tracing::debug!(%error, "failed to update the node's extended resources");
             }
         }
         let pause = settings.node_status_update_frequency;

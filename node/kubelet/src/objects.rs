@@ -7,7 +7,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use k8s_openapi::NamespaceResourceScope;
-use kube::api::Api;
+use kube::api::{Api, ObjectMeta};
+use kube::runtime::watcher;
 use kube::{Client, Resource};
 use parking_lot::Mutex;
 use reconcile::informer::{self, Key, Store};
@@ -73,23 +74,60 @@ where
     }
 
     fn start(&self, key: Key) -> Followed<K> {
+        let api = Api::namespaced(self.client.clone(), &key.namespace);
+        let config = informer::config().fields(&format!("metadata.name={}", key.name));
+        Followed::start(api, config, key)
+    }
+}
+
+/// All objects of a cluster-scoped kind, watched only while a pod needs them.
+pub(crate) struct Collection<K>(Mutex<Weak<Followed<K>>>);
+
+impl<K> Collection<K>
+where
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+{
+    pub(crate) fn new() -> Self {
+        Self(Mutex::default())
+    }
+
+    /// Follows the collection, and wakes `listener` when it changes.
+    pub(crate) fn follow(&self, client: &Client, listener: &Arc<Notify>) -> Arc<Followed<K>> {
+        let mut known = self.0.lock();
+        let followed = known.upgrade().unwrap_or_else(|| {
+            let api = Api::all(client.clone());
+            Arc::new(Followed::start(
+                api,
+                informer::config(),
+                Key::of(&ObjectMeta::default()),
+            ))
+        });
+        *known = Arc::downgrade(&followed);
+        followed.listeners.lock().push(Arc::downgrade(listener));
+        followed
+    }
+}
+
+impl<K> Followed<K>
+where
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+{
+    fn start(api: Api<K>, config: watcher::Config, key: Key) -> Self {
         let store = Store::default();
         let listeners: Arc<Mutex<Vec<Weak<Notify>>>> = Arc::default();
-        let api: Api<K> = Api::namespaced(self.client.clone(), &key.namespace);
-        let config = informer::config().fields(&format!("metadata.name={}", key.name));
         let task = {
             let (store, listeners) = (store.clone(), listeners.clone());
             tokio::spawn(async move {
-                let tell = |_| {
+                let notify = |_| {
                     listeners.lock().retain(|listener| {
                         let listener = listener.upgrade();
                         listener.inspect(|it| it.notify_one()).is_some()
                     });
                 };
-                informer::follow(api, config, store, |object| object, tell).await;
+                informer::follow(api, config, store, |object| object, notify).await;
             })
         };
-        Followed {
+        Self {
             key,
             store,
             listeners,
@@ -105,9 +143,18 @@ impl<K> Followed<K> {
     ///
     /// If the server does not say in time.
     pub async fn get(&self) -> Result<Option<Arc<K>>, Late> {
+        Ok(self.synced().await?.get(&self.key))
+    }
+
+    /// All objects of a [`Collection`].
+    pub(crate) async fn all(&self) -> Result<Vec<Arc<K>>, Late> {
+        let all = self.synced().await?.all();
+        Ok(all.into_iter().map(|(_, object)| object).collect())
+    }
+
+    async fn synced(&self) -> Result<&Store<K>, Late> {
         let synced = tokio::time::timeout(SYNC_TIMEOUT, self.store.synced()).await;
-        synced.map_err(|_| Late)?;
-        Ok(self.store.get(&self.key))
+        synced.map(|()| &self.store).map_err(|_| Late)
     }
 }
 

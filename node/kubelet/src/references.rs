@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret, VolumeProjection};
 
 use crate::pod::PodExt;
 
@@ -65,4 +65,23 @@ pub fn secrets(pod: &Pod) -> BTreeSet<String> {
     let pulls = pod.spec().image_pull_secrets.iter().flatten();
     names.extend(pulls.map(|secret| secret.name.clone()));
     names
+}
+
+/// The sources of a pod's projected volumes, each with its volume's name and its index there.
+pub(crate) fn projections(pod: &Pod) -> impl Iterator<Item = (&str, usize, &VolumeProjection)> {
+    pod.spec().volumes.iter().flatten().flat_map(|volume| {
+        let sources = volume
+            .projected
+            .iter()
+            .flat_map(|it| it.sources.iter().flatten());
+        sources
+            .enumerate()
+            .map(|(index, source)| (volume.name.as_str(), index, source))
+    })
+}
+
+/// The name of a pod's service account.
+pub(crate) fn service_account(pod: &Pod) -> &str {
+    let name = pod.spec().service_account_name.as_deref();
+    name.filter(|name| !name.is_empty()).unwrap_or("default")
 }

@@ -190,3 +190,8 @@ fn total(pod: &Pod, field: Field) -> BTreeMap<String, i64> {
         })
         .collect()
 }
+
+/// Whether a resource is one that Kubernetes does not define, such as `example.com/gpu`.
+pub(crate) fn is_extended(name: &str) -> bool {
+    name.contains('/') && !name.contains("kubernetes.io/")
+}

@@ -19,7 +19,7 @@ use crate::cri::Cri;
 use crate::events::Recorder;
 use crate::image::Images;
 use crate::machine::Machine;
-use crate::objects::Objects;
+use crate::objects::{Collection, Objects};
 use crate::pod::PodExt;
 use crate::pressure::Pressures;
 use crate::settings::Settings;
@@ -97,10 +97,10 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
     })?;
     let (runtime, version) = version(&cri, endpoint).await;
     let shared = Arc::new(share(settings, client, cri, runtime, &version));
-    let nodes: Store<Node> = Store::default();
+    let nodes = shared.nodes.clone();
     let pods: Store<Pod> = Store::default();
     let mirrors = Notify::new();
-    let workers = Workers::new(shared.clone(), nodes.clone());
+    let workers = Workers::new(shared.clone());
     // Static pods wait for nobody: the API server may be one of them.
     let registered = async {
         node::register(&shared).await;
@@ -159,6 +159,8 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
         images: Images::new(cri.clone(), events.clone()),
         config_maps: Objects::new(client.clone()),
         secrets: Objects::new(client.clone()),
+        trust_bundles: Collection::new(),
+        nodes: Store::default(),
         services: Store::default(),
         table: Arc::new(Table::default()),
         reports: Queue::new(Duration::from_secs(10)),

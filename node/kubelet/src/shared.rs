@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{ConfigMap, PodStatus, Secret, Service};
+use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
+use k8s_openapi::api::core::v1::{ConfigMap, Node, PodStatus, Secret, Service};
 use kube::Client;
 use proto::cri::DnsConfig;
 use reconcile::FailureLog;
@@ -13,7 +14,7 @@ use crate::cri::Cri;
 use crate::events::Recorder;
 use crate::image::Images;
 use crate::machine::Machine;
-use crate::objects::Objects;
+use crate::objects::{Collection, Objects};
 use crate::pressure::Pressures;
 use crate::settings::Settings;
 use crate::table::Table;
@@ -42,6 +43,10 @@ pub(crate) struct Shared {
     pub(crate) config_maps: Objects<ConfigMap>,
     /// Secrets that pods name.
     pub(crate) secrets: Objects<Secret>,
+    /// ClusterTrustBundles, while a pod projects any.
+    pub(crate) trust_bundles: Collection<ClusterTrustBundle>,
+    /// The informer cache of this Node.
+    pub(crate) nodes: Store<Node>,
     /// The informer cache of all Services.
     pub(crate) services: Store<Service>,
     /// The pods of this node.
@@ -53,6 +58,11 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    /// This Node, once it is registered.
+    pub(crate) fn node(&self) -> Option<Arc<Node>> {
+        self.nodes.all().pop().map(|(_, node)| node)
+    }
+
     /// Records a pod's status and queues it for the status manager.
     pub(crate) fn update_status(&self, uid: &str, status: PodStatus) {
         if self.table.set(uid, status) {

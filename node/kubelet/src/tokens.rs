@@ -10,6 +10,7 @@ use reconcile::discovery::Resource;
 use serde_json::json;
 
 use crate::pod::PodExt;
+use crate::references;
 
 /// The default token lifetime, in seconds.
 const SECONDS: i64 = 3600;
@@ -57,11 +58,9 @@ impl Tokens {
         pod: &Pod,
         now: Timestamp,
     ) -> Result<(), reconcile::Error> {
-        let volumes = pod.spec().volumes.iter().flatten();
-        let sources = volumes.filter_map(|volume| volume.projected.as_ref());
-        let sources = sources.flat_map(|projected| projected.sources.iter().flatten());
-        let wanted = sources.filter_map(|source| source.service_account_token.as_ref());
-        for key in wanted.map(key) {
+        let wanted = references::projections(pod)
+            .filter_map(|(.., source)| source.service_account_token.as_ref());
+        for key in wanted.map(key).collect::<Vec<_>>() {
             let known = self.known.get(&key);
             if known.is_some_and(|token| now < token.renew) {
                 continue;
@@ -91,8 +90,7 @@ async fn request_token(
     (audience, seconds): &Key,
     now: Timestamp,
 ) -> Result<Token, reconcile::Error> {
-    let account = pod.spec().service_account_name.as_deref();
-    let account = account.filter(|name| !name.is_empty()).unwrap_or("default");
+    let account = references::service_account(pod);
     let accounts = Resource::core("serviceaccounts", "ServiceAccount", true);
     let path = format!("{}/token", accounts.object(pod.namespace(), account));
     let audiences: Vec<&String> = Some(audience)

@@ -25,8 +25,9 @@ use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Vol
 pub use mount::{remove, unmount_below};
 
 use crate::pod::PodExt;
+use crate::pod_certificates::PodCertificates;
 use crate::resources;
-use payload::{Payload, Sources};
+use payload::{Certificates, Payload, Sources};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_volume::*;
@@ -69,14 +70,32 @@ pub fn prepare(
     claims: &BTreeMap<String, Result<PathBuf, String>>,
     now: Timestamp,
 ) -> Result<VolumeLocations, Unmounted> {
+    let issued = &PodCertificates::default();
+    let none = Certificates {
+        bundles: &[],
+        issued,
+    };
+    prepare_with(folder, sources, none, claims, now)
+}
+
+/// Like [`prepare`], for a pod that may project certificates.
+pub(crate) fn prepare_with(
+    folder: &Path,
+    sources: &Sources<'_>,
+    certificates: Certificates<'_>,
+    claims: &BTreeMap<String, Result<PathBuf, String>>,
+    now: Timestamp,
+) -> Result<VolumeLocations, Unmounted> {
     let mut places = VolumeLocations::new();
     for volume in sources.pod.spec().volumes.iter().flatten() {
-        let place = one(folder, volume, sources, claims, now).map_err(|message| Unmounted {
-            volume: volume.name.clone(),
-            message: format!(
-                "MountVolume.SetUp failed for volume {:?} : {message}",
-                volume.name
-            ),
+        let place = one(folder, volume, sources, certificates, claims, now).map_err(|message| {
+            Unmounted {
+                volume: volume.name.clone(),
+                message: format!(
+                    "MountVolume.SetUp failed for volume {:?} : {message}",
+                    volume.name
+                ),
+            }
         })?;
         places.insert(volume.name.clone(), place);
     }
@@ -87,6 +106,7 @@ fn one(
     folder: &Path,
     volume: &Volume,
     sources: &Sources<'_>,
+    certificates: Certificates<'_>,
     claims: &BTreeMap<String, Result<PathBuf, String>>,
     now: Timestamp,
 ) -> Result<VolumeLocation, String> {
@@ -123,7 +143,8 @@ fn one(
         }
         return Ok(VolumeLocation::Path(path));
     }
-    let files: Payload = payload::payload(volume, sources)?.unwrap_or_default();
+    let mut files: Payload = payload::payload(volume, sources)?.unwrap_or_default();
+    files.extend(certificates.files(volume, sources)?);
     if kind != CONFIG_MAP {
         // What may be secret does not touch the disk.
         mount::memory(&path, None).map_err(text)?;

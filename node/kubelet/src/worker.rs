@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use proto::cri::ContainerStatus;
 use reconcile::events::EventType;
@@ -28,6 +29,7 @@ use crate::objects::Followed;
 use crate::observed::RuntimePodStatus;
 use crate::plan::{Plan, Step, plan};
 use crate::pod::PodExt;
+use crate::pod_certificates::PodCertificates;
 use crate::probe::Probes;
 use crate::shared::Shared;
 use crate::status::{self, StatusInputs};
@@ -56,6 +58,8 @@ pub(crate) struct Worker {
     memory: PodWorkerState,
     probes: Probes,
     tokens: Tokens,
+    certificates: PodCertificates,
+    trust_bundles: Option<Arc<Followed<ClusterTrustBundle>>>,
     config_maps: BTreeMap<String, Arc<Followed<ConfigMap>>>,
     secrets: BTreeMap<String, Arc<Followed<Secret>>>,
     /// The folders behind claims, by the names of volumes.
@@ -97,6 +101,8 @@ impl Worker {
             desired,
             wake,
             tokens: Tokens::default(),
+            certificates: PodCertificates::default(),
+            trust_bundles: None,
             config_maps: BTreeMap::new(),
             secrets: BTreeMap::new(),
             claimed: BTreeMap::new(),
@@ -188,7 +194,9 @@ impl Worker {
             Ok(()) => return Next::Again,
             Err(retry) => Some(retry),
         };
-        let times = [wake, deadline, self.tokens.renew(), retry];
+        // If setup has failed before it came to the certificates, they are overdue until its retry.
+        let refresh = self.certificates.due().filter(|_| retry.is_none());
+        let times = [wake, deadline, self.tokens.renew(), refresh, retry];
         Next::Wait(times.into_iter().flatten().min())
     }
 

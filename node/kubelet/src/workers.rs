@@ -3,10 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
 use reconcile::events::EventType;
-use reconcile::informer::Store;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
@@ -21,8 +20,6 @@ use crate::worker_state::Failure;
 /// The workers of all pods on this node.
 pub(crate) struct Workers {
     shared: Arc<Shared>,
-    /// The node's own object.
-    node: Store<Node>,
     /// By the ids of pods. They stay until the server has removed the pod, though the worker may be done
     /// before.
     all: Mutex<HashMap<String, Handle>>,
@@ -48,10 +45,9 @@ impl Drop for Workers {
 impl Workers {
     /// Creates an empty set of workers.
     #[must_use]
-    pub(crate) fn new(shared: Arc<Shared>, node: Store<Node>) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self {
             shared,
-            node,
             all: Mutex::default(),
         }
     }
@@ -157,7 +153,7 @@ impl Workers {
         let active = others.iter().filter(|other| {
             !other.is_terminal() && other.uid() != pod.uid() && all.contains_key(other.uid())
         });
-        let node = self.node.all().into_iter().next().map(|(_, node)| node);
+        let node = self.shared.node();
         let active: Vec<&Pod> = active.map(AsRef::as_ref).collect();
         let allocatable = &self.shared.machine.allocatable;
         admit(pod, &active, node.as_deref(), allocatable).err()

@@ -4,6 +4,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
+#[path = "whole/certificates.rs"]
+mod certificates;
 #[path = "whole/cluster.rs"]
 mod cluster;
 #[path = "whole/runtime.rs"]
@@ -215,4 +217,34 @@ async fn a_kubelet_that_starts_again_takes_over_what_runs() {
     let id = |pod: &serde_json::Value| pod["status"]["containerStatuses"][0]["containerID"].clone();
     assert_eq!(id(&pod), id(&before));
     assert_eq!(pod["status"]["startTime"], before["status"]["startTime"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_extended_resource_becomes_allocatable_and_admits_pods() {
+    const NODE: &str = "/api/v1/nodes/n1";
+    let cluster = Cluster::start().await;
+    cluster.until(NODE, |_| true).await;
+    let gpus = json!({ "example.test/gpu": "1" });
+    let status = json!({ "status": { "capacity": gpus } });
+    cluster.patch(&format!("{NODE}/status"), &status).await;
+    let is_allocatable =
+        |node: &serde_json::Value| node["status"]["allocatable"]["example.test/gpu"] == "1";
+    cluster.until(NODE, is_allocatable).await;
+    let container = json!({ "name": "a", "image": "nginx:1", "resources": { "limits": gpus } });
+    cluster.create(&json!({ "containers": [container] })).await;
+    cluster.until_phase("Running").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_image_volume_is_resolved_like_a_container_image() {
+    let cluster = Cluster::start().await;
+    let mounts = json!([{ "name": "v", "mountPath": "/v" }]);
+    let spec = json!({
+        "containers": [{ "name": "a", "image": "nginx:1", "volumeMounts": mounts }],
+        "volumes": [{ "name": "v", "image": { "reference": "nginx:1" } }],
+    });
+    cluster.create(&spec).await;
+    cluster.until_phase("Running").await;
+    let mount = cluster.runtime.config("a").mounts.swap_remove(0);
+    assert_eq!(mount.image.unwrap().image, "sha256:1");
 }

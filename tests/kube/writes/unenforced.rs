@@ -5,17 +5,15 @@ use crate::cluster::Cluster;
 use crate::wire::Reply;
 
 /// The kinds whose sample gets a warning.
-const UNENFORCED: [&str; 16] = [
+const UNENFORCED: [&str; 14] = [
     "CSIDriver",
     "CSINode",
     "CSIStorageCapacity",
-    "ClusterTrustBundle",
     "DeviceClass",
     "DeviceTaintRule",
     "NetworkPolicy",
     // For the size limit of its emptyDir.
     "Pod",
-    "PodCertificateRequest",
     "ResourceClaim",
     "ResourceClaimTemplate",
     "ResourceSlice",

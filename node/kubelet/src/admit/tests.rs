@@ -10,6 +10,7 @@ use crate::resources::List;
 fn node() -> Node {
     serde_json::from_value(json!({
         "metadata": { "labels": { "disk": "ssd" } },
+        "status": { "allocatable": { "example.test/gpu": "1" } },
         "spec": { "taints": [
             { "key": "soft", "effect": "NoSchedule" },
             { "key": "hard", "value": "yes", "effect": "NoExecute" },
@@ -32,6 +33,12 @@ fn asks(cpu: &str) -> Value {
     json!({ "containers": [{ "name": "a", "resources": { "requests": { "cpu": cpu } } }] })
 }
 
+fn extended(name: &str, count: &str) -> Pod {
+    tolerant(
+        json!({ "containers": [{ "name": "a", "resources": { "requests": { name: count } } }] }),
+    )
+}
+
 #[test]
 fn reasons_against_a_pod() {
     let other = tolerant(json!({ "containers": [
@@ -40,6 +47,18 @@ fn reasons_against_a_pod() {
     let port = |ip: &str, port: i32| json!({ "containers": [{ "name": "a", "ports": [{ "containerPort": 1, "hostPort": port, "hostIP": ip }] }] });
     for (pod, reason, message) in [
         (tolerant(asks("500m")), "", ""),
+        (extended("example.test/gpu", "1"), "", ""),
+        (extended("example.test/license", "9"), "", ""),
+        (
+            extended("example.test/gpu", "2"),
+            "OutOfexample.test/gpu",
+            "Node didn't have enough resource: example.test/gpu, requested: 2, used: 0, capacity: 1",
+        ),
+        (
+            tolerant(json!({ "containers": [], "os": { "name": "windows" } })),
+            "PodOSNotSupported",
+            "Failed to admit pod as the OS field doesn't match node OS",
+        ),
         (
             tolerant(asks("501m")),
             "OutOfcpu",

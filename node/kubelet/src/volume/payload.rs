@@ -7,16 +7,19 @@
 mod tests;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::{
     ConfigMap, DownwardAPIVolumeFile, KeyToPath, Pod, ProjectedVolumeSource, Secret, Volume,
 };
 
-use crate::downward_api;
 use crate::pod::PodExt;
+use crate::pod_certificates::{Credentials, PodCertificates};
 use crate::references::Values;
 use crate::resources::List;
 use crate::tokens::Tokens;
+use crate::{downward_api, trust_bundles};
 
 /// The default file mode.
 const MODE: i32 = 0o644;
@@ -86,6 +89,43 @@ pub fn payload(volume: &Volume, sources: &Sources<'_>) -> Result<Option<Payload>
         return Ok(None);
     }
     Ok(Some(files))
+}
+
+/// What the certificate sources of projected volumes are made from.
+#[derive(Clone, Copy)]
+pub(crate) struct Certificates<'a> {
+    pub(crate) bundles: &'a [Arc<ClusterTrustBundle>],
+    pub(crate) issued: &'a PodCertificates,
+}
+
+impl Certificates<'_> {
+    /// The files of a volume's trust bundles and pod certificates, which [`payload`] leaves out.
+    pub(crate) fn files(self, volume: &Volume, sources: &Sources<'_>) -> Result<Payload, String> {
+        let mut files = Payload::new();
+        let Some(projected) = &volume.projected else {
+            return Ok(files);
+        };
+        let file = |text: &str| sources.credential(text, projected.default_mode.unwrap_or(MODE));
+        for (index, source) in projected.sources.iter().flatten().enumerate() {
+            if let Some(source) = &source.cluster_trust_bundle {
+                let anchors = trust_bundles::project(source, self.bundles)?;
+                files.insert(source.path.clone(), file(&anchors));
+            }
+            if let Some(source) = &source.pod_certificate {
+                let issued = self.issued.get(&volume.name, index);
+                let Credentials { key, chain } =
+                    issued.ok_or("the pod certificate is not issued yet")?;
+                for (path, text) in [
+                    (&source.credential_bundle_path, &format!("{key}{chain}")),
+                    (&source.key_path, key),
+                    (&source.certificate_chain_path, chain),
+                ] {
+                    files.extend(path.clone().map(|path| (path, file(text))));
+                }
+            }
+        }
+        Ok(files)
+    }
 }
 
 /// Which keys become files.
@@ -159,24 +199,23 @@ impl Sources<'_> {
             } else if let Some(source) = &source.service_account_token {
                 let token = self.tokens.get(source);
                 let token = token.ok_or("failed to fetch token")?;
-                // Nobody but those who run in the pod may have it.
-                let user = self.common_user();
-                let group = self.pod.spec().security_context.as_ref();
-                let group = group.and_then(|context| context.fs_group);
-                let is_shared = user.is_none() && group.is_none();
-                files.insert(
-                    source.path.clone(),
-                    File {
-                        data: token.as_bytes().to_vec(),
-                        mode: if is_shared { bits(mode) } else { PRIVATE },
-                        user,
-                    },
-                );
-            } else {
-                return Err("projected volume source is not supported yet".to_owned());
+                files.insert(source.path.clone(), self.credential(token, mode));
             }
         }
         Ok(files)
+    }
+
+    /// A file that only the pod's user or group may read, if it has one.
+    fn credential(&self, text: &str, mode: i32) -> File {
+        let user = self.common_user();
+        let group = self.pod.spec().security_context.as_ref();
+        let group = group.and_then(|context| context.fs_group);
+        let is_shared = user.is_none() && group.is_none();
+        File {
+            data: text.as_bytes().to_vec(),
+            mode: if is_shared { bits(mode) } else { PRIVATE },
+            user,
+        }
     }
 
     /// The user that all containers run as, if it is one and the same.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use kube::api::Api;
 use reconcile::decode::Lenient;
@@ -52,6 +53,17 @@ impl Worker {
             self.fail(pod, "FailedMount", &message);
             return Err(after(INITIAL_BACKOFF));
         }
+        if let Err(message) = self.certificates.sync(&self.shared, pod, now).await {
+            self.fail(pod, "FailedMount", &message);
+            return Err(self
+                .certificates
+                .due()
+                .unwrap_or_else(|| after(RETRY_INTERVAL)));
+        }
+        let bundles = self.trust_bundles(pod).await.map_err(|error| {
+            self.fail(pod, "FailedMount", &error.to_string());
+            after(INITIAL_BACKOFF)
+        })?;
         let claims = self.claims(pod).await;
         let folder = volume::pod_folder(&self.shared.settings.root_dir, pod.uid());
         let ips = observed.ips();
@@ -63,7 +75,11 @@ impl Worker {
             host_ips: &self.shared.machine.ips,
             allocatable: &self.shared.machine.allocatable,
         };
-        match volume::prepare(&folder, &sources, &claims, now) {
+        let certificates = payload::Certificates {
+            bundles: &bundles,
+            issued: &self.certificates,
+        };
+        match volume::prepare_with(&folder, &sources, certificates, &claims, now) {
             Ok(places) => Ok(Setup {
                 values,
                 places,
@@ -102,6 +118,22 @@ impl Worker {
             values.secrets.insert(name.clone(), followed.get().await?);
         }
         Ok(values)
+    }
+
+    /// All ClusterTrustBundles, if the pod projects any. Their changes wake it.
+    async fn trust_bundles(
+        &mut self,
+        pod: &Pod,
+    ) -> Result<Vec<Arc<ClusterTrustBundle>>, crate::objects::Late> {
+        if references::projections(pod).all(|(.., source)| source.cluster_trust_bundle.is_none()) {
+            return Ok(Vec::new());
+        }
+        let follow = || {
+            self.shared
+                .trust_bundles
+                .follow(&self.shared.client, &self.wake)
+        };
+        self.trust_bundles.get_or_insert_with(follow).all().await
     }
 
     /// The folders behind claims, by the names of volumes.

@@ -18,7 +18,7 @@ use crate::image::{ImageError, ImageRequest};
 use crate::observed::{RuntimePodStatus, attempt};
 use crate::plan::{Cause, amounts, back_off_key};
 use crate::pod::{Member, PodExt};
-use crate::volume::mounts;
+use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
 use crate::{hook, hosts, resources, sandbox, security};
 
@@ -199,6 +199,21 @@ impl Worker {
             sandbox: &sandbox_config,
         };
         let image = self.shared.images.ensure(&need).await?;
+        let mut places = setup.places.clone();
+        for volume in pod.spec().volumes.iter().flatten() {
+            let mut mounts = member.container.volume_mounts.iter().flatten();
+            if let Some(source) = &volume.image
+                && mounts.any(|mount| mount.name == volume.name)
+            {
+                let need = ImageRequest {
+                    image: source.reference.as_deref().unwrap_or_default(),
+                    policy: source.pull_policy.as_deref(),
+                    ..need
+                };
+                let pulled = self.shared.images.ensure(&need).await?;
+                places.insert(volume.name.clone(), VolumeLocation::Image(pulled.id));
+            }
+        }
         security::check_user(pod, member, &image.user).map_err(fail)?;
         let (ips, services) = (self.ips(pod, observed), self.services());
         let machine = &self.shared.machine;
@@ -211,14 +226,7 @@ impl Worker {
         };
         let variables = env::variables(pod, member, &sources).map_err(fail)?;
         let hosts = self.hosts(pod, &ips);
-        let mounts = mounts::mounts(
-            &setup.folder,
-            pod,
-            member,
-            &setup.places,
-            &variables,
-            &hosts,
-        );
+        let mounts = mounts::mounts(&setup.folder, pod, member, &places, &variables, &hosts);
         let target = member.target.and_then(|target| observed.active(target));
         let config = container::config(
             pod,

@@ -1,0 +1,212 @@
+//! Pod certificate projections: generates a key, has its signer certify it by a PodCertificateRequest, and repeats that
+//! when the signer asks for a refresh. Keys exist only in memory and in the pod's volume.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{Pod, PodCertificateProjection};
+use pki::StubRequest;
+use reconcile::call::{self, text};
+use reconcile::discovery::Resource;
+use reconcile::time::add;
+use serde_json::{Value, json};
+
+use crate::pod::PodExt;
+use crate::references;
+use crate::shared::Shared;
+
+/// A pending request is polled at half its age, within these bounds.
+const MIN_POLL: SignedDuration = SignedDuration::from_millis(250);
+const MAX_POLL: SignedDuration = SignedDuration::from_secs(10);
+/// After this time a request that is still pending is replaced; it may have been deleted.
+const REQUEST_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
+/// The wait after a request was denied, or has failed.
+const DENIAL_BACKOFF: SignedDuration = SignedDuration::from_mins(5);
+/// The least time between refreshes, whatever the signer or the clock says.
+const MIN_REFRESH: SignedDuration = SignedDuration::from_mins(1);
+
+/// A volume's name, and the index of a source in it.
+type SourceId = (String, usize);
+
+/// A private key and its certificate chain, both PEM.
+pub(crate) struct Credentials {
+    pub(crate) key: String,
+    pub(crate) chain: String,
+}
+
+/// The certificates of one pod.
+#[derive(Default)]
+pub(crate) struct PodCertificates {
+    slots: BTreeMap<SourceId, Slot>,
+}
+
+#[derive(Default)]
+struct Slot {
+    issued: Option<Credentials>,
+    pending: Option<Pending>,
+    /// When to take the next step.
+    due: Timestamp,
+    /// Why the last step brought no certificate.
+    cause: String,
+}
+
+struct Pending {
+    name: String,
+    key: String,
+    since: Timestamp,
+}
+
+impl fmt::Debug for PodCertificates {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_set().entries(self.slots.keys()).finish()
+    }
+}
+
+impl PodCertificates {
+    pub(crate) fn get(&self, volume: &str, index: usize) -> Option<&Credentials> {
+        self.slots.get(&(volume.to_owned(), index))?.issued.as_ref()
+    }
+
+    /// When [`Self::sync`] has something to do.
+    pub(crate) fn due(&self) -> Option<Timestamp> {
+        self.slots.values().map(|slot| slot.due).min()
+    }
+
+    /// Takes the steps that are due. A certificate is kept until its successor is issued.
+    ///
+    /// # Errors
+    /// Why the pod still lacks a certificate.
+    pub(crate) async fn sync(
+        &mut self,
+        shared: &Shared,
+        pod: &Pod,
+        now: Timestamp,
+    ) -> Result<(), String> {
+        for (volume, index, source) in Vec::from_iter(references::projections(pod)) {
+            let Some(source) = &source.pod_certificate else {
+                continue;
+            };
+            let slot = self.slots.entry((volume.to_owned(), index)).or_default();
+            if slot.due > now {
+                continue;
+            }
+            if let Err(cause) = slot.step(shared, pod, source, now).await {
+                shared
+                    .failures
+                    .warn("get a pod certificate", pod.full_name(), &cause);
+                slot.cause = cause;
+            }
+        }
+        let mut missing = self.slots.iter().filter(|(_, slot)| slot.issued.is_none());
+        missing.next().map_or(Ok(()), |((volume, _), slot)| {
+            Err(format!(
+                "MountVolume.SetUp failed for volume {volume:?} : {}",
+                slot.cause
+            ))
+        })
+    }
+}
+
+impl Slot {
+    async fn step(
+        &mut self,
+        shared: &Shared,
+        pod: &Pod,
+        source: &PodCertificateProjection,
+        now: Timestamp,
+    ) -> Result<(), String> {
+        let is_recent = |it: &Pending| now.duration_since(it.since) < REQUEST_TIMEOUT;
+        let Some(pending) = self.pending.take().filter(is_recent) else {
+            self.due = add(now, MAX_POLL);
+            self.pending = Some(request(shared, pod, source, now).await?);
+            self.cause = format!(
+                "waiting for signer {:?} to issue the certificate",
+                source.signer_name
+            );
+            self.due = add(now, MIN_POLL);
+            return Ok(());
+        };
+        self.due = add(
+            now,
+            (now.duration_since(pending.since) / 2).clamp(MIN_POLL, MAX_POLL),
+        );
+        let path = format!("{}/{}", requests(pod), pending.name);
+        // Right after the creation, the Node authorizer may not know the request yet.
+        let found = call::get(&shared.client, &path).await.unwrap_or_default();
+        let (status, outcome) = (&found["status"], &found["status"]["conditions"][0]);
+        match text(outcome, "/type") {
+            "Issued" => {
+                let refresh = text(status, "/beginRefreshAt").parse().unwrap_or(now);
+                self.due = refresh.max(add(now, MIN_REFRESH));
+                let chain = text(status, "/certificateChain").to_owned();
+                self.issued = Some(Credentials {
+                    key: pending.key,
+                    chain,
+                });
+            }
+            kind @ ("Denied" | "Failed") => {
+                self.due = add(now, DENIAL_BACKOFF);
+                let (reason, message) = (text(outcome, "/reason"), text(outcome, "/message"));
+                return Err(format!(
+                    "PodCertificateRequest {:?} is {kind} ({reason}): {message}",
+                    pending.name
+                ));
+            }
+            _ => self.pending = Some(pending),
+        }
+        Ok(())
+    }
+}
+
+fn requests(pod: &Pod) -> String {
+    format!(
+        "/apis/certificates.k8s.io/v1/namespaces/{}/podcertificaterequests",
+        pod.namespace()
+    )
+}
+
+/// Generates a key, and creates its PodCertificateRequest.
+async fn request(
+    shared: &Shared,
+    pod: &Pod,
+    source: &PodCertificateProjection,
+    now: Timestamp,
+) -> Result<Pending, String> {
+    let stub = StubRequest::new(&source.key_type).map_err(|error| error.to_string())?;
+    let node = shared.node().ok_or("the node is not registered yet")?;
+    let accounts = Resource::core("serviceaccounts", "ServiceAccount", true);
+    let path = accounts.object(pod.namespace(), references::service_account(pod));
+    let account = call::get_metadata(&shared.client, &path).await;
+    let account = account.map_err(|error| format!("failed to get the service account: {error}"))?;
+    let request: Value = json!({
+        "apiVersion": "certificates.k8s.io/v1",
+        "kind": "PodCertificateRequest",
+        "metadata": {
+            "generateName": "req-",
+            "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()}],
+        },
+        "spec": {
+            "signerName": source.signer_name,
+            "podName": pod.name(),
+            "podUID": pod.uid(),
+            "serviceAccountName": references::service_account(pod),
+            "serviceAccountUID": account["metadata"]["uid"],
+            "nodeName": node.metadata.name,
+            "nodeUID": node.metadata.uid,
+            "maxExpirationSeconds": source.max_expiration_seconds,
+            "stubPKCS10Request": BASE64_STANDARD.encode(stub.der),
+            "unverifiedUserAnnotations": source.user_annotations,
+        },
+    });
+    let created = call::create(&shared.client, &requests(pod), &request).await;
+    let created =
+        created.map_err(|error| format!("failed to create a PodCertificateRequest: {error}"))?;
+    Ok(Pending {
+        name: text(&created, "/metadata/name").to_owned(),
+        key: stub.key_pem,
+        since: now,
+    })
+}
