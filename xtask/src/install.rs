@@ -1,7 +1,10 @@
 //! `cargo xtask test install`: installs the checked-out commit as a user would, and runs the README with it.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
+
+use anyhow::Context as _;
 
 use crate::checkout::git;
 use crate::{cargo, package, run_visibly, suite};
@@ -9,6 +12,10 @@ use crate::{cargo, package, run_visibly, suite};
 /// Installs from the repository's git URL, packages that binary, and tests both.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     let directory = workspace.join("target/install");
+    // Cargo takes the crates that it built from another commit of a git URL for fresh.
+    if directory.exists() {
+        fs::remove_dir_all(&directory).context("failed to remove the previous installation")?;
+    }
     let commit = git(workspace, &["rev-parse", "HEAD"])?;
     let mut install = cargo();
     install
