@@ -120,7 +120,7 @@ fn server() -> (Client, Arc<AtomicU64>) {
             "/api/v1/namespaces/n/pods" => {
                 assert_eq!(
                     request.uri().query(),
-                    Some("labelSelector=a%3Db&fieldSelector=")
+                    Some("labelSelector=a%3Db&fieldSelector=&limit=500")
                 );
                 let items = json!([named("p", "n"), named("new", "n")]);
                 (200, json!({"items": items}).to_string())
