@@ -189,11 +189,17 @@ impl Checker<'_> {
         selected: &mut Vec<&'static Overload>,
     ) -> Option<Type> {
         let mut result: Option<Type> = None;
-        for overload in function
-            .overloads
-            .iter()
-            .filter(|overload| overload.has_receiver == has_receiver)
-        {
+        let mut overloads = Vec::from_iter(
+            function
+                .overloads
+                .iter()
+                .filter(|overload| overload.has_receiver == has_receiver),
+        );
+        // A receiver of unknown type takes the first overload: that of strings in stored expressions, else that of lists.
+        if !self.declarations.stored && matches!(&*function.name, "indexOf" | "lastIndexOf") {
+            overloads.reverse();
+        }
+        for overload in overloads {
             if let Some(ty) = self
                 .unifier
                 .apply(overload, operands.iter().map(|operand| &operand.ty))

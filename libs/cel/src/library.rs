@@ -89,8 +89,9 @@ pub(crate) fn function(name: &str) -> Option<&'static Function> {
         conversions::register(&mut registry);
         time::register(&mut registry);
         optionals::register(&mut registry);
-        lists::register(&mut registry);
+        // The type checker depends on this order of the overloads of `indexOf`.
         strings::register(&mut registry);
+        lists::register(&mut registry);
         regexes::register(&mut registry);
         network::register(&mut registry);
         versions::register(&mut registry);

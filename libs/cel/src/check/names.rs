@@ -23,7 +23,13 @@ impl Declarations {
             .variables
             .get(absolute(name))
             .cloned()
-            .or_else(|| self.type_named(name).map(Type::meta))?;
+            .or_else(|| self.type_named(name).map(Type::meta))
+            // These pass the type check, but have no value.
+            .or_else(|| match absolute(name) {
+                "duration" => Some(Type::meta(Type::Duration)),
+                "timestamp" => Some(Type::meta(Type::Timestamp)),
+                _ => None,
+            })?;
         Some((Kind::Ident(name.to_owned()), ty))
     }
 

@@ -5,11 +5,27 @@ pub(crate) fn general(number: f64) -> String {
     if let Some(name) = non_finite(number) {
         return name.to_owned();
     }
-    let (digits, exponent) = split_exponent(&format!("{number:e}"));
+    let (digits, exponent) = split_exponent(&shortest(number));
     if (-4..6).contains(&exponent) {
         number.to_string()
     } else {
         format!("{digits}e{exponent:+03}")
+    }
+}
+
+/// Scientific notation with the fewest digits. Of two that are equally close, Go takes the even one, and `{:e}` the upper.
+fn shortest(number: f64) -> String {
+    let upper = format!("{number:e}");
+    let decimals = upper
+        .split(['.', 'e'])
+        .nth(1)
+        .filter(|_| upper.contains('.'))
+        .map_or(0, str::len);
+    let even = format!("{number:.decimals$e}");
+    if even.parse() == Ok(number) {
+        even
+    } else {
+        upper
     }
 }
 

@@ -116,7 +116,8 @@ impl Cost {
                     .get(1)
                     .and_then(Value::as_double)
                     .filter(|depth| *depth >= 0.0);
-                new_list(size(0), depth.unwrap_or(1.0))
+                let is_optional = matches!(operands[0], Value::Optional(_));
+                new_list(if is_optional { 1 } else { size(0) }, depth.unwrap_or(1.0))
             }
             Self::Distinct | Self::Sort { .. } => {
                 let keys = operands.len() - 1;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::Write as _;
+use std::sync::LazyLock;
 
+use regex::Regex;
 use serde_json::json;
 
 use crate::generator::{Faults, expression};
@@ -133,7 +135,11 @@ fn the_recorded_sample_is_current() {
 /// Compares so many expressions, not counting those on which cel-go panics.
 fn compare(faults: Faults, wanted: u64) {
     let seed = setting("PINTLE_CEL_SEED", 1);
-    let agrees = |case: &Case| case.theirs.contains(&case.ours);
+    let agrees = |case: &Case| {
+        let is_same =
+            |theirs: &String| *theirs == case.ours || comparable(theirs) == comparable(&case.ours);
+        case.theirs.iter().any(is_same)
+    };
     let (mut compared, mut next) = (0, 0);
     let mut counts = BTreeMap::<&str, u64>::new();
     let mut differences = Vec::new();
@@ -187,6 +193,26 @@ fn compare(faults: Faults, wanted: u64) {
         .write_all(report.as_bytes())
         .expect("write the report");
     assert!(differences.is_empty());
+}
+
+/// An outcome without the details of error messages that docs/cel-language.md lists as different.
+fn comparable(outcome: &str) -> String {
+    static DETAILS: LazyLock<Regex> = LazyLock::new(|| {
+        let details = [
+            r"(invalid qualifier type: )\*\S+",
+            r"(unexpected type ).* for JSONPatchType",
+            r"(from non-optional value ).*",
+            r"(error: value ).* is not optional",
+            r"(no such overload: optional_type)\S*\.",
+            r"(_var)[0-9]+",
+        ];
+        Regex::new(&details.join("|")).expect("the patterns are valid")
+    });
+    if outcome.contains("Syntax error") {
+        let lines = outcome.lines();
+        return lines.filter(|line| line.contains("Syntax error")).collect();
+    }
+    DETAILS.replace_all(outcome, "$1$2$3$4$5$6").into_owned()
 }
 
 fn run(seed: u64, indexes: std::ops::Range<u64>, faults: Faults) -> Vec<Case> {
