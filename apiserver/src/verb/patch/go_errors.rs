@@ -82,14 +82,14 @@ pub(in crate::verb) fn conversion(
 }
 
 fn first_mismatch(schema: &Schema, shape: &Shape, value: &Value) -> Option<String> {
-    let (kind, name) = match value {
+    let kind = match value {
         Value::Null => return None,
-        Value::Bool(_) => ("bool", "bool"),
-        Value::Number(number) if number.is_f64() => ("float64", "float64"),
-        Value::Number(_) => ("int64", "int64"),
-        Value::String(_) => ("string", "string"),
-        Value::Array(_) => ("slice", "[]interface {}"),
-        Value::Object(_) => ("map", "map[string]interface {}"),
+        Value::Bool(_) => "bool",
+        Value::Number(number) if number.is_f64() => "float64",
+        Value::Number(_) => "int64",
+        Value::String(_) => "string",
+        Value::Array(_) => "slice",
+        Value::Object(_) => "map",
     };
     let unrecognized = |wanted: &str| Some(format!("unrecognized type: {wanted}"));
     match (shape, value) {
@@ -107,7 +107,7 @@ fn first_mismatch(schema: &Schema, shape: &Shape, value: &Value) -> Option<Strin
         (Shape::Object(_), _) => Some(format!("cannot restore struct from: {kind}")),
         (Shape::Map(_), _) => Some(format!("cannot restore map from {kind}")),
         (Shape::String | Shape::Bytes, Value::String(_)) | (Shape::Bool, Value::Bool(_)) => None,
-        (Shape::List(_) | Shape::Bytes, _) => Some(format!("cannot restore slice from {name}")),
+        (Shape::List(_) | Shape::Bytes, _) => Some(format!("cannot restore slice from {kind}")),
         (Shape::String, _) if kind == "int64" => Some("cannot convert int64 to string".to_owned()),
         (Shape::String, _) => unrecognized("string"),
         (Shape::Bool, _) => unrecognized("bool"),
