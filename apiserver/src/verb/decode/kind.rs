@@ -73,7 +73,15 @@ pub(super) fn check_builtin(declared: Gvk, expected: &Gvk, bytes: &[u8]) -> Resu
 
 /// Returns why a patched object of a built-in kind cannot be decoded as that kind.
 pub(in crate::verb) fn patched_kind_error(object: &Value, expected: &Gvk) -> Option<String> {
-    match parse(text(&object["apiVersion"]), text(&object["kind"])) {
+    let (api_version, kind) = (&object["apiVersion"], &object["kind"]);
+    let found = match [api_version, kind]
+        .iter()
+        .all(|it| it.is_string() || it.is_null())
+    {
+        true => parse(text(api_version), text(kind)),
+        false => declared(Encoding::Json, object.to_string().as_bytes()),
+    };
+    match found {
         Ok(declared) => {
             let found = with_defaults(declared, expected);
             let cause = undecodable(&found, expected, &[]).ok()??;
