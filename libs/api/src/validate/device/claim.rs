@@ -18,11 +18,14 @@ pub(super) struct RequestNames(HashSet<String>);
 impl RequestNames {
     pub(super) fn of(requests: &Value) -> Self {
         let mut names = HashSet::new();
-        for request in items(requests) {
+        // Of requests with the same name, the last one counts.
+        for request in items(requests).iter().rev() {
             let name = text(&request["name"]);
+            if !names.insert(name.to_owned()) {
+                continue;
+            }
             let subrequests = items(&request["firstAvailable"]).iter();
             names.extend(subrequests.map(|sub| format!("{name}/{}", text(&sub["name"]))));
-            names.insert(name.to_owned());
         }
         Self(names)
     }
