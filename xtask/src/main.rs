@@ -6,12 +6,17 @@ mod checkout;
 mod ci;
 mod codegen;
 mod command;
+mod conformance;
 mod failures;
+mod guest;
+mod images;
 mod install;
 mod kinds;
 mod lint;
+mod netns;
 mod package;
 mod peers;
+mod process;
 mod suite;
 mod test_binaries;
 mod upgrade;
@@ -31,6 +36,10 @@ enum Task {
     Ci,
     /// Run a test suite that is too slow for the gate
     Test { suite: suite::Suite },
+    /// Run Kubernetes' conformance tests against two nodes in network namespaces (as root)
+    Conformance(conformance::Options),
+    /// Run the node's tests in a qemu guest with systemd and cgroup v2 (as root)
+    Guest(guest::Options),
     /// Run the linters for Rust, Go, Python and shell
     Lint,
     /// Apply clippy's suggestions, and format
@@ -68,6 +77,8 @@ fn main() -> anyhow::Result<()> {
     match Task::parse() {
         Task::Ci => ci::run(&workspace),
         Task::Test { suite } => suite::run(&workspace, suite),
+        Task::Conformance(options) => conformance::run(&workspace, &options),
+        Task::Guest(options) => guest::run(&workspace, &options),
         Task::Lint => {
             lint::format(&workspace)?;
             peers::install_packages()?;

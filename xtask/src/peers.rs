@@ -9,7 +9,7 @@
 //! A build is stamped with its module's `go.mod` and `go.sum`, so a second run does nothing.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
@@ -32,8 +32,19 @@ const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensio
 /// The real API server, which only `cargo xtask test apidiff` needs.
 const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];
 
-/// Without its version, the API server would enable the wrong features.
-const API_SERVER_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitVersion=v1.37.2 \
+/// Kubernetes' e2e suite, its runner, and the programs of its images. A name in `.test` is a package's test binary.
+pub(crate) const E2E: [(&str, &str); 4] = [
+    ("k8s.io/kubernetes/test/e2e", "e2e.test"),
+    ("github.com/onsi/ginkgo/v2/ginkgo", "ginkgo"),
+    ("k8s.io/kubernetes/test/images/agnhost", "agnhost"),
+    ("k8s.io/sample-apiserver", "sample-apiserver"),
+];
+
+/// Without optimization, the e2e suite is built in half the time.
+const E2E_GCFLAGS: &str = "-gcflags=all=-N -l -dwarf=false";
+
+/// Without its version, the API server would enable the wrong features, and the e2e suite select the wrong tests.
+const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitVersion=v1.37.2 \
     -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37";
 
 /// Flags of `go build` for programs that are asked, never measured: without inlining and without tables for
@@ -78,13 +89,33 @@ pub(crate) fn reference(workspace: &Path) -> anyhow::Result<()> {
 /// Builds the real API server, which takes several minutes.
 pub(crate) fn api_server(workspace: &Path) -> anyhow::Result<()> {
     let module = workspace.join("tests/peers/kube-apiserver");
-    let flags = [UNMEASURED[0], API_SERVER_LDFLAGS];
+    let flags = [UNMEASURED[0], VERSION_LDFLAGS];
     build(
         &module,
         &workspace.join("target/peers"),
         &API_SERVER,
         &flags,
     )
+}
+
+/// Builds the e2e suite, which takes about 15 minutes of CPU time, and returns the directory of its programs.
+pub(crate) fn e2e(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let (module, out) = (
+        workspace.join("tests/peers/e2e"),
+        workspace.join("target/peers"),
+    );
+    // The tags choose Go's own resolver and user database, as in the real images, which are built without cgo.
+    let flags = [E2E_GCFLAGS, VERSION_LDFLAGS, "-tags=netgo,osusergo"];
+    build(&module, &out, &E2E, &flags)?;
+    Ok(out.join("bin"))
+}
+
+/// The directory of etcd's programs and kubectl: `PINTLE_PEERS_DIR`, or the one they are built into if missing.
+pub(crate) fn directory(workspace: &Path) -> anyhow::Result<PathBuf> {
+    match std::env::var_os("PINTLE_PEERS_DIR") {
+        Some(directory) => fs::canonicalize(directory).context("failed to find PINTLE_PEERS_DIR"),
+        None => build_programs(workspace).map(|()| workspace.join("target/peers/bin")),
+    }
 }
 
 /// Installs whatever is missing.
@@ -147,7 +178,11 @@ fn build(
     for (package, name) in binaries {
         say(&format!("building {name} into {}", bin.display()))?;
         let mut go = Command::new("go");
-        go.args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
+        match name.ends_with(".test") {
+            true => go.args(["test", "-c", "-vet=off"]),
+            false => go.arg("build"),
+        };
+        go.args(["-mod=readonly", "-buildvcs=false", "-o"])
             .arg(bin.join(name))
             .args(flags)
             .arg(package)
@@ -158,9 +193,14 @@ fn build(
     fs::write(&stamp, wanted).with_context(|| format!("write {}", stamp.display()))
 }
 
-/// Installs the Debian packages whose files are missing.
+/// Installs the Debian packages that the gate needs.
 pub(crate) fn install_packages() -> anyhow::Result<()> {
-    let missing: Vec<&str> = PACKAGES
+    install(&PACKAGES)
+}
+
+/// Takes files with the Debian package that each comes from, and installs the packages whose files are missing.
+pub(crate) fn install(packages: &[(&str, &str)]) -> anyhow::Result<()> {
+    let missing: Vec<&str> = packages
         .iter()
         .filter(|(file, _)| !Path::new(file).exists())
         .map(|(_, package)| *package)
@@ -190,7 +230,8 @@ pub(crate) fn install_packages() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn is_root() -> anyhow::Result<bool> {
+/// Whether this process runs as root.
+pub(crate) fn is_root() -> anyhow::Result<bool> {
     let id = Command::new("id")
         .arg("-u")
         .output()

@@ -1,0 +1,172 @@
+//! `cargo xtask guest`: the node's tests in a qemu guest with systemd, cgroup v2 and AppArmor.
+//!
+//! ```text
+//! /dev/vda  Debian, built once; writes are discarded     ttyS0  the kernel's console ─▶ console.log
+//! /dev/vdb  the job: a script, and the files it needs    ttyS1  the job's output     ─▶ stdout
+//!                                                        ttyS2  its exit status      ─▶ status
+//! ```
+//!
+//! The guest has no network card, and shares no directory with this machine.
+
+mod job;
+mod system;
+
+use std::fs;
+use std::num::NonZeroU16;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+
+use crate::process::{self, Process};
+use crate::{peers, say};
+use job::{Job, Target};
+
+/// Files that building and running the guest needs, and the Debian package each comes from.
+const PACKAGES: [(&str, &str); 4] = [
+    ("/usr/bin/qemu-system-x86_64", "qemu-system-x86"),
+    ("/usr/bin/mmdebstrap", "mmdebstrap"),
+    ("/sbin/mkfs.ext4", "e2fsprogs"),
+    ("/usr/bin/strip", "binutils"),
+];
+
+/// Most of these only save time under emulation, where compiling Debian's AppArmor profiles alone takes minutes.
+const KERNEL_ARGUMENTS: &str = "root=/dev/vda rw console=ttyS0 panic=-1 mitigations=off init_on_alloc=0 \
+    systemd.unit=job.service systemd.mask=apparmor.service systemd.default_timeout_start_sec=600";
+
+/// The options of `cargo xtask guest`.
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Run only the tests whose name contains one of these
+    filters: Vec<String>,
+    /// The test binaries to run
+    #[arg(long, value_delimiter = ',', default_value = "cri,node")]
+    test: Vec<Target>,
+    /// Run this bash command instead of the tests
+    #[arg(long, conflicts_with_all = ["filters", "test"])]
+    command: Option<String>,
+    /// Copy this file or directory to the same path in the guest; can be repeated
+    #[arg(long, value_name = "PATH")]
+    copy: Vec<PathBuf>,
+    /// More Debian packages for the guest, which is rebuilt when they change; their services do not start by themselves
+    #[arg(long, value_delimiter = ',')]
+    packages: Vec<String>,
+    /// Where the guest is kept [default: target/guest]
+    #[arg(long, value_name = "DIR")]
+    directory: Option<PathBuf>,
+    /// Use KVM instead of software emulation
+    #[arg(long)]
+    kvm: bool,
+    /// Number of the guest's CPUs
+    #[arg(long, default_value = "2")]
+    cpus: NonZeroU16,
+    /// Minutes after which the guest is killed
+    #[arg(long, value_name = "MINUTES", default_value_t = 180)]
+    timeout: u32,
+}
+
+/// Builds the guest if necessary, and runs the job in it.
+pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
+    ensure!(
+        cfg!(target_arch = "x86_64"),
+        "the guest needs an x86-64 host"
+    );
+    ensure!(peers::is_root()?, "building the guest needs root");
+    peers::install(&PACKAGES)?;
+    let directory = options.directory.clone();
+    let directory = std::path::absolute(directory.unwrap_or(workspace.join("target/guest")))?;
+    fs::create_dir_all(&directory)
+        .with_context(|| format!("failed to create {}", directory.display()))?;
+    let lock = fs::File::create(directory.join("lock"))?;
+    lock.try_lock().with_context(|| {
+        format!(
+            "failed to lock {}: is another guest running?",
+            directory.display()
+        )
+    })?;
+
+    let mut job = match &options.command {
+        Some(command) => Job::command(command),
+        None => Job::tests(workspace, &options.test, &options.filters)?,
+    };
+    for path in &options.copy {
+        job.copy(path)?;
+    }
+    system::build(&directory, &options.packages)?;
+    process::catch_interrupts()?;
+    let outcome = job
+        .write(&directory)
+        .and_then(|()| boot(&directory, options));
+    // It is not there if writing it failed.
+    let _ = fs::remove_file(directory.join(job::DISK));
+    outcome
+}
+
+/// Boots the guest, which runs the job and powers off.
+fn boot(directory: &Path, options: &Options) -> anyhow::Result<()> {
+    let console = directory.join("console.log");
+    say(&format!(
+        "== booting the guest; its console is {}",
+        console.display()
+    ))?;
+    let mut guest = Process::start(&mut qemu(directory, options))?;
+    let timeout = Duration::from_secs(u64::from(options.timeout) * 60);
+    let status = process::wait_for("the guest", timeout, || guest.status())?;
+    ensure!(status.success(), "qemu failed ({status})");
+    match fs::read_to_string(directory.join("status"))?.trim() {
+        "0" => Ok(()),
+        "" => bail!(
+            "the guest stopped before the job ended; see {}",
+            console.display()
+        ),
+        code => bail!("the job failed in the guest (exit status: {code})"),
+    }
+}
+
+fn qemu(directory: &Path, options: &Options) -> Command {
+    let accelerator = if options.kvm { "kvm" } else { "tcg" };
+    let drive = |file: &str| format!("file={file},format=raw,if=virtio,snapshot=on");
+    let mut qemu = Command::new("qemu-system-x86_64");
+    qemu.args([
+        "-nodefaults",
+        "-no-reboot",
+        "-display",
+        "none",
+        "-nic",
+        "none",
+    ])
+    .args(["-accel", accelerator, "-cpu", "max", "-m", "4096"])
+    .args(["-smp", &options.cpus.to_string()])
+    .args(["-kernel", system::KERNEL, "-initrd", system::INITRD])
+    .args(["-append", KERNEL_ARGUMENTS])
+    .args(["-drive", &drive(system::DISK), "-drive", &drive(job::DISK)])
+    .args([
+        "-serial",
+        "file:console.log",
+        "-serial",
+        "stdio",
+        "-serial",
+        "file:status",
+    ])
+    // Relative names, because a comma in a path would end qemu's option.
+    .current_dir(directory);
+    qemu
+}
+
+/// Writes the disk image `disk` with the files of `tree`, and removes the tree. The image is a sparse file.
+fn pack(tree: &Path, disk: &Path) -> anyhow::Result<()> {
+    fs::File::create(disk).with_context(|| format!("failed to create {}", disk.display()))?;
+    let mut mkfs = Command::new("/sbin/mkfs.ext4");
+    mkfs.args(["-q", "-O", "^has_journal", "-d"]);
+    crate::run_quietly(mkfs.arg(tree).arg(disk).arg("16G"))?;
+    remove_tree(tree)
+}
+
+/// Removes a directory, if it exists.
+fn remove_tree(tree: &Path) -> anyhow::Result<()> {
+    if tree.exists() {
+        fs::remove_dir_all(tree).with_context(|| format!("failed to remove {}", tree.display()))?;
+    }
+    Ok(())
+}
