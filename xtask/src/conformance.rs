@@ -9,6 +9,7 @@
 
 mod cluster;
 mod ginkgo;
+mod isolation;
 mod report;
 
 use std::fs;
@@ -55,19 +56,31 @@ enum Images {
 
 /// Runs the selected tests and prints the report. Fails unless all of them pass.
 pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
+    if let Some(pintle) = isolation::binary() {
+        return run_isolated(workspace, options, &pintle);
+    }
     ensure!(peers::is_root()?, "the nodes need root");
     let pintle = pintle(workspace, options)?;
+    programs(workspace, options)?;
+    peers::directory(workspace)?;
+    peers::install(&PACKAGES)?;
+    peers::install(match options.real_images {
+        true => &upstream::PACKAGES,
+        false => &stand_ins::PACKAGES,
+    })?;
+    isolation::enter(&pintle)
+}
+
+/// The run itself. Everything is built and installed by now.
+fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::Result<()> {
     let programs = programs(workspace, options)?;
     let kubectl = existing(&peers::directory(workspace)?.join("kubectl"))?;
     let output = options.output.clone();
     let output = std::path::absolute(output.unwrap_or(workspace.join("target/conformance")))?;
     let directory = create_run_directory(&output)?;
-    peers::install(&PACKAGES)?;
     let images = if options.real_images {
-        peers::install(&upstream::PACKAGES)?;
         Images::Upstream(Upstream::new(output.join("images")))
     } else {
-        peers::install(&stand_ins::PACKAGES)?;
         let scratch = directory.join("scratch");
         fs::create_dir(&scratch)?;
         let stand_ins = StandIns::for_e2e(&programs, &scratch)?;
@@ -80,7 +93,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         "== starting two nodes; logs are in {}",
         directory.display()
     ))?;
-    let mut cluster = Cluster::start(&pintle, &kubectl, &directory, images)?;
+    let mut cluster = Cluster::start(pintle, &kubectl, &directory, images)?;
     let ginkgo = Ginkgo {
         programs: &programs,
         kubectl: &kubectl,

@@ -35,6 +35,8 @@ struct Counts {
 #[serde(rename_all = "PascalCase")]
 struct Suite {
     pre_run_stats: PreRunStats,
+    #[serde(default)]
+    suite_config: SuiteConfig,
     special_suite_failure_reasons: Option<Vec<String>>,
     spec_reports: Option<Vec<Spec>>,
 }
@@ -43,6 +45,13 @@ struct Suite {
 #[serde(rename_all = "PascalCase")]
 struct PreRunStats {
     specs_that_will_run: usize,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct SuiteConfig {
+    /// ginkgo then reports every selected test as passed.
+    dry_run: bool,
 }
 
 #[derive(Deserialize)]
@@ -68,7 +77,8 @@ impl Report {
     pub(super) fn add(&mut self, json: &[u8]) -> anyhow::Result<()> {
         for suite in serde_json::from_slice::<Vec<Suite>>(json)? {
             let before = self.total().sum();
-            for spec in suite.spec_reports.unwrap_or_default() {
+            let specs = suite.spec_reports.filter(|_| !suite.suite_config.dry_run);
+            for spec in specs.unwrap_or_default() {
                 self.add_spec(&spec);
             }
             let started = self.total().sum() - before;

@@ -25,8 +25,8 @@ pub(crate) const PACKAGES: [(&str, &str); 9] = [
     ("/usr/bin/cc", "gcc"),
 ];
 
-/// Programs that tests call with options that busybox lacks, and their files on this machine.
-const TOOLS: [(&str, &str); 9] = [
+/// Programs that busybox lacks, or has without options that tests use, and their files on this machine.
+const TOOLS: [(&str, &str); 10] = [
     ("curl", "/usr/bin/curl"),
     ("dig", "/usr/bin/dig"),
     ("getent", "/usr/bin/getent"),
@@ -35,6 +35,7 @@ const TOOLS: [(&str, &str); 9] = [
     ("ipcmk", "/usr/bin/ipcmk"),
     ("ipcs", "/usr/bin/ipcs"),
     ("nc", "/bin/nc.openbsd"),
+    ("printenv", "/usr/bin/printenv"),
     ("ss", "/bin/ss"),
 ];
 
@@ -159,7 +160,7 @@ pub(crate) fn shell() -> anyhow::Result<Blob> {
     layer.symlink("bin/sh", "bash").build()
 }
 
-/// Network and IPC tools, in /usr/bin.
+/// The programs of [`TOOLS`], in /usr/bin.
 pub(crate) fn tools() -> anyhow::Result<Blob> {
     let add =
         |layer: Layer, (name, source)| layer.program(&format!("usr/bin/{name}"), 0o755, source);

@@ -77,3 +77,15 @@ fn only_a_complete_run_passes() {
     );
     assert_eq!(verdict(0, &[], true), "no test matches the selection");
 }
+
+#[test]
+fn a_dry_run_passes_nothing() {
+    let suites = json!([{
+        "PreRunStats": {"SpecsThatWillRun": 1},
+        "SuiteConfig": {"DryRun": true},
+        "SpecReports": [spec("[sig-apps] Job", "passed", None)],
+    }]);
+    let mut report = Report::default();
+    report.add(suites.to_string().as_bytes()).unwrap();
+    assert_eq!((report.total().passed, report.not_run), (0, 1));
+}
