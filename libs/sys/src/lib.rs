@@ -3,9 +3,11 @@
 
 pub mod device_filter;
 pub mod fs;
+pub mod idmap;
 pub mod jemalloc;
 pub mod mount;
 pub mod process;
+pub mod seccomp;
 pub mod yaml;
 
 #[cfg(test)]

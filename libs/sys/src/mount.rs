@@ -36,6 +36,22 @@ pub fn table() -> io::Result<Vec<Mount>> {
     Ok(parse(&text))
 }
 
+/// The mount that `path` is on, after following symlinks.
+///
+/// # Errors
+///
+/// If the path does not exist, or as [`table`].
+pub fn containing(path: &Path) -> io::Result<Mount> {
+    let path = fs::canonicalize(path).map_err(|error| context("resolve", path, error))?;
+    let mut mounts = table()?;
+    mounts.retain(|mount| path.starts_with(&mount.point));
+    // Of mounts stacked on one point, this returns the last.
+    let deepest = mounts
+        .into_iter()
+        .max_by_key(|mount| mount.point.as_os_str().len());
+    deepest.ok_or_else(|| context("find the mount of", &path, io::ErrorKind::NotFound))
+}
+
 /// Parses the `mountinfo` format, skipping malformed lines. Paths need not be UTF-8.
 #[must_use]
 pub fn parse(text: &[u8]) -> Vec<Mount> {

@@ -26,6 +26,19 @@ pub fn unshare(flags: UnshareFlags) -> io::Result<()> {
     Ok(unsafe { rustix::thread::unshare_unsafe(flags) }?)
 }
 
+/// Sends a signal by its number, which may be that of a real-time signal.
+///
+/// # Errors
+///
+/// If there is no such process or signal.
+pub fn kill(process: rustix::process::Pid, signal: i32) -> io::Result<()> {
+    if process == rustix::process::getpid() {
+        return Err(io::ErrorKind::InvalidInput.into());
+    }
+    // SAFETY: the arguments are integers, and the signals that libc reserves cannot reach this process.
+    check(unsafe { libc::kill(process.as_raw_nonzero().get(), signal) }.into()).map(drop)
+}
+
 /// Marks every descriptor above stderr close-on-exec, so that programs started later do not get the
 /// descriptors that this process inherited.
 ///

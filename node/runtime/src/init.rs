@@ -7,14 +7,18 @@
 mod devices;
 mod mounts;
 mod null;
+mod path;
 mod process;
 mod root;
 mod user;
+mod users;
+mod volumes;
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use rustix::process::{DumpableBehavior, WaitOptions};
 
+use self::users::UserNamespace;
 use crate::message::{Answer, Task};
 use crate::spec::Group;
 use crate::wire;
@@ -31,19 +35,48 @@ pub(crate) fn run() -> std::io::Result<()> {
         return Ok(());
     };
     let last = descriptors.pop().ok_or(std::io::ErrorKind::InvalidInput)?;
-    let reset = sys::process::reset().map_err(|error| error.to_string());
-    let failure = reset.and_then(|()| match task {
-        Task::Start(spec) => join(&spec.groups)
-            .and_then(|()| root::enter(&spec, last.as_fd()))
-            .and_then(|()| process::run(&socket, &spec.process, descriptors)),
-        Task::Enter { groups, process } => join(&groups)
-            .and_then(|()| enter(last.as_fd()))
-            .and_then(|()| process::run(&socket, &process, descriptors)),
-    });
+    let failure = execute(&socket, &task, descriptors, last.as_fd());
     if let Err(text) = failure {
         wire::send(&socket, &Answer::Failed(text), &[])?;
     }
     Ok(())
+}
+
+fn execute(
+    socket: &OwnedFd,
+    task: &Task,
+    mut descriptors: Vec<OwnedFd>,
+    last: BorrowedFd<'_>,
+) -> Result<(), Failure> {
+    let (groups, process) = match task {
+        Task::Start(spec) => (&spec.groups, &spec.process),
+        Task::Enter { groups, process } => (groups, &**process),
+    };
+    let users = match process.user_namespace {
+        Some(map) => Some(UserNamespace {
+            map,
+            descriptor: descriptors.pop().ok_or("the pod has no user namespace")?,
+            is_first: matches!(task, Task::Start(_)),
+        }),
+        None => None,
+    };
+    sys::process::reset().map_err(|error| error.to_string())?;
+    join(groups)?;
+    if let Some(profile) = &process.apparmor {
+        confine_on_exec(profile)?;
+    }
+    match task {
+        Task::Start(spec) => root::enter(spec, last, users.as_ref())?,
+        Task::Enter { .. } => enter(last)?,
+    }
+    process::run(socket, process, descriptors, users)
+}
+
+/// Requests an AppArmor profile for the next `exec`. This uses the host's `/proc`, which an image cannot replace.
+fn confine_on_exec(profile: &str) -> Result<(), Failure> {
+    let path = "/proc/thread-self/attr/apparmor/exec";
+    std::fs::write(path, format!("exec {profile}"))
+        .map_err(|error| explain("apply AppArmor profile", profile, error))
 }
 
 /// The first process of a namespace that all containers of a pod share: all it does is to reap.

@@ -13,6 +13,7 @@
 //! Server, shim and init are one binary, which re-executes itself with a hidden subcommand
 //! ([`shim::ROLE`]); a program that embeds the server must dispatch that subcommand to [`shim::run`].
 
+mod apparmor;
 mod cgroup;
 mod clear;
 pub mod image;

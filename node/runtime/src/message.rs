@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::shim::files::End;
-use crate::spec::{Identity, Process, Spec};
+use crate::spec::{IdMap, Identity, Process, Spec};
 use crate::stream::Size;
 
 /// The version of these messages. Shims outlive upgrades, so the server records it for each pod.
 ///
-/// Version 1 added [`Request::Unrecorded`] and the mount namespace beside [`Request::Run`].
-pub(crate) const PROTOCOL: u32 = 1;
+/// Version 1 added [`Request::Unrecorded`] and the mount namespace beside [`Request::Run`]. Version 2 added AppArmor
+/// profiles, image volumes and user namespaces; older shims ignore these fields.
+pub(crate) const PROTOCOL: u32 = 2;
 
 /// A shim's error for a container that it does not run. The server matches on it.
 pub(crate) const NOT_RUNNING: &str = "container is not running";
@@ -29,6 +30,8 @@ pub(crate) struct Pod {
     /// None leaves the host's name.
     pub(crate) hostname: Option<String>,
     pub(crate) sysctls: Vec<(String, String)>,
+    #[serde(default)]
+    pub(crate) user_namespace: Option<IdMap>,
 }
 
 /// The response to [`Pod`], and to requests that return no data.
@@ -124,7 +127,7 @@ pub(crate) struct Ended(pub(crate) i32);
 pub(crate) struct Kill;
 
 /// A shim to a process that it has just started in a new namespace; beside it come the standard
-/// streams, unless it gets a terminal, and one more descriptor at the end.
+/// streams, unless it gets a terminal, then the pod's user namespace if it has one, and one more descriptor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Task {
     /// Become the first process of a container. The last descriptor is the host's namespace of mounts.

@@ -6,6 +6,7 @@
 pub(crate) mod capabilities;
 pub(crate) mod devices;
 pub(crate) mod mounts;
+pub(crate) mod users;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -59,7 +60,7 @@ pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
         facts.files,
         facts.shm,
     );
-    Ok(Spec {
+    let mut spec = Spec {
         group_namespace: unified && !privileged,
         groups: facts.groups,
         layers: facts.image.layers.clone(),
@@ -67,12 +68,17 @@ pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
         read_only: security.readonly_rootfs,
         devices_anywhere: true,
         shm: Some(facts.shm.to_owned()),
+        volumes: mounts::image_volumes(&facts.image.config, facts.config)?,
         mounts,
         devices: facts.devices,
         masked_paths: unless(privileged, &security.masked_paths),
         read_only_paths: unless(privileged, &security.readonly_paths),
         process,
-    })
+    };
+    if let Some(map) = users::of_pod(facts.pod)? {
+        users::apply(&mut spec, map);
+    }
+    Ok(spec)
 }
 
 /// Finds what contradicts itself before anything is made.
@@ -85,6 +91,10 @@ pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(
     arguments(config, image)?;
     user(&security, &image.user)?;
     capabilities::of(&security)?;
+    mounts::image_volumes(image, config)?;
+    if !config.cdi_devices.is_empty() {
+        return Err("CDI devices are not supported by this runtime: use containerd".to_owned());
+    }
     for mount in &config.mounts {
         let private = mount.propagation() == MountPropagation::PropagationPrivate;
         if mount.recursive_read_only && !(mount.readonly && private) {
@@ -133,6 +143,8 @@ fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
         oom_score_adj: resources
             .map_or(0, |resources| resources.oom_score_adj)
             .clamp(-1000, 1000) as i32,
+        apparmor: None,
+        user_namespace: None,
     })
 }
 

@@ -1,21 +1,24 @@
-//! seccomp: compiles profiles in the format of container runtimes into BPF filters.
+//! seccomp: compiles a profile in the format of the OCI runtime specification into a BPF filter, with runc's semantics.
 //!
-//! A compiled filter has only two actions, while a profile can have any number. So a profile becomes several filters;
-//! the kernel evaluates all of them and applies the strictest result. There is one filter for each action other than
-//! "allow", which allows all other system calls, and a last one for the calls that the profile does not list.
+//! Unlike runc, the strictest action wins where several rules match a call, whatever their order.
 
+mod architecture;
+mod bpf;
 mod default;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use proto::cri::security_profile::ProfileType;
 use proto::cri::{LinuxContainerSecurityContext, SecurityProfile};
-use seccompiler::sock_filter;
 use serde::Deserialize;
-use serde_json::{Value, json};
 
+use self::architecture::{ARM_PRIVATE, Architecture};
+use self::bpf::{Case, Comparison, Operator, Program, Table};
 use crate::plan::capabilities;
+
+/// Numbers above this one belong to x86's x32 ABI, which no filter admits.
+const NUMBER_MAX: u32 = 0x3fff_ffff;
 
 /// A profile, in the form of the OCI runtime specification.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -23,6 +26,8 @@ use crate::plan::capabilities;
 struct Profile {
     default_action: String,
     default_errno_ret: Option<u32>,
+    /// The ABIs that programs may use besides the machine's own; any other one kills the process.
+    architectures: Option<Vec<String>>,
     syscalls: Vec<Rule>,
 }
 
@@ -57,14 +62,19 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
         (ProfileType::Unconfined, _) => Ok(Vec::new()),
         (ProfileType::RuntimeDefault, _) => {
             let granted = capabilities::of(security)?.granted;
-            compile(&default::profile(granted))
+            Ok(vec![compile(
+                &default::profile(granted),
+                Architecture::of_host()?,
+            )?])
         }
         (ProfileType::Localhost, path) => {
             let explain = |error: String| format!("failed to load seccomp profile {path}: {error}");
             let text = fs::read(path).map_err(|error| explain(error.to_string()))?;
             let profile = serde_json::from_slice(&text);
             let profile = profile.map_err(|error| explain(error.to_string()))?;
-            compile(&profile).map_err(explain)
+            Ok(vec![
+                compile(&profile, Architecture::of_host()?).map_err(explain)?,
+            ])
         }
     }
 }
@@ -86,101 +96,129 @@ fn wanted(security: &LinuxContainerSecurityContext) -> (ProfileType, &str) {
     }
 }
 
-fn compile(profile: &Profile) -> Result<Vec<Vec<u64>>, String> {
-    let fallback = action(&profile.default_action, profile.default_errno_ret)?;
-    let mut outcomes: BTreeMap<String, (Value, Vec<Value>)> = BTreeMap::new();
-    let mut known = Vec::new();
+fn compile(profile: &Profile, [native, compatible]: [Architecture; 2]) -> Result<Program, String> {
+    let mut tables = vec![table(profile, native)?];
+    let mut listed = profile.architectures.iter().flatten();
+    if listed.any(|name| name == compatible.name()) {
+        tables.push(table(profile, compatible)?);
+    }
+    bpf::compile(&tables)
+}
+
+fn table(profile: &Profile, architecture: Architecture) -> Result<Table, String> {
+    let default = action(&profile.default_action, profile.default_errno_ret)?;
+    let mut calls: BTreeMap<u32, Vec<Case>> = BTreeMap::new();
     for rule in &profile.syscalls {
-        let outcome = action(&rule.action, rule.errno_ret)?;
-        let conditions = rule.args.iter().flatten().map(condition);
-        let conditions = conditions.collect::<Result<Vec<_>, _>>()?;
-        for name in &rule.names {
-            let mut rule = json!({ "syscall": name });
-            if !conditions.is_empty() {
-                rule["args"] = conditions.clone().into();
+        let action = action(&rule.action, rule.errno_ret)?;
+        let alternatives = alternatives(rule.args.as_deref().unwrap_or_default())?;
+        // Such a rule adds nothing, and must not override one that allows the call.
+        let is_redundant = action == default && alternatives.iter().all(Vec::is_empty);
+        let mut add = |number: u32, comparisons: Vec<Comparison>| {
+            let case = Case {
+                comparisons,
+                action,
+            };
+            let cases = calls.entry(number).or_default();
+            if !is_redundant && !cases.contains(&case) {
+                cases.push(case);
             }
-            known.push(rule.clone());
-            if outcome != "allow" {
-                let key = outcome.to_string();
-                let (_, rules) = outcomes.entry(key).or_insert((outcome.clone(), Vec::new()));
-                rules.push(rule);
+        };
+        // Profiles name calls of all ABIs and of later kernels; those are skipped.
+        for name in &rule.names {
+            if let Some(number) = architecture.number(name) {
+                for comparisons in &alternatives {
+                    add(number, comparisons.clone());
+                }
+            }
+            // A filter cannot read the arguments of a multiplexed call, so the rule applies to all of them.
+            if action != default
+                && let Some((number, value)) = architecture.multiplexed(name)
+            {
+                let selector = Comparison {
+                    index: 0,
+                    operator: Operator::Equal,
+                    mask: 0xffff,
+                    value,
+                };
+                add(number, vec![selector]);
             }
         }
     }
-    let mut filters = Vec::new();
-    for (outcome, rules) in outcomes.into_values() {
-        filters.extend(one(rules, &outcome, &json!("allow"))?);
+    for cases in calls.values_mut() {
+        // The kernel's order of precedence.
+        cases.sort_by_key(|case| (case.action & libc::SECCOMP_RET_ACTION_FULL).cast_signed());
+        // The calls that an unconditional rule covers need no cases with the same action.
+        if let Some(last) = cases.iter().find(|case| case.comparisons.is_empty()) {
+            let action = last.action;
+            cases.retain(|case| case.comparisons.is_empty() || case.action != action);
+        }
     }
-    if fallback != "allow" {
-        filters.extend(one(known, &json!("allow"), &fallback)?);
-    }
-    Ok(filters)
+    // C libraries fall back to an older call only on ENOSYS, so calls newer than the profile fail with that.
+    let newest = match default & libc::SECCOMP_RET_ACTION_FULL {
+        libc::SECCOMP_RET_ALLOW | libc::SECCOMP_RET_LOG | libc::SECCOMP_RET_TRACE => None,
+        _ => calls.range(..ARM_PRIVATE).next_back(),
+    };
+    Ok(Table {
+        architecture,
+        newest: newest.map_or(NUMBER_MAX, |(number, _)| *number),
+        calls,
+        default,
+    })
 }
 
-/// One filter; none if the kernel of this machine knows none of its calls.
-fn one(mut rules: Vec<Value>, matched: &Value, other: &Value) -> Result<Option<Vec<u64>>, String> {
-    let architecture = std::env::consts::ARCH.try_into();
-    let architecture =
-        architecture.map_err(|error: seccompiler::BackendError| error.to_string())?;
-    while !rules.is_empty() {
-        let filter = json!({ "all": {
-            "match_action": matched, "mismatch_action": other, "filter": rules,
-        }});
-        let compiled = seccompiler::compile_from_json(filter.to_string().as_bytes(), architecture);
-        let error = match compiled {
-            Ok(mut compiled) => {
-                let program = compiled.remove("all").unwrap_or_default();
-                return Ok(Some(program.iter().map(pack).collect()));
-            }
-            Err(error) => error.to_string(),
-        };
-        // Profiles name calls of all architectures and of later kernels; those are left out.
-        let unknown = error
-            .split_once("Invalid syscall name: ")
-            .and_then(|(_, rest)| rest.split(' ').next())
-            .ok_or_else(|| error.clone())?
-            .to_owned();
-        rules.retain(|rule| rule["syscall"] != *unknown);
-    }
-    Ok(None)
-}
-
-fn action(name: &str, errno: Option<u32>) -> Result<Value, String> {
+fn action(name: &str, errno: Option<u32>) -> Result<u32, String> {
     let errno = errno.unwrap_or(libc::EPERM.cast_unsigned());
+    if errno > libc::SECCOMP_RET_DATA {
+        return Err(format!("seccomp errno {errno} is out of range"));
+    }
     Ok(match name {
-        "SCMP_ACT_ALLOW" => json!("allow"),
-        "SCMP_ACT_ERRNO" => json!({ "errno": errno }),
-        "SCMP_ACT_KILL" | "SCMP_ACT_KILL_THREAD" => json!("kill_thread"),
-        "SCMP_ACT_KILL_PROCESS" => json!("kill_process"),
-        "SCMP_ACT_LOG" => json!("log"),
-        "SCMP_ACT_TRAP" => json!("trap"),
-        "SCMP_ACT_TRACE" => json!({ "trace": errno }),
+        "SCMP_ACT_ALLOW" => libc::SECCOMP_RET_ALLOW,
+        "SCMP_ACT_ERRNO" => libc::SECCOMP_RET_ERRNO | errno,
+        "SCMP_ACT_KILL" | "SCMP_ACT_KILL_THREAD" => libc::SECCOMP_RET_KILL_THREAD,
+        "SCMP_ACT_KILL_PROCESS" => libc::SECCOMP_RET_KILL_PROCESS,
+        "SCMP_ACT_LOG" => libc::SECCOMP_RET_LOG,
+        "SCMP_ACT_TRAP" => libc::SECCOMP_RET_TRAP,
+        "SCMP_ACT_TRACE" => libc::SECCOMP_RET_TRACE | errno,
         _ => return Err(format!("seccomp action {name:?} is not supported")),
     })
 }
 
-fn condition(condition: &Condition) -> Result<Value, String> {
-    let mut value = condition.value;
+/// All conditions of a rule must hold, unless two of them test the same argument: then any one is enough.
+fn alternatives(conditions: &[Condition]) -> Result<Vec<Vec<Comparison>>, String> {
+    let all = conditions.iter().map(comparison);
+    let all = all.collect::<Result<Vec<_>, _>>()?;
+    let arguments: BTreeSet<u8> = all.iter().map(|comparison| comparison.index).collect();
+    Ok(match arguments.len() == all.len() {
+        true => vec![all],
+        false => all.into_iter().map(|comparison| vec![comparison]).collect(),
+    })
+}
+
+fn comparison(condition: &Condition) -> Result<Comparison, String> {
+    let index = condition.index;
+    if index > 5 {
+        return Err(format!("seccomp argument index {index} is out of range"));
+    }
+    let (mut mask, mut value) = (u64::MAX, condition.value);
     let operator = match condition.op.as_str() {
-        "SCMP_CMP_EQ" => json!("eq"),
-        "SCMP_CMP_NE" => json!("ne"),
-        "SCMP_CMP_LT" => json!("lt"),
-        "SCMP_CMP_LE" => json!("le"),
-        "SCMP_CMP_GT" => json!("gt"),
-        "SCMP_CMP_GE" => json!("ge"),
+        "SCMP_CMP_EQ" => Operator::Equal,
+        "SCMP_CMP_NE" => Operator::NotEqual,
+        "SCMP_CMP_LT" => Operator::Less,
+        "SCMP_CMP_LE" => Operator::LessOrEqual,
+        "SCMP_CMP_GT" => Operator::Greater,
+        "SCMP_CMP_GE" => Operator::GreaterOrEqual,
         "SCMP_CMP_MASKED_EQ" => {
-            value = condition.value_two;
-            json!({ "masked_eq": condition.value })
+            (mask, value) = (condition.value, condition.value_two & condition.value);
+            Operator::Equal
         }
         other => return Err(format!("seccomp operator {other:?} is not supported")),
     };
-    Ok(json!({ "index": condition.index, "type": "qword", "op": operator, "val": value }))
-}
-
-fn pack(instruction: &sock_filter) -> u64 {
-    let [a, b] = instruction.code.to_le_bytes();
-    let [c, d, e, f] = instruction.k.to_le_bytes();
-    u64::from_le_bytes([a, b, instruction.jt, instruction.jf, c, d, e, f])
+    Ok(Comparison {
+        index,
+        operator,
+        mask,
+        value,
+    })
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod files;
 mod legacy;
 pub(crate) mod ownership;
 mod pod;
+mod propagation;
 mod recover;
 mod retry;
 mod service;

@@ -23,6 +23,9 @@ pub(crate) struct Spec {
     /// host's. A shim of protocol 0 drops this field; then all sources are resolved in its namespace.
     #[serde(default)]
     pub(crate) shm: Option<PathBuf>,
+    /// The paths that the image declares as `VOLUME`, parents first.
+    #[serde(default)]
+    pub(crate) volumes: Vec<String>,
     /// In the order in which they are made.
     pub(crate) mounts: Vec<Mount>,
     pub(crate) devices: Vec<Device>,
@@ -46,6 +49,9 @@ pub(crate) struct Mount {
     pub(crate) target: String,
     pub(crate) source: Source,
     pub(crate) read_only: bool,
+    /// Whether a host path is ID-mapped to the pod's user namespace.
+    #[serde(default)]
+    pub(crate) id_mapped: bool,
 }
 
 /// The source of a mount.
@@ -115,6 +121,32 @@ pub(crate) struct Process {
     /// Filters of system calls, in the order of their installation; each instruction as `sock_filter` in memory.
     pub(crate) filters: Vec<Vec<u64>>,
     pub(crate) oom_score_adj: i32,
+    /// The name of a loaded AppArmor profile.
+    #[serde(default)]
+    pub(crate) apparmor: Option<String>,
+    /// The mappings of the pod's user namespace, if it has one. `user` is relative to it.
+    #[serde(default)]
+    pub(crate) user_namespace: Option<IdMap>,
+}
+
+/// The host IDs of a user namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct IdMap {
+    pub(crate) uids: IdRange,
+    pub(crate) gids: IdRange,
+}
+
+/// Maps `length` IDs from 0 to those from `host`. It is not empty, and does not overflow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct IdRange {
+    pub(crate) host: u32,
+    pub(crate) length: u32,
+}
+
+impl IdRange {
+    pub(crate) fn to_host(self, id: u32) -> Option<u32> {
+        (id < self.length).then(|| self.host + id)
+    }
 }
 
 /// Users and groups as numbers or names; names are looked up in the container's own files.

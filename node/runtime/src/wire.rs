@@ -18,7 +18,7 @@ use tokio::io::Interest;
 use tokio::net::UnixStream;
 
 /// The most descriptors that one message carries.
-pub(crate) const DESCRIPTORS_MAX: usize = 4;
+pub(crate) const DESCRIPTORS_MAX: usize = 5;
 
 /// No message is longer; a container's whole description has some ten thousand bytes.
 const LENGTH_MAX: usize = 16 << 20;

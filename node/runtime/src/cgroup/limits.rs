@@ -8,8 +8,20 @@ use proto::cri::LinuxContainerResources;
 
 use crate::spec::Group;
 
+const SWAP_LIMITS: [&str; 2] = ["memory.memsw.limit_in_bytes", "memory.swap.max"];
+
 /// Writes those that are set; zero is unset.
 pub(super) fn set(groups: &[Group], resources: &LinuxContainerResources) -> io::Result<()> {
+    if let Some(key) = resources.unified.keys().find(|key| key.contains('/')) {
+        return Err(io::Error::other(format!(
+            "invalid cgroup v2 setting {key:?}"
+        )));
+    }
+    if !resources.unified.is_empty() && groups.iter().any(|group| group.hierarchy.is_some()) {
+        return Err(io::Error::other(
+            "cgroup v2 settings cannot be applied on cgroup v1",
+        ));
+    }
     for group in groups {
         let files = match &group.hierarchy {
             Some(name) => {
@@ -33,6 +45,13 @@ fn write(directory: &Path, file: &str, value: &str) -> io::Result<()> {
         let text = format!("failed to write {value:?} to {}: {error}", path.display());
         io::Error::new(error.kind(), text)
     };
+    // A kernel without swap accounting lacks these files.
+    if SWAP_LIMITS.contains(&file) && !path.exists() {
+        if swaps() {
+            tracing::warn!(path = %path.display(), "failed to limit swap: the kernel has no swap accounting");
+        }
+        return Ok(());
+    }
     match fs::write(&path, value) {
         // A limit on memory and swap together may not be below that on memory, so their order depends.
         Err(error)
@@ -60,8 +79,7 @@ fn one(controller: &str, resources: &LinuxContainerResources) -> Files {
             number(
                 "memory.memsw.limit_in_bytes",
                 resources.memory_swap_limit_in_bytes,
-            )
-            .filter(|_| fs::exists("/proc/swaps").unwrap_or_default() && swaps()),
+            ),
         ],
         "cpu" => vec![
             number("cpu.shares", resources.cpu_shares),

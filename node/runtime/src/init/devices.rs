@@ -1,6 +1,5 @@
 //! Creates the device nodes in a container's `/dev`, and the standard symlinks next to them.
 
-use std::fs;
 use std::io;
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -43,7 +42,7 @@ pub(super) fn make(spec: &Spec) -> Result<(), Failure> {
 fn make_one(device: &Device) -> io::Result<()> {
     let path = Path::new(&device.path);
     if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent)?;
+        super::path::create(parent, true)?;
     }
     let (kind, mode) = (
         FileType::from_raw_mode(device.mode),
@@ -53,6 +52,7 @@ fn make_one(device: &Device) -> io::Result<()> {
         Err(rustix::io::Errno::EXIST) => return Ok(()),
         result => result?,
     }
+    // In a user namespace these stay the host's IDs: its root must not own the nodes of the host's disks.
     let (uid, gid) = (Uid::from_raw(device.uid), Gid::from_raw(device.gid));
     Ok(rustix::fs::chown(path, Some(uid), Some(gid))?)
 }

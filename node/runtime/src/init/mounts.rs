@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, StatVfsMountFlags};
 use rustix::mount::{
@@ -11,7 +11,7 @@ use rustix::mount::{
     mount_remount, move_mount,
 };
 
-use super::{Failure, explain, root};
+use super::{Failure, explain, path, root};
 use crate::spec::{Group, Mount, Propagation, Source, Spec};
 
 const ST_NOSYMFOLLOW: StatVfsMountFlags = StatVfsMountFlags::from_bits_retain(0x2000);
@@ -34,7 +34,7 @@ pub(super) fn make(
                 ..
             } => {
                 let tree = trees.remove(&index).ok_or("bind mount has no source")?;
-                attach(&tree, target)?;
+                let target = &attach(&tree, target)?;
                 let mut flags = MountFlags::empty();
                 flags.set(MountFlags::RDONLY, mount.read_only);
                 flags.set(MountFlags::NODEV, !devices);
@@ -42,8 +42,7 @@ pub(super) fn make(
                     restrict(target, flags)?;
                 }
                 if *recursive_read_only {
-                    let below = fs::canonicalize(target)
-                        .and_then(|target| sys::mount::points_below(&target))
+                    let below = sys::mount::points_below(target)
                         .map_err(|error| explain("read", "mounts", error))?;
                     for below in below {
                         restrict(&below, flags)?;
@@ -123,35 +122,16 @@ pub(super) fn groups(spec: &Spec) -> Result<Vec<(String, OwnedFd)>, Failure> {
     Ok(trees)
 }
 
-fn attach(tree: &OwnedFd, target: &Path) -> Result<(), Failure> {
+/// Mounts a detached tree, and returns the mount point without symlinks.
+pub(super) fn attach(tree: &OwnedFd, target: &Path) -> Result<PathBuf, Failure> {
     let failed = |error: io::Error| explain("mount", target.display(), error);
     let flags = rustix::fs::AtFlags::EMPTY_PATH;
     let found = rustix::fs::statat(tree, "", flags).map_err(|error| failed(error.into()))?;
     let kind = rustix::fs::FileType::from_raw_mode(found.st_mode);
-    place(target, kind == rustix::fs::FileType::Directory).map_err(failed)?;
-    let flags = MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH | MoveMountFlags::MOVE_MOUNT_T_SYMLINKS;
-    move_mount(tree, "", CWD, target, flags).map_err(|error| failed(error.into()))
-}
-
-/// Makes an empty file or directory to mount on, if nothing is there.
-fn place(target: &Path, directory: bool) -> io::Result<()> {
-    use std::os::unix::fs::DirBuilderExt as _;
-    let make = |path: &Path| {
-        fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o755)
-            .create(path)
-    };
-    if directory {
-        return make(target);
-    }
-    if fs::exists(target)? {
-        return Ok(());
-    }
-    target.parent().map_or(Ok(()), make)?;
-    let mut options = fs::OpenOptions::new();
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o644);
-    options.write(true).create(true).open(target).map(drop)
+    let point = path::create(target, kind == rustix::fs::FileType::Directory).map_err(failed)?;
+    let flags = MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH;
+    move_mount(tree, "", CWD, &point, flags).map_err(|error| failed(error.into()))?;
+    Ok(point)
 }
 
 /// Adds flags to those that a mount has.
@@ -189,7 +169,7 @@ fn file_system(entry: &Mount) -> Result<(), Failure> {
     };
     let target = Path::new(&entry.target);
     let failed = |error: io::Error| explain("mount", target.display(), error);
-    place(target, true).map_err(failed)?;
+    let point = path::create(target, true).map_err(failed)?;
     let mut flags = MountFlags::NOSUID;
     if !exec {
         flags |= MountFlags::NOEXEC;
@@ -201,7 +181,7 @@ fn file_system(entry: &Mount) -> Result<(), Failure> {
         flags |= MountFlags::RDONLY;
     }
     let options = std::ffi::CString::new(options.as_str()).map_err(|error| error.to_string())?;
-    mount(kind, target, kind, flags, options.as_c_str()).map_err(|error| failed(error.into()))
+    mount(kind, &point, kind, flags, options.as_c_str()).map_err(|error| failed(error.into()))
 }
 
 /// Version 1: a directory of hierarchies, each showing the container's own group. Version 2: the
@@ -216,6 +196,7 @@ fn control(trees: Vec<(String, OwnedFd)>, entry: &Mount) -> Result<(), Failure> 
             devices: false,
         },
         read_only,
+        id_mapped: false,
     };
     if trees.is_empty() {
         return file_system(&new("cgroup2", "", entry.read_only));

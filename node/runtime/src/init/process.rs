@@ -5,16 +5,17 @@ use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::Command;
 
 use rustix::fs::{Gid, Uid};
 use rustix::pty::OpenptFlags;
 use rustix::thread::{CapabilitySet, CapabilitySets};
-use seccompiler::sock_filter;
 
-use super::{Failure, borrowed, explain, null, user};
+use super::users::UserNamespace;
+use super::{Failure, borrowed, explain, null, path, user};
 use crate::message::Answer;
-use crate::spec::{Capabilities, Identity, Process};
+use crate::spec::{Capabilities, IdMap, Identity, Process};
 use crate::wire;
 
 /// Becomes the program. Returns only if it fails.
@@ -22,6 +23,7 @@ pub(super) fn run(
     socket: &OwnedFd,
     process: &Process,
     mut streams: Vec<OwnedFd>,
+    users: Option<UserNamespace>,
 ) -> Result<(), Failure> {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let who = user::resolve(&process.user, &read("/etc/passwd"), &read("/etc/group"))?;
@@ -34,12 +36,16 @@ pub(super) fn run(
         streams = vec![theirs];
     }
     null::reopen(&mut streams).map_err(|error| explain("open", "/dev/null", error))?;
-    standard(&streams, who.uid)?;
+    let owner = users
+        .as_ref()
+        .map_or(Ok(who.uid), |users| host_uid(&who, users.map))?;
+    standard(&streams, owner)?;
     drop(streams);
     sys::process::set_oom_score_adj(process.oom_score_adj)
         .map_err(|error| explain("write", "oom_score_adj", error))?;
+    users.map_or(Ok(()), UserNamespace::enter)?;
     // Only some directories can be entered before, and others only after becoming the user.
-    let _ = fs::create_dir_all(&process.directory);
+    let _ = path::create(Path::new(&process.directory), true);
     let entered = rustix::process::chdir(process.directory.as_str());
     become_user(&who, process)?;
     if entered.is_err() {
@@ -62,23 +68,24 @@ pub(super) fn run(
         .map_err(|error| explain("notify", "the shim", error))?;
     drop(master);
     for filter in &process.filters {
-        let filter: Vec<sock_filter> = filter.iter().copied().map(instruction).collect();
-        seccompiler::apply_filter(&filter)
+        sys::seccomp::load(filter)
             .map_err(|error| format!("error loading seccomp filter into kernel: {error}"))?;
     }
     let error = command.exec();
     Err(format!("exec {path}: {}", crate::text::os(&error)))
 }
 
-/// As the kernel lays it out: code, two jumps, and an operand.
-fn instruction(packed: u64) -> sock_filter {
-    let [a, b, jt, jf, k @ ..] = packed.to_le_bytes();
-    sock_filter {
-        code: u16::from_le_bytes([a, b]),
-        jt,
-        jf,
-        k: u32::from_le_bytes(k),
+/// The host's ID of the user, if the user namespace maps all of the user's IDs.
+fn host_uid(who: &Identity, map: IdMap) -> Result<u32, Failure> {
+    let unmapped = |kind: &str, id: u32, length: u32| {
+        format!("{kind} {id} is outside the pod's user namespace, which has {length} IDs")
+    };
+    let mut groups = who.groups.iter().chain([&who.gid]);
+    if let Some(gid) = groups.find(|gid| map.gids.to_host(**gid).is_none()) {
+        return Err(unmapped("group", *gid, map.gids.length));
     }
+    let uid = map.uids.to_host(who.uid);
+    uid.ok_or_else(|| unmapped("user", who.uid, map.uids.length))
 }
 
 /// A terminal of the container, and its side for the program.
@@ -140,13 +147,21 @@ fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
         rustix::thread::set_thread_res_gid(gid, gid, gid)?;
         let uid = Uid::from_raw(who.uid);
         rustix::thread::set_thread_res_uid(uid, uid, uid)?;
+        // A change of IDs resets this flag to `fs.suid_dumpable`.
+        rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
         rustix::thread::set_keep_capabilities(false)?;
         let have = rustix::thread::capabilities(None)?.permitted;
         let granted = CapabilitySet::from_bits_retain(granted) & have;
         let ambient = CapabilitySet::from_bits_retain(ambient) & granted;
+        // Loading a filter without no_new_privs needs CAP_SYS_ADMIN. The program does not get it: `exec` derives
+        // capabilities from the bounding, inheritable and ambient sets.
+        let until_exec = match process.filters.is_empty() || process.no_new_privileges {
+            true => granted,
+            false => granted | (have & CapabilitySet::SYS_ADMIN),
+        };
         let sets = CapabilitySets {
-            effective: granted,
-            permitted: granted,
+            effective: until_exec,
+            permitted: until_exec,
             inheritable: ambient,
         };
         rustix::thread::set_capabilities(None, sets)?;

@@ -15,11 +15,16 @@ use rustix::mount::{
 };
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space};
 
-use super::{Failure, devices, explain, mounts};
+use super::users::UserNamespace;
+use super::{Failure, devices, explain, mounts, volumes};
 use crate::spec::{Propagation, Source, Spec};
 
 /// Makes it and moves in. `host` is the host's namespace of mounts.
-pub(super) fn enter(spec: &Spec, host: BorrowedFd<'_>) -> Result<(), Failure> {
+pub(super) fn enter(
+    spec: &Spec,
+    host: BorrowedFd<'_>,
+    users: Option<&UserNamespace>,
+) -> Result<(), Failure> {
     let is_shm = |path: &Path| Some(path) == spec.shm.as_deref();
     let mut trees = pick(spec, |path, _| is_shm(path))?;
     // The shim's namespace is a copy from when the pod started. Where the host's mounts are private,
@@ -45,12 +50,22 @@ pub(super) fn enter(spec: &Spec, host: BorrowedFd<'_>) -> Result<(), Failure> {
     trees.extend(pick(spec, |path, propagation| {
         propagation != Propagation::Bidirectional && !is_shm(path)
     })?);
+    if let Some(users) = users {
+        for (index, tree) in &trees {
+            let mount = &spec.mounts[*index];
+            if let (true, Source::Host { path, .. }) = (mount.id_mapped, &mount.source) {
+                users.map_mount(tree, path)?;
+            }
+        }
+        users.map_layers(spec)?;
+    }
     for (index, mount) in spec.mounts.iter().enumerate() {
         if let Source::Image { layers, part } = &mount.source {
             trees.push((index, image(spec, layers, part)?));
         }
     }
     let groups = mounts::groups(spec)?;
+    let volumes = volumes::create(spec)?;
     let root = spec.directory.join("root");
     let flags = match spec.devices_anywhere {
         true => MountFlags::empty(),
@@ -65,6 +80,8 @@ pub(super) fn enter(spec: &Spec, host: BorrowedFd<'_>) -> Result<(), Failure> {
     }
     pivot(&root)?;
     rustix::process::umask(Mode::empty());
+    users.map_or(Ok(()), UserNamespace::act_as_root)?;
+    volumes::mount(spec, volumes)?;
     mounts::make(spec, trees, groups)?;
     devices::make(spec)?;
     mounts::hide(spec)?;

@@ -31,6 +31,7 @@ pub(crate) fn confine_without_filter(spec: &mut Spec, in_user_namespace: bool) {
                 },
                 target: device.path,
                 read_only: false,
+                id_mapped: false,
             }));
     }
 }

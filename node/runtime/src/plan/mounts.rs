@@ -8,8 +8,11 @@ use proto::cri::{
     PodSandboxConfig,
 };
 
-use crate::image::Image;
+use crate::image::{Config, Image};
 use crate::spec::{Mount, Propagation, Source};
+
+/// Each volume of an image costs a mount and a descriptor.
+const IMAGE_VOLUMES_MAX: usize = 256;
 
 /// In the order in which they are to be made.
 pub(super) fn all(
@@ -27,16 +30,41 @@ pub(super) fn all(
         _ => shm,
     };
     mounts.insert(3, host("/dev/shm", shm, false));
-    for (name, target) in [
-        ("hostname", "/etc/hostname"),
-        ("hosts", "/etc/hosts"),
-        ("resolv.conf", "/etc/resolv.conf"),
-    ] {
-        mounts.push(host(target, &files.join(name), security.readonly_rootfs));
-    }
     mounts.retain(|mount| wanted.iter().all(|other| other.target != mount.target));
-    mounts.extend(wanted);
-    mounts
+    // These come last, since they may be symlinks into a volume, such as `/run`.
+    let files = ["hostname", "hosts", "resolv.conf"].map(|name| {
+        host(
+            &format!("/etc/{name}"),
+            &files.join(name),
+            security.readonly_rootfs,
+        )
+    });
+    let files = files.into_iter().filter(|file| {
+        let covers = |mount: &Mount| Path::new(&file.target).starts_with(&mount.target);
+        !wanted.iter().any(covers)
+    });
+    let files: Vec<Mount> = files.collect();
+    [mounts, wanted, files].concat()
+}
+
+/// The image's `VOLUME` paths, parents first, except those that one of the pod's volumes covers.
+pub(super) fn image_volumes(
+    image: &Config,
+    config: &ContainerConfig,
+) -> Result<Vec<String>, String> {
+    if image.volumes.len() > IMAGE_VOLUMES_MAX {
+        return Err(format!(
+            "the image declares more than {IMAGE_VOLUMES_MAX} volumes"
+        ));
+    }
+    let mut paths: Vec<String> = image.volumes.iter().map(|path| clean(path)).collect();
+    paths.retain(|path| {
+        let mut mounts = config.mounts.iter();
+        !mounts.any(|mount| Path::new(path).starts_with(clean(&mount.container_path)))
+    });
+    paths.sort();
+    paths.dedup();
+    Ok(paths)
 }
 
 /// The namespaces that a pod shares with the machine, or does not.
@@ -59,6 +87,7 @@ fn host(target: &str, source: &Path, read_only: bool) -> Mount {
             devices: false,
         },
         read_only,
+        id_mapped: false,
     }
 }
 
@@ -72,6 +101,7 @@ fn usual(privileged: bool) -> Vec<Mount> {
             devices: target == "/dev" || target == "/dev/pts",
         },
         read_only: target == "/sys" && !privileged,
+        id_mapped: false,
     };
     let terminals = "newinstance,ptmxmode=0666,mode=0620,gid=5";
     vec![
@@ -84,6 +114,7 @@ fn usual(privileged: bool) -> Vec<Mount> {
             target: "/sys/fs/cgroup".to_owned(),
             source: Source::Groups,
             read_only: !privileged,
+            id_mapped: false,
         },
     ]
 }
@@ -101,6 +132,7 @@ fn asked(config: &ContainerConfig, volumes: &[Arc<Image>]) -> Vec<Mount> {
             None => host_source(mount),
         },
         read_only: mount.readonly || mount.image.is_some(),
+        id_mapped: !mount.uid_mappings.is_empty(),
     };
     let mut mounts: Vec<Mount> = config.mounts.iter().map(&mut mount).collect();
     mounts.sort_by_key(|mount| mount.target.matches('/').count());

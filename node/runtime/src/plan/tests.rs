@@ -105,14 +105,20 @@ fn mounts_of_the_pod_replace_the_usual_ones_and_come_in_order() {
     let targets: Vec<&str> = mounts.iter().map(|mount| mount.target.as_str()).collect();
     assert_eq!(targets[0], "/proc");
     assert_eq!(
-        targets[targets.len() - 3..],
-        ["/data", "/data/below", "/etc/hosts"]
+        targets[targets.len() - 5..],
+        [
+            "/data",
+            "/data/below",
+            "/etc/hosts",
+            "/etc/hostname",
+            "/etc/resolv.conf"
+        ]
     );
     assert_eq!(
         targets.iter().filter(|one| **one == "/etc/hosts").count(),
         1
     );
-    let Source::Host { path, .. } = &mounts.last().unwrap().source else {
+    let Source::Host { path, .. } = &mounts[mounts.len() - 3].source else {
         panic!("not from the host");
     };
     assert_eq!(path, Path::new("/h"));

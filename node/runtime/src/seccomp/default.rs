@@ -1,6 +1,7 @@
 //! The `RuntimeDefault` seccomp profile: allows the same system calls as containerd and Docker, so that the same
 //! workloads run. A capability also allows the system calls that it governs.
 
+use super::architecture::Architecture;
 use super::{Condition, Profile, Rule};
 use crate::plan::capabilities;
 
@@ -41,13 +42,26 @@ const ALLOWED: &str = "
     uretprobe utime utimensat utimes vfork vmsplice wait4 waitid write writev
     arch_prctl modify_ldt";
 
+/// The forms of those calls that only 32-bit ABIs have.
+const ALLOWED_32_BIT: &str = "
+    _llseek _newselect chown32 clock_adjtime64 clock_getres_time64 clock_gettime64
+    clock_nanosleep_time64 fadvise64_64 fchown32 fcntl64 fstat64 fstatat64 fstatfs64 ftruncate64
+    futex_time64 getegid32 geteuid32 getgid32 getgroups32 getresgid32 getresuid32 getuid32
+    io_pgetevents_time64 ipc lchown32 lstat64 mmap2 mq_timedreceive_time64 mq_timedsend_time64
+    ppoll_time64 pselect6_time64 recv recvmmsg_time64 rt_sigtimedwait_time64
+    sched_rr_get_interval_time64 semtimedop_time64 send sendfile64 setfsgid32 setfsuid32 setgid32
+    setgroups32 setregid32 setresgid32 setresuid32 setreuid32 setuid32 sigprocmask sigreturn
+    socketcall stat64 statfs64 timer_gettime64 timer_settime64 timerfd_gettime64 timerfd_settime64
+    truncate64 ugetrlimit utimensat_time64 waitpid
+    arm_fadvise64_64 arm_sync_file_range breakpoint cacheflush set_tls";
+
 const BY_CAPABILITY: [(&str, &str); 14] = [
     ("DAC_READ_SEARCH", "open_by_handle_at"),
     (
         "SYS_ADMIN",
         "bpf clone clone3 fanotify_init fsconfig fsmount fsopen fspick lookup_dcookie mount
          mount_setattr move_mount open_tree perf_event_open quotactl quotactl_fd setdomainname
-         sethostname setns syslog umount2 unshare",
+         sethostname setns syslog umount umount2 unshare",
     ),
     ("SYS_BOOT", "reboot"),
     ("SYS_CHROOT", "chroot"),
@@ -55,7 +69,10 @@ const BY_CAPABILITY: [(&str, &str); 14] = [
     ("SYS_PACCT", "acct"),
     ("SYS_PTRACE", "kcmp pidfd_getfd process_madvise"),
     ("SYS_RAWIO", "iopl ioperm"),
-    ("SYS_TIME", "settimeofday clock_settime"),
+    (
+        "SYS_TIME",
+        "settimeofday stime clock_settime clock_settime64",
+    ),
     ("SYS_TTY_CONFIG", "vhangup"),
     (
         "SYS_NICE",
@@ -72,7 +89,7 @@ const NAMESPACES: u64 = 0x7e02_0000;
 /// The profile for a container with these capabilities.
 pub(super) fn profile(granted: u64) -> Profile {
     let has = |name: &str| capabilities::bit(name).is_some_and(|bit| granted & bit != 0);
-    let mut syscalls = vec![allow(ALLOWED, None)];
+    let mut syscalls = vec![allow(ALLOWED, None), allow(ALLOWED_32_BIT, None)];
     for (capability, names) in BY_CAPABILITY {
         if has(capability) {
             syscalls.push(allow(names, None));
@@ -89,15 +106,18 @@ pub(super) fn profile(granted: u64) -> Profile {
             args: None,
         });
     }
-    // All sockets but those of virtual machines and of the kernel's ciphers.
-    let cipher = libc::AF_ALG.cast_unsigned().into();
-    let machine = libc::AF_VSOCK.cast_unsigned().into();
-    for condition in [
-        condition("SCMP_CMP_LT", cipher),
-        condition("SCMP_CMP_EQ", cipher + 1),
-        condition("SCMP_CMP_GT", machine),
-    ] {
-        syscalls.push(allow("socket", Some(condition)));
+    // All sockets but those of virtual machines and of the kernel's ciphers. The kernel ignores the upper half of
+    // the argument, so the filter must too.
+    syscalls.push(allow("socket", None));
+    for family in [libc::AF_ALG, libc::AF_VSOCK] {
+        let is_family = Condition {
+            value_two: family.cast_unsigned().into(),
+            ..condition("SCMP_CMP_MASKED_EQ", u32::MAX.into())
+        };
+        syscalls.push(Rule {
+            action: "SCMP_ACT_ERRNO".to_owned(),
+            ..allow("socket", Some(is_family))
+        });
     }
     for value in [0, 0x8, 0x2_0000, 0x2_0008, 0xffff_ffff] {
         let condition = condition("SCMP_CMP_EQ", value);
@@ -106,6 +126,11 @@ pub(super) fn profile(granted: u64) -> Profile {
     Profile {
         default_action: "SCMP_ACT_ERRNO".to_owned(),
         default_errno_ret: None,
+        architectures: Some(
+            [Architecture::X86, Architecture::Arm]
+                .map(|abi| abi.name().to_owned())
+                .into(),
+        ),
         syscalls,
     }
 }

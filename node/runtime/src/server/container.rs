@@ -4,17 +4,18 @@ use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
 
-use proto::cri::security_profile::ProfileType;
 use proto::cri::{ContainerConfig, ContainerEventType, LinuxContainerResources, NamespaceMode};
 use tokio::sync::watch;
 
-use super::{Container, Error, Runtime, State, devices, legacy, new_id, now, pod, shim, store};
+use super::{
+    Container, Error, Runtime, State, devices, legacy, new_id, now, pod, propagation, shim, store,
+};
 use crate::image::Image;
 use crate::message::{self, PidNamespace, Request, Running};
 use crate::mode;
 use crate::plan::{self, SpecInputs, mounts::namespaces};
 use crate::shim::files::End;
-use crate::spec::{Propagation, Source, Spec};
+use crate::spec::Spec;
 
 /// The exit code of a container whose program could not be started.
 const START_ERROR: i32 = 128;
@@ -40,6 +41,8 @@ impl Runtime {
             .find(&wanted)
             .ok_or_else(|| Error::not_found("image", &wanted))?;
         plan::check(&config, &image.config).map_err(Error::invalid)?;
+        plan::users::check(&pod.config, &config).map_err(Error::invalid)?;
+        apparmor_profile(&pod, &config)?;
         let volumes = self.volumes(&config)?;
         let id = new_id();
         let directory = self.paths.container(&id);
@@ -142,7 +145,6 @@ impl Runtime {
         pod: &store::Pod,
     ) -> Result<Running, Error> {
         let spec = self.spec(container, record, pod)?;
-        warn_of_missing_propagation(&record.id, &spec);
         if pod.protocol == 0 {
             let volumes = record
                 .config
@@ -190,13 +192,6 @@ impl Runtime {
         pod: &store::Pod,
     ) -> Result<Spec, Error> {
         let security = plan::security(&record.config);
-        let profile = security
-            .apparmor
-            .as_ref()
-            .map(|profile| profile.profile_type());
-        if profile == Some(ProfileType::Localhost) && !Path::new("/sys/module/apparmor").exists() {
-            return Err(Error::failed("apparmor is not supported"));
-        }
         let image = container.image.as_deref();
         let image = image.ok_or_else(|| Error::not_found("image", &record.image))?;
         let devices = devices::all(&record.config, security.privileged)?;
@@ -222,6 +217,8 @@ impl Runtime {
             filters: crate::seccomp::filters(&security).map_err(Error::failed)?,
         })
         .map_err(Error::invalid)?;
+        spec.process.apparmor = apparmor_profile(pod, &record.config)?;
+        propagation::check(&record.id, &spec).map_err(Error::failed)?;
         spec.groups = self.tree.create(&path, &resources)?;
         if !security.privileged {
             devices::confine(&mut spec)?;
@@ -247,25 +244,15 @@ impl Runtime {
     }
 }
 
-/// Mount propagation needs a source that is a shared mount, or a slave for the direction from the host.
-fn warn_of_missing_propagation(container: &str, spec: &Spec) {
-    for mount in &spec.mounts {
-        if let Source::Host {
-            path, propagation, ..
-        } = &mount.source
-            && *propagation != Propagation::Private
-            && let (Ok(path), Ok(table)) = (path.canonicalize(), sys::mount::table())
-            && let Some(source) = table
-                .iter()
-                .filter(|source| path.starts_with(&source.point))
-                .max_by_key(|source| source.point.as_os_str().len())
-            && !source.is_shared
-            && !(source.is_slave && *propagation == Propagation::HostToContainer)
-        {
-            let (path, mount_point) = (path.display(), source.point.display());
-            tracing::warn!(container, %path, %mount_point, "mount propagation has no effect on a mount that is not shared: run `mount --make-rshared` on it");
-        }
+/// The AppArmor profile of a container, loaded and ready to be applied.
+fn apparmor_profile(pod: &store::Pod, config: &ContainerConfig) -> Result<Option<String>, Error> {
+    let profile = crate::apparmor::profile(&plan::security(config)).map_err(Error::failed)?;
+    if profile.is_some() && pod.protocol < 2 {
+        return Err(Error::failed(
+            "the pod was started by a version of Pintle without AppArmor support: recreate the pod",
+        ));
     }
+    Ok(profile)
 }
 
 /// The control group of a container.

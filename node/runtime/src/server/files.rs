@@ -20,6 +20,13 @@ pub(super) fn write(directory: &Path, hostname: &str, dns: Option<&DnsConfig>) -
     mode::write(&directory.join("resolv.conf"), names)
 }
 
+/// Gives them to the root of the pod's user namespace.
+pub(super) fn set_owner(directory: &Path, uid: u32, gid: u32) -> io::Result<()> {
+    ["hostname", "hosts", "resolv.conf"]
+        .iter()
+        .try_for_each(|name| std::os::unix::fs::chown(directory.join(name), Some(uid), Some(gid)))
+}
+
 fn resolv_conf(dns: &DnsConfig) -> String {
     let mut lines = String::new();
     if !dns.searches.is_empty() {

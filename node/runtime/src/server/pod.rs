@@ -9,6 +9,7 @@ use super::{Error, Pod, Runtime, files, new_id, now, shim, store};
 use crate::message;
 use crate::network::{self, Port};
 use crate::plan::mounts::namespaces;
+use crate::plan::users;
 
 /// The names under which a pod may ask for this runtime; the empty one is the usual case.
 pub(super) const HANDLERS: [&str; 3] = ["", "pintle", "runc"];
@@ -27,10 +28,7 @@ impl Runtime {
             let text = format!("no runtime for {handler:?} is configured");
             return Err(Error::failed(text));
         }
-        let users = namespaces(&config).userns_options.unwrap_or_default();
-        if !users.uids.is_empty() {
-            return Err(Error::failed("user namespaces are not supported"));
-        }
+        users::of_pod(&config).map_err(Error::invalid)?;
         let id = new_id();
         let mut record = store::Pod {
             id: id.clone(),
@@ -70,6 +68,10 @@ impl Runtime {
         let own = |mode: NamespaceMode| mode != NamespaceMode::Node;
         let hostname = hostname(&record.config);
         files::write(&directory, &hostname, record.config.dns_config.as_ref())?;
+        let user_namespace = users::of_pod(&record.config).map_err(Error::invalid)?;
+        if let Some(map) = user_namespace {
+            files::set_owner(&directory, map.uids.host, map.gids.host)?;
+        }
         if !record.config.log_directory.is_empty() {
             fs::create_dir_all(&record.config.log_directory)?;
         }
@@ -82,6 +84,7 @@ impl Runtime {
             shared_pid: options.pid() == NamespaceMode::Pod,
             hostname: own(options.network()).then_some(hostname),
             sysctls: sysctls.unwrap_or_default(),
+            user_namespace,
         };
         record.shim = shim::start(self.program.as_deref(), &pod).await?;
         if pod.network {
@@ -108,6 +111,17 @@ impl Runtime {
             }
         }
     }
+}
+
+/// Whether the kernel has user namespaces, and ID-mapped mounts of overlayfs layers and tmpfs (Linux 6.3).
+pub(super) fn supports_user_namespaces() -> bool {
+    let system = rustix::system::uname();
+    let release = system.release().to_string_lossy();
+    let numbers = release
+        .split(['.', '-'])
+        .map_while(|number| number.parse::<u32>().ok());
+    let limit = fs::read_to_string("/proc/sys/user/max_user_namespaces");
+    numbers.ge([6, 3]) && limit.is_ok_and(|limit| limit.trim() != "0")
 }
 
 /// The group of control groups that a pod's containers are in.

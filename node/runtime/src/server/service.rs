@@ -305,11 +305,12 @@ impl RuntimeService for Service {
             },
             message: state.err().unwrap_or_default(),
         };
+        let user_namespaces = super::pod::supports_user_namespaces();
         let handler = |name: &str| RuntimeHandler {
             name: name.to_owned(),
             features: Some(RuntimeHandlerFeatures {
                 recursive_read_only_mounts: true,
-                user_namespaces: false,
+                user_namespaces,
             }),
         };
         answer(StatusResponse {

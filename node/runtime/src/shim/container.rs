@@ -62,6 +62,7 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     let process = container.spec.process.clone();
     let task = Task::Start(Box::new(container.spec));
     let mut beside: Vec<BorrowedFd<'_>> = theirs.iter().map(AsFd::as_fd).collect();
+    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
     beside.push(host.map_or(shim.host.as_fd(), AsFd::as_fd));
     let (child, launched) = launch(shim, &task, &beside, into).await.map_err(failed)?;
     drop(theirs);

@@ -35,6 +35,7 @@ pub(super) async fn exec(
         process: Box::new(crate::plan::exec(&live.process, command, terminal)),
     };
     let mut beside: Vec<_> = streams.iter().map(AsFd::as_fd).collect();
+    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
     beside.push(process.as_fd());
     let namespace = File::open(format!("/proc/{}/ns/pid", live.pid))?;
     let into = PidTarget::Existing(namespace.as_fd());

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, broadcast};
 
 use super::children::{Child, Children, PidTarget};
 use super::container::RunningContainer;
-use super::requests;
+use super::{namespaces, requests};
 use crate::message::{Done, Pod, Unrecorded};
 use crate::wire::{self, Channel};
 
@@ -31,6 +31,8 @@ pub(super) struct Shim {
     pub(super) children: Children,
     /// The host's namespace of mounts.
     pub(super) host: File,
+    /// The pod's user namespace, if it has one. The shim itself is not in it.
+    pub(super) user_namespace: Option<File>,
     /// The first process of the namespace that all containers share, if they do.
     pub(super) pause: Option<Child>,
     pub(super) containers: RefCell<HashMap<String, Rc<RunningContainer>>>,
@@ -54,13 +56,13 @@ pub(super) fn run() -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let shim = match prepare(&pod) {
-        Ok(host) => host,
+    let (host, user_namespace) = match prepare(&pod) {
+        Ok(namespaces) => namespaces,
         Err(text) => return wire::send(&socket, &Done::Err(text), &[]),
     };
     let local = tokio::task::LocalSet::new();
     local.block_on(&runtime, async {
-        let shim = match open(shim, &pod).await {
+        let shim = match open(host, user_namespace, &pod).await {
             Ok(shim) => Rc::new(shim),
             Err(error) => {
                 let text = format!("failed to prepare the pod: {error}");
@@ -91,8 +93,8 @@ async fn serve(shim: Rc<Shim>, listener: OwnedFd) -> io::Result<()> {
     }
 }
 
-/// Makes the namespaces and what is in them. Returns the host's namespace of mounts.
-fn prepare(pod: &Pod) -> Result<File, String> {
+/// Makes the namespaces and what is in them. Returns the host's mount namespace and the pod's user namespace.
+fn prepare(pod: &Pod) -> Result<(File, Option<File>), String> {
     let explain = |what: &str, error: io::Error| format!("failed to {what}: {error}");
     // Whoever started the server may end with its terminal; pods do not.
     let _ = rustix::process::setsid();
@@ -102,11 +104,9 @@ fn prepare(pod: &Pod) -> Result<File, String> {
     // Best effort: the pod works without this protection.
     let _ = sys::process::set_oom_score_adj(-998);
     let host = File::open("/proc/self/ns/mnt").map_err(|error| explain("open mounts", error))?;
-    let mut kinds = UnshareFlags::NEWNS;
-    kinds.set(UnshareFlags::NEWNET, pod.network);
-    kinds.set(UnshareFlags::NEWUTS, pod.hostname.is_some());
-    kinds.set(UnshareFlags::NEWIPC, pod.ipc);
-    sys::process::unshare(kinds).map_err(|error| explain("create namespaces", error))?;
+    let user_namespace = namespaces::create(pod)?;
+    sys::process::unshare(UnshareFlags::NEWNS)
+        .map_err(|error| explain("create namespaces", error))?;
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     rustix::mount::mount_change("/", downstream)
         .map_err(|error| explain("set mount propagation", error.into()))?;
@@ -116,29 +116,17 @@ fn prepare(pod: &Pod) -> Result<File, String> {
             fs::create_dir_all(&shm)?;
             let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
             let options = c"mode=1777,size=65536k";
-            Ok(rustix::mount::mount("shm", &shm, "tmpfs", flags, options)?)
+            rustix::mount::mount("shm", &shm, "tmpfs", flags, options)?;
+            pod.user_namespace.map_or(Ok(()), |map| {
+                std::os::unix::fs::chown(&shm, Some(map.uids.host), Some(map.gids.host))
+            })
         };
         mount().map_err(|error| explain("mount shm", error))?;
     }
-    if let Some(name) = &pod.hostname {
-        rustix::system::sethostname(name.as_bytes())
-            .map_err(|error| explain("set the host name", error.into()))?;
-    }
-    for (name, value) in &pod.sysctls {
-        // As sysctl(8) has it, slashes stand for dots within a part.
-        let exchange = |letter| match letter {
-            '.' => '/',
-            '/' => '.',
-            other => other,
-        };
-        let path: String = name.chars().map(exchange).collect();
-        fs::write(Path::new("/proc/sys").join(path), value)
-            .map_err(|error| explain(&format!("set sysctl {name}"), error))?;
-    }
-    Ok(host)
+    Ok((host, user_namespace))
 }
 
-async fn open(host: File, pod: &Pod) -> io::Result<Shim> {
+async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result<Shim> {
     if pod.network {
         loopback().await?;
     }
@@ -152,6 +140,7 @@ async fn open(host: File, pod: &Pod) -> io::Result<Shim> {
     Ok(Shim {
         children,
         host,
+        user_namespace,
         pause,
         containers: RefCell::default(),
         unrecorded: RefCell::default(),

@@ -61,17 +61,15 @@ async fn handle(
             container,
             signal,
             all,
-        } => match (live(&container), Signal::from_named_raw(signal)) {
-            (None, _) => gone(),
-            (Some(live), _) if all => {
+        } => match live(&container) {
+            None => gone(),
+            Some(live) if all => {
                 crate::cgroup::kill(&live.groups).await;
                 Ok(())
             }
-            (Some(live), Some(signal)) => {
-                super::signal(live.pid, signal);
-                Ok(())
-            }
-            (_, None) => Err(format!("unknown signal {signal}")),
+            Some(live) => rustix::process::Pid::from_raw(live.pid)
+                .map_or(Ok(()), |pid| sys::process::kill(pid, signal))
+                .map_err(|error| format!("failed to send signal {signal}: {error}")),
         },
         Request::Resize { container, size } => match live(&container) {
             None => gone(),

@@ -82,3 +82,28 @@ async fn limits_can_be_changed_and_use_is_told() {
     assert!(linux.network.is_some());
     node.end().await;
 }
+
+#[tokio::test]
+async fn a_cgroup_v2_setting_is_applied_or_refused() {
+    let mut node = Node::start().await;
+    let pod = node.pod(node.pod_config("unified")).await;
+    let with = |key: &str| {
+        let resources = LinuxContainerResources {
+            unified: [(key.to_owned(), "1".to_owned())].into(),
+            ..LinuxContainerResources::default()
+        };
+        limited("cat /sys/fs/cgroup/memory.oom.group", resources)
+    };
+    let mut refused = vec!["../memory.oom.group"];
+    if std::path::Path::new("/sys/fs/cgroup/cgroup.controllers").exists() {
+        assert_eq!(node.output(&pod, with("memory.oom.group")).await.1, "1\n");
+    } else {
+        refused.push("memory.oom.group");
+    }
+    for key in refused {
+        let id = node.create(&pod, with(key)).await;
+        let error = node.start_container(&id).await.unwrap_err();
+        assert!(error.message().contains("cgroup v2 setting"), "{error}");
+    }
+    node.end().await;
+}

@@ -141,3 +141,24 @@ async fn privileged_containers_may_do_everything() {
     assert_eq!(text, "mounted\nSeccomp:\t0\n");
     node.end().await;
 }
+
+#[tokio::test]
+async fn a_container_never_runs_without_its_apparmor_profile() {
+    let mut node = Node::start().await;
+    let pod_sandbox_id = node.pod(node.pod_config("apparmor")).await;
+    let context = LinuxContainerSecurityContext {
+        apparmor: Some(SecurityProfile {
+            profile_type: ProfileType::Localhost.into(),
+            localhost_ref: "pintle-test-missing".to_owned(),
+        }),
+        ..LinuxContainerSecurityContext::default()
+    };
+    let request = CreateContainerRequest {
+        pod_sandbox_id,
+        config: Some(secured("true", context)),
+        sandbox_config: None,
+    };
+    let error = node.cri.create_container(request).await.unwrap_err();
+    assert!(error.message().contains("apparmor"), "{error}");
+    node.end().await;
+}
