@@ -8,6 +8,9 @@
 //!
 //! Both cgroup v1 (one hierarchy per controller) and v2 are supported.
 
+mod host;
+mod qos;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,6 +20,8 @@ use k8s_openapi::api::core::v1::Pod;
 use crate::pod::PodExt;
 use crate::resources::{self, Class};
 use crate::settings::Settings;
+pub(crate) use host::Host;
+pub(crate) use qos::QosWeights;
 
 /// Where cgroups are mounted.
 const MOUNT: &str = "/sys/fs/cgroup";
@@ -33,13 +38,18 @@ pub(crate) fn parent(settings: &Settings, pod: &Pod) -> String {
 }
 
 fn path(settings: &Settings, class: Class, uid: &str) -> String {
+    format!("{}/pod{uid}", class_path(settings, class))
+}
+
+/// The cgroup that holds the pods of a QoS class.
+fn class_path(settings: &Settings, class: Class) -> String {
     let root = settings.cgroup_root.trim_end_matches('/');
     let class = match class {
         Class::Guaranteed => "",
         Class::Burstable => "/burstable",
         Class::BestEffort => "/besteffort",
     };
-    format!("{root}/kubepods{class}/pod{uid}")
+    format!("{root}/kubepods{class}")
 }
 
 /// Makes the cgroup of a pod and sets its limits. What the kernel does not let the kubelet set is left as it
@@ -93,6 +103,26 @@ pub(crate) fn remove(settings: &Settings, uid: &str) {
             remove_tree(&tree.join(path.trim_start_matches('/')));
         }
     }
+}
+
+/// Creates a cgroup in the CPU hierarchy, and sets its weight.
+fn set_cpu_shares(path: &str, shares: i64) -> io::Result<()> {
+    let (root, path) = (Path::new(MOUNT), Path::new(path.trim_start_matches('/')));
+    if Path::new(UNIFIED).exists() {
+        delegate(root, path)?;
+        let file = root.join(path).join("cpu.weight");
+        return fs::write(file, weight(shares).to_string());
+    }
+    let mut trees = trees()?.into_iter();
+    let tree = trees.find(|tree| tree.join("cpu.shares").exists());
+    let tree = tree.ok_or_else(|| io::Error::other("the cpu controller is not mounted"))?;
+    fs::create_dir_all(tree.join(path))?;
+    fs::write(tree.join(path).join("cpu.shares"), shares.to_string())
+}
+
+/// Converts cgroup v1 shares to a v2 weight, as Kubernetes does.
+fn weight(shares: i64) -> i64 {
+    1 + (shares - 2) * 9999 / 262_142
 }
 
 /// Cgroups are removed from the innermost outwards; their files vanish with them.
@@ -180,9 +210,7 @@ fn limits_v1(pod: &Pod) -> Vec<(&'static str, String)> {
 fn limits_v2(pod: &Pod) -> Vec<(&'static str, String)> {
     let (requests, limits) = (resources::requests(pod), resources::limits(pod));
     let shares = resources::shares(requests.get("cpu").copied().unwrap_or(0));
-    // The two scales, as runtimes translate them.
-    let weight = 1 + (shares - 2) * 9999 / 262_142;
-    let mut all = vec![("cpu.weight", weight.to_string())];
+    let mut all = vec![("cpu.weight", weight(shares).to_string())];
     if let Some(milli) = limits.get("cpu") {
         all.push(("cpu.max", format!("{} 100000", resources::quota(*milli))));
     }

@@ -2,8 +2,11 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/eviction` and `pkg/kubelet/images/image_gc_manager.go`.
 
+mod disk_usage;
+mod disruption;
 mod images;
 mod rank;
+mod storage;
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -20,8 +23,16 @@ use crate::sandbox::UID;
 use crate::shared::Shared;
 use crate::worker_state::Failure;
 use crate::workers::Workers;
+pub(crate) use disruption::{DISRUPTION_REASON, mark_disruption};
 use images::Images;
+pub(crate) use storage::enforce as enforce_storage_limits;
 
+/// The reason in the status and the Event of an evicted pod.
+pub(crate) const REASON: &str = "Evicted";
+/// The grace period of an evicted pod, in seconds.
+pub(crate) const GRACE: i64 = 1;
+/// How the message of an eviction under node pressure begins.
+const NODE_LOW: &str = "The node was low on resource";
 /// The interval between checks for node pressure.
 const PERIOD: Duration = Duration::from_secs(10);
 /// The interval between image garbage collections.
@@ -81,15 +92,15 @@ async fn evict(shared: &Shared, workers: &Workers, free: &Free, disk: bool) {
     };
     let quantity = |bytes: i64| format!("{}Ki", bytes / 1024);
     let message = format!(
-        "The node was low on resource: {name}. Threshold quantity: {}, available: {}. ",
+        "{NODE_LOW}: {name}. Threshold quantity: {}, available: {}. ",
         quantity(least),
         quantity(free)
     );
     tracing::warn!(pod = pod.full_name(), message, "evicting pod");
     shared
         .events
-        .pod(pod, None, EventType::Warning, "Evicted", message.clone());
-    workers.end(pod.uid(), Failure::new("Evicted", message));
+        .pod(pod, None, EventType::Warning, REASON, message.clone());
+    workers.end(pod.uid(), Failure::new(REASON, message));
 }
 
 /// What pods use of memory or of the disk, in bytes, by their ids.

@@ -18,6 +18,7 @@ mod clean;
 pub mod container;
 pub mod cri;
 mod deprecated;
+mod devices;
 pub mod dns;
 pub mod downward_api;
 pub mod env;

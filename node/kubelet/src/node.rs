@@ -29,6 +29,8 @@ const IMAGES: usize = 50;
 const NAMES: usize = 5;
 /// The status update interval while the node is not ready.
 const NOT_READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Changes of devices within this time go into one status update.
+const DEVICE_BATCH_DELAY: Duration = Duration::from_millis(200);
 
 /// Makes the node's object, or brings its labels up to date, again and again until the server takes it.
 pub(crate) async fn register(shared: &Shared) {
@@ -105,6 +107,7 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
     let known = api.get_opt(&settings.node_name).await.ok().flatten();
     let mut told = known.and_then(|node| node.0.status).unwrap_or_default();
     let mut last: Option<Instant> = None;
+    let mut devices = shared.devices.subscribe();
     loop {
         let status = status(shared, &told).await;
         let is_ready = conditions::is_ready(&status);
@@ -128,7 +131,8 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
                 }
             }
         }
-        if let Some(patch) = shared.node().and_then(|node| extended::patch(&node)) {
+        let node = shared.node().map(|it| shared.devices.without_devices(it));
+        if let Some(patch) = node.and_then(|node| extended::patch(&node)) {
             let (name, patch) = (&settings.node_name, Patch::Merge(patch));
             if let Err(error) = api
                 .patch_status(name, &PatchParams::default(), &patch)
@@ -143,7 +147,10 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
         } else {
             pause.min(NOT_READY_POLL_INTERVAL)
         };
-        tokio::time::sleep(pause).await;
+        tokio::select! {
+            () = tokio::time::sleep(pause) => {}
+            Ok(()) = devices.changed() => tokio::time::sleep(DEVICE_BATCH_DELAY).await,
+        }
     }
 }
 
@@ -187,10 +194,12 @@ async fn status(shared: &Shared, told: &NodeStatus) -> NodeStatus {
     };
     let ips = machine.ips.iter().map(|ip| address("InternalIP", ip));
     let name = address("Hostname", &shared.settings.node_name);
+    let (mut capacity, mut allocatable) = (machine.capacity.clone(), machine.allocatable.clone());
+    (shared.devices).add_resources(&mut capacity, &mut allocatable);
     NodeStatus {
         addresses: Some(ips.chain([name]).collect()),
-        allocatable: Some(machine.allocatable.clone()),
-        capacity: Some(machine.capacity.clone()),
+        allocatable: Some(allocatable),
+        capacity: Some(capacity),
         conditions: Some(conditions),
         daemon_endpoints: Some(NodeDaemonEndpoints {
             kubelet_endpoint: Some(DaemonEndpoint {

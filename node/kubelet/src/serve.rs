@@ -15,7 +15,9 @@ use reconcile::queue::Queue;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use crate::cgroup::QosWeights;
 use crate::cri::Cri;
+use crate::devices::{self, DeviceManager};
 use crate::events::Recorder;
 use crate::image::Images;
 use crate::machine::Machine;
@@ -126,6 +128,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
         () = static_pods::follow(&shared, &workers, &nodes, &pods, &mirrors) => {}
         () = status_manager::run(shared.client.clone(), &shared.table, &shared.reports) => {}
         () = evict::follow(&shared, &workers) => {}
+        () = follow_device_plugins(&shared) => {}
         () = rotate::follow(&shared) => {}
         () = pleg::follow(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
     }
@@ -152,8 +155,11 @@ async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
 fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version: &str) -> Shared {
     let events = Recorder::start(client.clone(), &settings.node_name);
     let resolver = std::fs::read_to_string(&settings.resolv_conf);
+    let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
     Shared {
-        machine: Machine::detect(&settings, &format!("{runtime}://{version}")),
+        devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),
+        qos: QosWeights::new(&machine.allocatable),
+        machine,
         pressures: Pressures::default(),
         resolver: dns::read(&resolver.unwrap_or_default()),
         images: Images::new(cri.clone(), events.clone()),
@@ -220,6 +226,15 @@ async fn follow_node(shared: &Shared, store: Store<Node>) {
     tokio::join!(following, telling);
 }
 
+async fn follow_device_plugins(shared: &Shared) {
+    let (events, node) = (shared.events.clone(), shared.settings.node_name.clone());
+    let warn = move |message: String| {
+        tracing::warn!(cause = message, "failed to use a device plugin");
+        events.node(&node, EventType::Warning, "DevicePluginFailed", message);
+    };
+    devices::serve(&shared.devices, &shared.settings.root_dir, warn).await;
+}
+
 async fn follow_services(shared: &Shared) {
     let api: Api<Service> = Api::all(shared.client.clone());
     let store = shared.services.clone();
@@ -248,7 +263,8 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
                         || known.all().iter().any(|(_, pod)| pod.uid() == uid)
                         || known.has_undecodable(uid)
                 };
-                clean::clean(&shared.settings, &shared.cri, is_known).await;
+                clean::clean(&shared.settings, &shared.cri, &is_known).await;
+                shared.devices.release(|uid| !is_known(uid));
             });
         }
     };

@@ -10,7 +10,9 @@ use reconcile::FailureLog;
 use reconcile::informer::Store;
 use reconcile::queue::Queue;
 
+use crate::cgroup::QosWeights;
 use crate::cri::Cri;
+use crate::devices::DeviceManager;
 use crate::events::Recorder;
 use crate::image::Images;
 use crate::machine::Machine;
@@ -33,6 +35,10 @@ pub(crate) struct Shared {
     pub(crate) machine: Machine,
     /// What it is short of.
     pub(crate) pressures: Pressures,
+    /// The devices of device plugins.
+    pub(crate) devices: Arc<DeviceManager>,
+    /// The CPU weights of the QoS cgroups.
+    pub(crate) qos: QosWeights,
     /// The node's own resolver.
     pub(crate) resolver: DnsConfig,
     /// The event recorder.

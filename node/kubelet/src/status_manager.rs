@@ -11,6 +11,7 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, FailureLog};
 use serde_json::{Map, Value, json};
 
+use crate::evict::DISRUPTION_REASON;
 use crate::pod::PodExt;
 use crate::static_pods::is_static;
 use crate::status::OWN;
@@ -120,7 +121,7 @@ fn patch(status: &PodStatus) -> Value {
     if let Some(Value::Array(conditions)) = patch.get_mut("conditions") {
         conditions.retain(|condition| {
             let kind = condition.get("type").and_then(Value::as_str);
-            kind.is_some_and(|kind| OWN.contains(&kind))
+            kind.is_some_and(|kind| OWN.contains(&kind)) || condition["reason"] == DISRUPTION_REASON
         });
         for condition in conditions.iter_mut().filter_map(Value::as_object_mut) {
             for field in ["lastProbeTime", "reason", "message"] {

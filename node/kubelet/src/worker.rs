@@ -7,6 +7,7 @@
 //!        end: the pod is deleted; everything of it is removed from the node
 //! ```
 
+mod devices;
 mod end;
 mod observe;
 mod setup;
@@ -25,6 +26,7 @@ use reconcile::events::EventType;
 use tokio::sync::{Mutex, Notify, watch};
 use tonic::Status;
 
+use crate::evict;
 use crate::objects::Followed;
 use crate::observed::RuntimePodStatus;
 use crate::plan::{Plan, Step, plan};
@@ -162,6 +164,10 @@ impl Worker {
     }
 
     async fn sync(&mut self, pod: &Arc<Pod>) -> Next {
+        if !self.admit_devices(pod).await {
+            return Next::Again;
+        }
+        self.shared.qos.update(&self.shared.settings, pod);
         let now = Timestamp::now();
         let deadline = self.deadline(pod);
         if deadline.is_some_and(|deadline| deadline <= now) {
@@ -307,7 +313,7 @@ impl Worker {
     fn update_status(&self, pod: &Pod, observed: &RuntimePodStatus, is_over: bool) {
         let known = self.shared.table.newest(pod.uid());
         let previous = known.as_ref().map_or(pod.status(), |(pod, _)| pod.status());
-        let status = status::status(&StatusInputs {
+        let mut status = status::status(&StatusInputs {
             pod,
             previous,
             observed,
@@ -318,6 +324,8 @@ impl Worker {
             is_over,
             now: Timestamp::now(),
         });
+        self.shared.devices.add_health(pod.uid(), &mut status);
+        evict::mark_disruption(pod, &mut status, Timestamp::now());
         self.shared.update_status(pod.uid(), status);
     }
 

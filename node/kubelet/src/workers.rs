@@ -10,6 +10,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use crate::admit::admit;
+use crate::evict;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::shared::Shared;
@@ -98,6 +99,8 @@ impl Workers {
         }
         let (desired, receiver) = watch::channel(desired);
         let wake = Arc::new(Notify::new());
+        self.shared.devices.adopt(pod.uid(), &wake);
+        evict::enforce_storage_limits(&self.shared, pod, &desired);
         let worker = Worker::new(self.shared.clone(), receiver, wake.clone(), rejected);
         let task = tokio::spawn(worker.run()).abort_handle();
         let handle = Handle {
@@ -110,6 +113,7 @@ impl Workers {
 
     /// The server has removed the pod.
     pub(crate) fn remove(&self, pod: &Arc<Pod>) {
+        self.shared.devices.expect_release(pod.uid());
         if let Some(handle) = self.all.lock().remove(pod.uid()) {
             // The worker ends by itself when it has cleaned up.
             handle.desired.send_replace(Desired {
@@ -154,6 +158,7 @@ impl Workers {
             !other.is_terminal() && other.uid() != pod.uid() && all.contains_key(other.uid())
         });
         let node = self.shared.node();
+        let node = node.map(|node| self.shared.devices.without_devices(node));
         let active: Vec<&Pod> = active.map(AsRef::as_ref).collect();
         let allocatable = &self.shared.machine.allocatable;
         admit(pod, &active, node.as_deref(), allocatable).err()

@@ -8,6 +8,12 @@
 mod certificates;
 #[path = "whole/cluster.rs"]
 mod cluster;
+#[path = "whole/devices.rs"]
+mod devices;
+#[path = "whole/eviction.rs"]
+mod eviction;
+#[path = "whole/plugin.rs"]
+mod plugin;
 #[path = "whole/runtime.rs"]
 mod runtime;
 

@@ -16,7 +16,7 @@ use super::{Desired, Next, RETRY_INTERVAL, Worker, after};
 use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::plan::Cause;
 use crate::pod::{Kind as Part, PodExt};
-use crate::{cgroup, hook, sandbox, volume};
+use crate::{cgroup, evict, hook, sandbox, volume};
 
 /// The least time that a container has to end, in seconds.
 const LEAST: i64 = 2;
@@ -34,11 +34,14 @@ impl Worker {
             Err(error) => return self.trouble(pod, &error),
         };
         if observed.is_alive() {
-            if let Err(error) = self.stop_all(pod, &observed, None).await {
+            let is_evicted = (self.ended.as_ref()).is_some_and(|it| it.reason == evict::REASON);
+            let grace = is_evicted.then_some(evict::GRACE);
+            if let Err(error) = self.stop_all(pod, &observed, grace).await {
                 return self.trouble(pod, &error);
             }
             return Next::Again;
         }
+        self.release_resources(pod);
         let known = self.shared.table.newest(pod.uid());
         let is_told = known.is_some_and(|(known, _)| known.is_terminal());
         // Of a pod that was not let in there is nothing to add.
@@ -73,6 +76,7 @@ impl Worker {
                 Err(error) => self.trouble(pod, &error),
             };
         }
+        self.release_resources(pod);
         if !is_gone && !self.is_closed {
             self.update_status(pod, &observed, true);
         }
@@ -121,6 +125,12 @@ impl Worker {
                 false
             }
         }
+    }
+
+    /// Frees the devices and the CPU weight of a stopped pod, before the scheduler learns that it has ended.
+    fn release_resources(&self, pod: &Pod) {
+        self.shared.devices.release(|uid| uid == pod.uid());
+        self.shared.qos.remove(&self.shared.settings, pod.uid());
     }
 
     /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted.

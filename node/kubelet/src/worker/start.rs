@@ -20,7 +20,7 @@ use crate::plan::{Cause, amounts, back_off_key};
 use crate::pod::{Member, PodExt};
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
-use crate::{hook, hosts, resources, sandbox, security};
+use crate::{cgroup, hook, hosts, resources, sandbox, security};
 
 /// The initial delay after a failed pull, after which the container is reported as waiting.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
@@ -35,6 +35,9 @@ impl Worker {
         observed: &mut RuntimePodStatus,
         attempt: u32,
     ) -> Result<(), Timestamp> {
+        if self.lacks_resource_claims(pod) {
+            return Err(after(RETRY_INTERVAL));
+        }
         let events = self.shared.events.clone();
         if !observed.sandboxes.is_empty() {
             let message = "Pod sandbox changed, it will be killed and re-created.";
@@ -224,11 +227,13 @@ impl Worker {
             host_ips: &machine.ips,
             allocatable: &machine.allocatable,
         };
-        let variables = env::variables(pod, member, &sources).map_err(fail)?;
+        let mut variables = env::variables(pod, member, &sources).map_err(fail)?;
+        let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
+        devices.add_variables(&mut variables);
         let hosts = self.hosts(pod, &ips);
         let mounts = mounts::mounts(&setup.folder, pod, member, &places, &variables, &hosts);
         let target = member.target.and_then(|target| observed.active(target));
-        let config = container::config(
+        let mut config = container::config(
             pod,
             member,
             Parts {
@@ -242,6 +247,8 @@ impl Worker {
                 filtered: self.shared.settings.seccomp_default,
             },
         );
+        devices.apply(&mut config);
+        config.linux.get_or_insert_default().resources = Some(self.resources(pod, member));
         let logs = std::path::Path::new(&sandbox_config.log_directory);
         let logs = logs.join(&member.container.name);
         std::fs::create_dir_all(logs).map_err(|error| {
@@ -330,15 +337,25 @@ impl Worker {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
-        let memory = self.shared.machine.memory;
-        let resources = resources::of_container(pod, &member.container, memory);
+        let resources = self.resources(pod, &member);
         if let Err(error) = self.shared.cri.update_container(id, resources).await {
             let text = format!("Error: {}", error.message());
             self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
             return Err(after(RETRY_INTERVAL));
         }
         self.memory.resized.insert(id.to_owned(), amounts(&member));
+        // On cgroup v1, the pod's CPU quota can be lowered only after those of its containers.
+        if let Err(error) = cgroup::prepare(&self.shared.settings, pod) {
+            tracing::warn!(pod = pod.full_name(), %error, "failed to resize the pod cgroup");
+        }
         Ok(())
+    }
+
+    fn resources(&self, pod: &Pod, member: &Member<'_>) -> cri::LinuxContainerResources {
+        let (machine, container) = (&self.shared.machine, &member.container);
+        let mut resources = resources::of_container(pod, container, machine.memory);
+        cgroup::Host::detect().confine(&mut resources, pod, container, &machine.capacity);
+        resources
     }
 
     fn ips(&self, pod: &Pod, observed: &RuntimePodStatus) -> Vec<String> {

@@ -96,6 +96,10 @@ impl Cluster {
         (self.stop, self.kubelet) = launch(&self.settings, &self.client);
     }
 
+    pub(crate) fn root_dir(&self) -> &std::path::Path {
+        &self.settings.root_dir
+    }
+
     /// Makes the pod, bound to the node.
     pub(crate) async fn create(&self, spec: &Value) {
         let mut pod = json!({ "metadata": { "name": "web" }, "spec": spec });
@@ -145,6 +149,15 @@ impl Cluster {
 
     pub(crate) async fn until_phase(&self, phase: &str) -> Value {
         self.until(POD, |pod| pod["status"]["phase"] == phase).await
+    }
+
+    /// Waits for an Event with this reason whose message contains `text`.
+    pub(crate) async fn until_event(&self, reason: &str, text: &str) {
+        let matches = |event: &Value| {
+            event["reason"] == reason && call::text(event, "/message").contains(text)
+        };
+        let has_it = |list: &Value| list["items"].as_array().unwrap().iter().any(matches);
+        self.until("/api/v1/events", has_it).await;
     }
 
     pub(crate) async fn until_gone(&self) {
