@@ -1,8 +1,15 @@
 //! Pod certificate projections: generates a key, has its signer certify it by a PodCertificateRequest, and repeats that
-//! when the signer asks for a refresh. Keys exist only in memory and in the pod's volume.
+//! when the signer asks for a refresh. Keys exist only in memory and in the pod's volume, from which a restarted
+//! kubelet takes them back until it has a new certificate.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -11,12 +18,15 @@ use k8s_openapi::api::core::v1::{Pod, PodCertificateProjection};
 use pki::StubRequest;
 use reconcile::call::{self, text};
 use reconcile::discovery::Resource;
+use reconcile::events::EventType;
 use reconcile::time::add;
+use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use serde_json::{Value, json};
 
 use crate::pod::PodExt;
 use crate::references;
 use crate::shared::Shared;
+use crate::volume;
 
 /// A pending request is polled at half its age, within these bounds.
 const MIN_POLL: SignedDuration = SignedDuration::from_millis(250);
@@ -27,6 +37,8 @@ const REQUEST_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 const DENIAL_BACKOFF: SignedDuration = SignedDuration::from_mins(5);
 /// The least time between refreshes, whatever the signer or the clock says.
 const MIN_REFRESH: SignedDuration = SignedDuration::from_mins(1);
+/// The largest file that is read back from a volume.
+const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// A volume's name, and the index of a source in it.
 type SourceId = (String, usize);
@@ -89,7 +101,15 @@ impl PodCertificates {
             let Some(source) = &source.pod_certificate else {
                 continue;
             };
-            let slot = self.slots.entry((volume.to_owned(), index)).or_default();
+            let slot = self.slots.entry((volume.to_owned(), index));
+            let slot = slot.or_insert_with(|| {
+                let directory = volume::pod_folder(&shared.settings.root_dir, pod.uid());
+                let directory = directory.join("volumes/kubernetes.io~projected");
+                Slot {
+                    issued: Credentials::read(&directory.join(volume), source),
+                    ..Slot::default()
+                }
+            });
             if slot.due > now {
                 continue;
             }
@@ -97,6 +117,10 @@ impl PodCertificates {
                 shared
                     .failures
                     .warn("get a pod certificate", pod.full_name(), &cause);
+                if slot.issued.is_some() {
+                    let (events, reason) = (&shared.events, "FailedCertificateRefresh");
+                    events.pod(pod, None, EventType::Warning, reason, cause.clone());
+                }
                 slot.cause = cause;
             }
         }
@@ -106,6 +130,30 @@ impl PodCertificates {
                 "MountVolume.SetUp failed for volume {volume:?} : {}",
                 slot.cause
             ))
+        })
+    }
+}
+
+impl Credentials {
+    /// Reads what an earlier kubelet wrote to the volume. A part that the source does not project stays empty.
+    fn read(volume: &Path, source: &PodCertificateProjection) -> Option<Self> {
+        let volume = File::open(volume).ok()?;
+        let read = |path: &String| {
+            // Neither a symlink out of the volume nor a FIFO may mislead the kubelet.
+            let flags = OFlags::NONBLOCK | OFlags::CLOEXEC;
+            let file = openat2(&volume, path, flags, Mode::empty(), ResolveFlags::BENEATH);
+            let file = File::from(file.ok()?);
+            std::io::read_to_string(file.take(FILE_BYTES_MAX)).ok()
+        };
+        if let Some(path) = &source.credential_bundle_path {
+            let mut key = read(path)?;
+            let chain = key.split_off(key.find("-----BEGIN CERTIFICATE-----")?);
+            return Some(Self { key, chain });
+        }
+        let part = |path: &Option<String>| path.as_ref().map_or(Some(String::new()), read);
+        Some(Self {
+            key: part(&source.key_path)?,
+            chain: part(&source.certificate_chain_path)?,
         })
     }
 }
@@ -129,14 +177,17 @@ impl Slot {
             self.due = add(now, MIN_POLL);
             return Ok(());
         };
-        self.due = add(
-            now,
-            (now.duration_since(pending.since) / 2).clamp(MIN_POLL, MAX_POLL),
-        );
         let path = format!("{}/{}", requests(pod), pending.name);
         // Right after the creation, the Node authorizer may not know the request yet.
         let found = call::get(&shared.client, &path).await.unwrap_or_default();
-        let (status, outcome) = (&found["status"], &found["status"]["conditions"][0]);
+        self.observe(pending, &found["status"], now)
+    }
+
+    /// Takes the outcome from the status of the pending request.
+    fn observe(&mut self, pending: Pending, status: &Value, now: Timestamp) -> Result<(), String> {
+        let poll = (now.duration_since(pending.since) / 2).clamp(MIN_POLL, MAX_POLL);
+        self.due = add(now, poll);
+        let outcome = &status["conditions"][0];
         match text(outcome, "/type") {
             "Issued" => {
                 let refresh = text(status, "/beginRefreshAt").parse().unwrap_or(now);

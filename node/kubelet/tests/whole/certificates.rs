@@ -11,7 +11,7 @@ use rcgen::{
 };
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, LIMIT};
+use crate::cluster::{Cluster, LIMIT, POD};
 
 const BUNDLES: &str = "/apis/certificates.k8s.io/v1/clustertrustbundles";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests";
@@ -69,8 +69,8 @@ async fn a_trust_bundle_is_projected_and_followed() {
     delete_pod(&cluster).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_pod_starts_when_its_certificate_is_issued() {
+/// A cluster with a pod that projects a certificate to `bundle.pem`.
+async fn start_with_certificate() -> Cluster {
     let cluster = Cluster::start().await;
     let account = json!({"metadata": {"name": "web"}});
     cluster
@@ -82,33 +82,90 @@ async fn a_pod_starts_when_its_certificate_is_issued() {
         "credentialBundlePath": "bundle.pem",
     });
     create_pod(&cluster, json!({"podCertificate": source})).await;
-    let list = cluster
-        .until(REQUESTS, |list| list["items"][0].is_object())
-        .await;
-    let (request, spec) = (&list["items"][0], &list["items"][0]["spec"]);
-    assert_eq!(spec["unverifiedUserAnnotations"], source["userAnnotations"]);
-    assert_eq!(cluster.runtime.asked(), 0);
+    cluster
+}
 
-    let der = BASE64_STANDARD.decode(spec["stubPKCS10Request"].as_str().unwrap());
+async fn pending_request(cluster: &Cluster) -> Value {
+    let pending = |list: &Value| {
+        let mut requests = list["items"].as_array().unwrap().iter();
+        requests
+            .find(|it| it["status"]["conditions"].is_null())
+            .cloned()
+    };
+    pending(
+        &cluster
+            .until(REQUESTS, |list| pending(list).is_some())
+            .await,
+    )
+    .unwrap()
+}
+
+async fn conclude(cluster: &Cluster, request: &Value, outcome: &str, mut status: Value) {
+    let now = Timestamp::from_second(Timestamp::now().as_second()).unwrap();
+    status["conditions"] = json!([{
+        "type": outcome, "status": "True", "reason": "Policy", "message": "by the test",
+        "lastTransitionTime": now.to_string(),
+    }]);
+    let name = request["metadata"]["name"].as_str().unwrap();
+    let path = format!("{REQUESTS}/{name}/status");
+    cluster.patch(&path, &json!({"status": status})).await;
+}
+
+/// Issues the pending request, and waits until the volume has the certificate and its key.
+async fn issue(cluster: &Cluster) {
+    let request = pending_request(cluster).await;
+    let der = BASE64_STANDARD.decode(request["spec"]["stubPKCS10Request"].as_str().unwrap());
     let mut stub = CertificateSigningRequestParams::from_der(&der.unwrap().into()).unwrap();
     let now = Timestamp::from_second(Timestamp::now().as_second()).unwrap();
     let [start, refresh, end] = [0, 1, 2].map(|hours| now + SignedDuration::from_hours(hours));
     stub.params.not_before = std::time::SystemTime::from(start).into();
     stub.params.not_after = std::time::SystemTime::from(end).into();
     let chain = stub.signed_by(&authority().0).unwrap().pem();
-    let issued = json!({"type": "Issued", "status": "True", "reason": "Issued", "message": "", "lastTransitionTime": now.to_string()});
-    let status = json!({"status": {
-        "conditions": [issued], "certificateChain": chain,
+    let status = json!({
+        "certificateChain": chain,
         "notBefore": start.to_string(), "beginRefreshAt": refresh.to_string(), "notAfter": end.to_string(),
-    }});
-    let name = request["metadata"]["name"].as_str().unwrap();
-    cluster
-        .patch(&format!("{REQUESTS}/{name}/status"), &status)
-        .await;
+    });
+    conclude(cluster, &request, "Issued", status).await;
 
     cluster.until_phase("Running").await;
-    let bundle = read(&cluster, "bundle.pem");
+    let has_chain = || read(cluster, "bundle.pem").ends_with(&chain);
+    assert!(harness::eventually(LIMIT, has_chain));
+    let bundle = read(cluster, "bundle.pem");
     let key = KeyPair::from_pem(bundle.strip_suffix(&chain).unwrap()).unwrap();
     assert_eq!(key.der_bytes(), stub.public_key.der_bytes());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_starts_when_its_certificate_is_issued_and_keeps_it_until_the_next() {
+    let mut cluster = start_with_certificate().await;
+    let annotations = &pending_request(&cluster).await["spec"]["unverifiedUserAnnotations"];
+    assert_eq!(*annotations, json!({"example.test/a": "b"}));
+    assert_eq!(cluster.runtime.asked(), 0);
+    issue(&cluster).await;
+    let first = read(&cluster, "bundle.pem");
+
+    // A restarted kubelet requests a new one at once, and does not depend on it.
+    cluster.restart().await;
+    let request = pending_request(&cluster).await;
+    cluster.runtime.exit("a", 1);
+    let restarted = |pod: &Value| pod["status"]["containerStatuses"][0]["restartCount"] == 1;
+    cluster.until(POD, restarted).await;
+    conclude(&cluster, &request, "Denied", json!({})).await;
+    let denial = "is Denied (Policy): by the test";
+    (cluster.until_event("FailedCertificateRefresh", denial)).await;
+    assert_eq!(read(&cluster, "bundle.pem"), first);
+
+    cluster.restart().await;
+    issue(&cluster).await;
     delete_pod(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_whose_certificate_is_denied_does_not_start() {
+    let cluster = start_with_certificate().await;
+    let request = pending_request(&cluster).await;
+    conclude(&cluster, &request, "Denied", json!({})).await;
+    let denial = "is Denied (Policy): by the test";
+    cluster.until_event("FailedMount", denial).await;
+    assert_eq!(cluster.runtime.asked(), 0);
 }
