@@ -7,6 +7,7 @@ mod ci;
 mod codegen;
 mod command;
 mod conformance;
+mod critest;
 mod failures;
 mod guest;
 mod images;

@@ -110,6 +110,17 @@ pub(crate) fn e2e(workspace: &Path) -> anyhow::Result<PathBuf> {
     Ok(out.join("bin"))
 }
 
+/// Builds the CRI validation suite, and returns its path.
+pub(crate) fn critest(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let (module, out) = (
+        workspace.join("tests/peers/critest"),
+        workspace.join("target/peers"),
+    );
+    let program = ("sigs.k8s.io/cri-tools/cmd/critest", "critest.test");
+    build(&module, &out, &[program], &UNMEASURED)?;
+    Ok(out.join("bin").join(program.1))
+}
+
 /// The directory of etcd's programs and kubectl: `PINTLE_PEERS_DIR`, or the one they are built into if missing.
 pub(crate) fn directory(workspace: &Path) -> anyhow::Result<PathBuf> {
     match std::env::var_os("PINTLE_PEERS_DIR") {

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::{cargo, install, peers, run_visibly, test_binaries};
+use crate::{cargo, critest, install, peers, run_visibly, test_binaries};
 
 /// A suite outside the gate.
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -20,6 +20,8 @@ pub(crate) enum Suite {
     Cel,
     /// The kubectl scripts with every version of kubectl that is installed
     Kubectl,
+    /// The CRI validation suite against our runtime, which must pass what containerd passes (as root)
+    Critest,
     /// The store's load generator, in its shortest form
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
@@ -28,6 +30,10 @@ pub(crate) enum Suite {
 
 /// Builds what the suite needs, and runs it.
 pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
+    if matches!(suite, Suite::Critest) {
+        // It needs none of the programs that the other suites share.
+        return critest::run(workspace);
+    }
     peers::run(workspace)?;
     run_visibly(
         cargo()
@@ -45,6 +51,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             let mut kube = test("kube")?;
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
+        Suite::Critest => unreachable!("handled above"),
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
