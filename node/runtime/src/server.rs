@@ -7,6 +7,7 @@ mod events;
 mod exec;
 mod files;
 mod legacy;
+mod metrics;
 pub(crate) mod ownership;
 mod pod;
 mod propagation;

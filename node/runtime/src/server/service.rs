@@ -345,14 +345,19 @@ impl RuntimeService for Service {
         &self,
         _request: Request<ListMetricDescriptorsRequest>,
     ) -> Answer<ListMetricDescriptorsResponse> {
-        answer(ListMetricDescriptorsResponse::default())
+        answer(ListMetricDescriptorsResponse {
+            descriptors: super::metrics::descriptors(),
+        })
     }
 
     async fn list_pod_sandbox_metrics(
         &self,
         _request: Request<ListPodSandboxMetricsRequest>,
     ) -> Answer<ListPodSandboxMetricsResponse> {
-        answer(ListPodSandboxMetricsResponse::default())
+        let runtime = self.0.clone();
+        answer(ListPodSandboxMetricsResponse {
+            pod_metrics: measure(move || runtime.metrics()).await?,
+        })
     }
 
     async fn runtime_config(

@@ -101,24 +101,32 @@ fn memory(usage: &Usage) -> MemoryUsage {
     }
 }
 
-/// The interfaces of the namespace that a process is in, less its loopback.
-fn network(process: i32) -> Option<NetworkUsage> {
+/// The rows of `/proc/net/dev` in the namespace of a process, without the loopback.
+pub(super) fn interfaces(process: i32) -> Option<Vec<(String, Vec<u64>)>> {
     let table = fs::read_to_string(format!("/proc/{process}/net/dev")).ok()?;
-    let interfaces = table.lines().skip(2).filter_map(|line| {
+    let rows = table.lines().skip(2).filter_map(|line| {
         let (name, numbers) = line.split_once(':')?;
-        let numbers: Vec<u64> = numbers
+        let numbers = numbers
             .split_whitespace()
-            .filter_map(|number| number.parse().ok())
-            .collect();
-        Some(NetworkInterfaceUsage {
-            name: name.trim().to_owned(),
-            rx_bytes: value(*numbers.first()?),
-            rx_errors: value(*numbers.get(2)?),
-            tx_bytes: value(*numbers.get(8)?),
-            tx_errors: value(*numbers.get(10)?),
-        })
+            .filter_map(|number| number.parse().ok());
+        Some((name.trim().to_owned(), numbers.collect()))
     });
-    let mut interfaces: Vec<_> = interfaces.filter(|one| one.name != "lo").collect();
+    Some(rows.filter(|(name, _)| name != "lo").collect())
+}
+
+fn network(process: i32) -> Option<NetworkUsage> {
+    let interfaces = interfaces(process)?
+        .into_iter()
+        .filter_map(|(name, numbers)| {
+            Some(NetworkInterfaceUsage {
+                name,
+                rx_bytes: value(*numbers.first()?),
+                rx_errors: value(*numbers.get(2)?),
+                tx_bytes: value(*numbers.get(8)?),
+                tx_errors: value(*numbers.get(10)?),
+            })
+        });
+    let mut interfaces: Vec<_> = interfaces.collect();
     let first = interfaces.iter().position(|one| one.name == "eth0");
     Some(NetworkUsage {
         timestamp: now(),
@@ -128,7 +136,7 @@ fn network(process: i32) -> Option<NetworkUsage> {
 }
 
 /// Bytes and files below a directory.
-fn disk(directory: &Path) -> (u64, u64) {
+pub(super) fn disk(directory: &Path) -> (u64, u64) {
     use std::os::unix::fs::MetadataExt as _;
     let Ok(entries) = fs::read_dir(directory) else {
         return (0, 0);

@@ -11,6 +11,7 @@ mod full_disk;
 mod inheritance;
 mod life;
 mod limits;
+mod metrics;
 mod mounts;
 mod propagation;
 mod restart;
