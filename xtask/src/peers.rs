@@ -110,6 +110,17 @@ pub(crate) fn e2e(workspace: &Path) -> anyhow::Result<PathBuf> {
     Ok(out.join("bin"))
 }
 
+/// Builds Kubernetes' sample device plugin, and returns its path.
+pub(crate) fn sample_device_plugin(workspace: &Path) -> anyhow::Result<PathBuf> {
+    // The module's stamp in `target/peers` stands for the e2e suite.
+    let out = workspace.join("target/peers/device-plugin");
+    let name = "sample-device-plugin";
+    let package = format!("k8s.io/kubernetes/test/images/{name}");
+    let module = workspace.join("tests/peers/e2e");
+    build(&module, &out, &[(&package, name)], &UNMEASURED)?;
+    Ok(out.join("bin").join(name))
+}
+
 /// Builds the CRI validation suite, and returns its path.
 pub(crate) fn critest(workspace: &Path) -> anyhow::Result<PathBuf> {
     let (module, out) = (

@@ -22,6 +22,8 @@ pub(crate) enum Suite {
     Kubectl,
     /// The CRI validation suite against our runtime, which must pass what containerd passes (as root)
     Critest,
+    /// Kubernetes' sample device plugin under `pintle up` (as root)
+    DevicePlugin,
     /// The store's load generator, in its shortest form
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
@@ -52,6 +54,10 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
         Suite::Critest => unreachable!("handled above"),
+        Suite::DevicePlugin => {
+            let plugin = peers::sample_device_plugin(workspace)?;
+            run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
+        }
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
