@@ -10,21 +10,29 @@ use tonic::Status;
 
 use crate::cri::Cri;
 use crate::sandbox::UID;
-use crate::settings::Settings;
-use crate::{cgroup, container, volume};
+use crate::shared::Shared;
+use crate::{cgroup, container, csi, volume};
 
 /// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
 
 /// Removes all that belongs to no known pod; pods that come meanwhile are known before anything is made for
 /// them.
-pub(crate) async fn clean(settings: &Settings, cri: &Cri, is_known: impl Fn(&str) -> bool) {
-    if let Err(error) = containers(cri, &is_known).await {
+pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
+    let settings = &shared.settings;
+    let stopped = containers(&shared.cri, &is_known).await;
+    if let Err(error) = &stopped {
         tracing::warn!(%error, "failed to remove containers of orphaned pods");
     }
     let pods = settings.root_dir.join("pods");
     for uid in names(&pods) {
         if is_known(&uid) {
+            continue;
+        }
+        if csi::has_volumes(&pods.join(&uid)) {
+            if stopped.is_ok() {
+                shared.csi.add_orphan(uid);
+            }
             continue;
         }
         if let Err(error) = volume::remove(&pods.join(&uid)) {

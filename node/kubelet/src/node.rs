@@ -53,8 +53,10 @@ async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
     let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let name = &settings.node_name;
     let labels = labels(shared);
+    let annotation = "volumes.kubernetes.io/controller-managed-attach-detach";
     if api.get_opt(name).await?.is_some() {
-        let patch = json!({ "metadata": { "labels": labels } });
+        let patch =
+            json!({ "metadata": { "labels": labels, "annotations": { annotation: "true" } } });
         let patch = Patch::Merge(patch);
         api.patch(name, &PatchParams::default(), &patch).await?;
         return Ok(());
@@ -62,7 +64,6 @@ async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
     if !settings.register_node {
         return Ok(());
     }
-    let annotation = "volumes.kubernetes.io/controller-managed-attach-detach";
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let node = Node {
         metadata: ObjectMeta {
@@ -172,6 +173,11 @@ fn is_same(one: &NodeStatus, other: &NodeStatus) -> bool {
 /// Builds the status patch. Addresses are merged by type, so removed ones must be named explicitly.
 fn patch(status: &NodeStatus) -> Value {
     let mut patch = serde_json::to_value(status).unwrap_or_default();
+    // These have writers of their own, and may have changed since the status was read.
+    if let Some(fields) = patch.as_object_mut() {
+        fields.remove("volumesAttached");
+        fields.remove("volumesInUse");
+    }
     if let Some(Value::Array(addresses)) = patch.get_mut("addresses") {
         addresses.insert(0, json!({ "$patch": "replace" }));
     }

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cgroup::QosWeights;
 use crate::cri::Cri;
+use crate::csi::{self, Csi};
 use crate::devices::{self, DeviceManager};
 use crate::events::Recorder;
 use crate::image::Images;
@@ -84,6 +85,9 @@ pub async fn serve(
 async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
     for folder in [
         settings.root_dir.join("pods"),
+        // Drivers' manifests require these two.
+        settings.root_dir.join("plugins"),
+        settings.root_dir.join(crate::plugins::REGISTRY),
         settings.pod_logs_dir.clone(),
     ] {
         std::fs::create_dir_all(&folder).map_err(|source| Error::Folder {
@@ -129,6 +133,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
         () = status_manager::run(shared.client.clone(), &shared.table, &shared.reports) => {}
         () = evict::follow(&shared, &workers) => {}
         () = follow_device_plugins(&shared) => {}
+        () = csi::run(&shared) => {}
         () = rotate::follow(&shared) => {}
         () = pleg::follow(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
     }
@@ -157,6 +162,7 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
     let resolver = std::fs::read_to_string(&settings.resolv_conf);
     let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
     Shared {
+        csi: Csi::restore(&settings.root_dir),
         devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),
         qos: QosWeights::new(&machine.allocatable),
         machine,
@@ -263,7 +269,7 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
                         || known.all().iter().any(|(_, pod)| pod.uid() == uid)
                         || known.has_undecodable(uid)
                 };
-                clean::clean(&shared.settings, &shared.cri, &is_known).await;
+                clean::clean(&shared, &is_known).await;
                 shared.devices.release(|uid| !is_known(uid));
             });
         }

@@ -12,6 +12,7 @@ use reconcile::queue::Queue;
 
 use crate::cgroup::QosWeights;
 use crate::cri::Cri;
+use crate::csi::Csi;
 use crate::devices::DeviceManager;
 use crate::events::Recorder;
 use crate::image::Images;
@@ -35,6 +36,8 @@ pub(crate) struct Shared {
     pub(crate) machine: Machine,
     /// What it is short of.
     pub(crate) pressures: Pressures,
+    /// CSI drivers and volumes.
+    pub(crate) csi: Csi,
     /// The devices of device plugins.
     pub(crate) devices: Arc<DeviceManager>,
     /// The CPU weights of the QoS cgroups.

@@ -29,6 +29,7 @@ pub struct Tokens {
 #[derive(Clone, Debug)]
 struct Token {
     text: String,
+    expiry: Option<Timestamp>,
     renew: Timestamp,
 }
 
@@ -61,19 +62,42 @@ impl Tokens {
         let wanted = references::projections(pod)
             .filter_map(|(.., source)| source.service_account_token.as_ref());
         for key in wanted.map(key).collect::<Vec<_>>() {
-            let known = self.known.get(&key);
-            if known.is_some_and(|token| now < token.renew) {
-                continue;
+            self.refresh(client, pod, &key, now).await?;
+        }
+        Ok(())
+    }
+
+    /// As [`Tokens::fetch`], for one audience and lifetime. Returns the token and when it expires.
+    pub(crate) async fn fetch_one(
+        &mut self,
+        client: &Client,
+        pod: &Pod,
+        (audience, seconds): (String, Option<i64>),
+        now: Timestamp,
+    ) -> Result<(String, Option<String>), reconcile::Error> {
+        let key = (audience, seconds.unwrap_or(SECONDS));
+        self.refresh(client, pod, &key, now).await?;
+        let token = &self.known[&key];
+        Ok((token.text.clone(), token.expiry.map(|it| it.to_string())))
+    }
+
+    async fn refresh(
+        &mut self,
+        client: &Client,
+        pod: &Pod,
+        key: &Key,
+        now: Timestamp,
+    ) -> Result<(), reconcile::Error> {
+        let known = self.known.get(key);
+        if known.is_some_and(|token| now < token.renew) {
+            return Ok(());
+        }
+        match request_token(client, pod, key, now).await {
+            Ok(token) => drop(self.known.insert(key.clone(), token)),
+            Err(error) if known.is_some() => {
+                tracing::warn!(pod = pod.full_name(), %error, "failed to refresh service account token, keeping the current one");
             }
-            match request_token(client, pod, &key, now).await {
-                Ok(token) => {
-                    self.known.insert(key, token);
-                }
-                Err(error) if known.is_some() => {
-                    tracing::warn!(pod = pod.full_name(), %error, "failed to refresh service account token, keeping the current one");
-                }
-                Err(error) => return Err(error),
-            }
+            Err(error) => return Err(error),
         }
         Ok(())
     }
@@ -121,6 +145,7 @@ async fn request_token(
     let renew = reconcile::time::add(now, (life / 5 * 4).min(LONGEST));
     Ok(Token {
         text: call::text(&answer, "/status/token").to_owned(),
+        expiry: end,
         renew,
     })
 }

@@ -3,15 +3,17 @@
 //! ```text
 //! <root>/pods/<uid>/volumes/kubernetes.io~configmap/<name>   files of the API ([payload], [writer])
 //! <root>/pods/<uid>/volumes/kubernetes.io~empty-dir/<name>
+//! <root>/pods/<uid>/volumes/kubernetes.io~csi/<name>/mount   mounted by a driver ([external])
 //! <root>/pods/<uid>/etc-hosts, containers/<name>/<random>    what [mounts] adds
 //! ```
 //!
 //! Setup is idempotent and runs on every pod sync. Its disk I/O is brief, except for applying `fsGroup` to a large
 //! PersistentVolume.
 
+pub(crate) mod external;
 mod mount;
 pub mod mounts;
-mod owner;
+pub(crate) mod owner;
 pub mod payload;
 pub mod writer;
 
@@ -75,19 +77,22 @@ pub fn prepare(
         bundles: &[],
         issued,
     };
-    prepare_with(folder, sources, none, claims, now)
+    prepare_with(folder, sources, none, claims, VolumeLocations::new(), now)
 }
 
-/// Like [`prepare`], for a pod that may project certificates.
+/// Like [`prepare`], for a pod that may project certificates, and whose volumes in `places` are ready.
 pub(crate) fn prepare_with(
     folder: &Path,
     sources: &Sources<'_>,
     certificates: Certificates<'_>,
     claims: &BTreeMap<String, Result<PathBuf, String>>,
+    mut places: VolumeLocations,
     now: Timestamp,
 ) -> Result<VolumeLocations, Unmounted> {
-    let mut places = VolumeLocations::new();
     for volume in sources.pod.spec().volumes.iter().flatten() {
+        if places.contains_key(&volume.name) {
+            continue;
+        }
         let place = one(folder, volume, sources, certificates, claims, now).map_err(|message| {
             Unmounted {
                 volume: volume.name.clone(),

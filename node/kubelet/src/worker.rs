@@ -14,7 +14,6 @@ mod setup;
 mod start;
 
 use std::collections::{BTreeMap, HashMap};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +35,7 @@ use crate::probe::Probes;
 use crate::shared::Shared;
 use crate::status::{self, StatusInputs};
 use crate::tokens::Tokens;
+use crate::volume::external::ExternalVolumes;
 use crate::worker_state::{Failure, PodWorkerState};
 
 /// The retry delay after a failure that no event will wake the worker for.
@@ -64,8 +64,8 @@ pub(crate) struct Worker {
     trust_bundles: Option<Arc<Followed<ClusterTrustBundle>>>,
     config_maps: BTreeMap<String, Arc<Followed<ConfigMap>>>,
     secrets: BTreeMap<String, Arc<Followed<Secret>>>,
-    /// The folders behind claims, by the names of volumes.
-    claimed: BTreeMap<String, PathBuf>,
+    /// PVCs and CSI volumes.
+    volumes: ExternalVolumes,
     /// Containers that have exited, which do not change any more.
     exits: HashMap<String, ContainerStatus>,
     /// Why the kubelet has ended the pod.
@@ -107,7 +107,7 @@ impl Worker {
             trust_bundles: None,
             config_maps: BTreeMap::new(),
             secrets: BTreeMap::new(),
-            claimed: BTreeMap::new(),
+            volumes: ExternalVolumes::default(),
             exits: HashMap::new(),
             ended: rejected,
             is_closed: false,
@@ -132,7 +132,8 @@ impl Worker {
                 }
             };
             tokio::select! {
-                changed = self.desired.changed() => if changed.is_err() { return },
+                // The channel closes when the Pod object is gone, but a failed teardown still has to be retried.
+                Ok(()) = self.desired.changed() => {}
                 () = self.wake.notified() => {}
                 () = sleep => {}
             }

@@ -8,6 +8,10 @@
 mod certificates;
 #[path = "whole/cluster.rs"]
 mod cluster;
+#[path = "whole/csi.rs"]
+mod csi;
+#[path = "whole/csi_driver.rs"]
+mod csi_driver;
 #[path = "whole/devices.rs"]
 mod devices;
 #[path = "whole/eviction.rs"]

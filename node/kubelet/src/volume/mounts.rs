@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 use k8s_openapi::api::core::v1::{Pod, VolumeMount};
 use proto::cri;
 
-use super::{VolumeLocation, VolumeLocations, mount};
+use super::{VolumeLocation, VolumeLocations, external, mount};
 use crate::env::Variables;
 use crate::expand::expand;
 use crate::pod::{Member, PodExt};
@@ -43,7 +43,9 @@ pub fn mounts(
         })?;
         let parts = folder.join("volume-subpaths").join(&mount.name);
         let part = parts.join(&container.name).join(index.to_string());
-        mounts.push(one(mount, place, &part, variables).map_err(fail)?);
+        let mut made = one(mount, place, &part, variables).map_err(fail)?;
+        made.readonly |= is_read_only(pod, &mount.name);
+        mounts.push(made);
     }
     let has = |path: &str| mounts.iter().any(|mount| mount.container_path == path);
     if !has(HOSTS) {
@@ -66,6 +68,43 @@ pub fn mounts(
         "the API server gives every pod a UID"
     );
     Ok(mounts)
+}
+
+/// The block volumes of a container.
+pub(crate) fn devices(
+    pod: &Pod,
+    member: &Member<'_>,
+    places: &VolumeLocations,
+) -> Vec<cri::Device> {
+    let wanted = member.container.volume_devices.iter().flatten();
+    let devices = wanted.filter_map(|device| {
+        let VolumeLocation::Path(path) = places.get(&device.name)? else {
+            return None;
+        };
+        let permissions = if is_read_only(pod, &device.name) {
+            "r"
+        } else {
+            "mrw"
+        };
+        Some(cri::Device {
+            container_path: device.device_path.clone(),
+            host_path: path.display().to_string(),
+            permissions: permissions.to_owned(),
+        })
+    });
+    devices.collect()
+}
+
+/// Whether a volume is read-only whatever its mounts say. Those that the kubelet writes always are.
+fn is_read_only(pod: &Pod, name: &str) -> bool {
+    let mut volumes = pod.spec().volumes.iter().flatten();
+    volumes.find(|it| it.name == name).is_some_and(|it| {
+        it.config_map.is_some()
+            || it.secret.is_some()
+            || it.downward_api.is_some()
+            || it.projected.is_some()
+            || external::is_read_only(it)
+    })
 }
 
 /// Running containers have this very file mounted, so it is written in place. It is not truncated

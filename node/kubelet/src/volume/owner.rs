@@ -13,7 +13,7 @@ const FILE: u32 = 0o660;
 const FOLDER: u32 = 0o2770;
 
 /// Gives all of a folder to a group. Unless `always`, nothing is done if the folder itself is the group's.
-pub(super) fn give(path: &Path, group: u32, always: bool) -> io::Result<()> {
+pub(crate) fn give(path: &Path, group: u32, always: bool) -> io::Result<()> {
     let top = fs::symlink_metadata(path)?;
     let is_given = top.gid() == group && top.mode() & FOLDER == FOLDER;
     if is_given && !always {

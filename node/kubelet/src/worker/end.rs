@@ -48,7 +48,7 @@ impl Worker {
         if !is_told || !observed.containers.is_empty() {
             self.update_status(pod, &observed, true);
         }
-        if let Err(error) = self.clear(pod, false) {
+        if let Err(error) = self.clear(pod, false).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
@@ -80,7 +80,7 @@ impl Worker {
         if !is_gone && !self.is_closed {
             self.update_status(pod, &observed, true);
         }
-        if let Err(error) = self.clear(pod, true) {
+        if let Err(error) = self.clear(pod, true).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
@@ -134,7 +134,8 @@ impl Worker {
     }
 
     /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted.
-    fn clear(&self, pod: &Pod, is_deleted: bool) -> std::io::Result<()> {
+    async fn clear(&mut self, pod: &Pod, is_deleted: bool) -> std::io::Result<()> {
+        self.volumes.tear_down(&self.shared, pod).await?;
         let settings = &self.shared.settings;
         let folder = volume::pod_folder(&settings.root_dir, pod.uid());
         if is_deleted {

@@ -1,15 +1,12 @@
 //! Pod setup before containers start: referenced objects, the pod cgroup and volumes.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
-use kube::api::Api;
-use reconcile::decode::Lenient;
+use k8s_openapi::api::core::v1::Pod;
 use reconcile::events::EventType;
 
 use super::{RETRY_INTERVAL, Worker, after};
@@ -64,7 +61,13 @@ impl Worker {
             self.fail(pod, "FailedMount", &error.to_string());
             after(INITIAL_BACKOFF)
         })?;
-        let claims = self.claims(pod).await;
+        let external = self.volumes.sync(&self.shared, pod, &self.wake).await;
+        let external = external.map_err(|message| {
+            self.fail(pod, "FailedMount", &message);
+            after(INITIAL_BACKOFF)
+        })?;
+        // The worker is woken when a CSI volume becomes ready.
+        let external = external.ok_or_else(|| after(RETRY_INTERVAL))?;
         let folder = volume::pod_folder(&self.shared.settings.root_dir, pod.uid());
         let ips = observed.ips();
         let sources = payload::Sources {
@@ -79,7 +82,8 @@ impl Worker {
             bundles: &bundles,
             issued: &self.certificates,
         };
-        match volume::prepare_with(&folder, &sources, certificates, &claims, now) {
+        let (claims, ready) = (&external.directories, external.ready);
+        match volume::prepare_with(&folder, &sources, certificates, claims, ready, now) {
             Ok(places) => Ok(Setup {
                 values,
                 places,
@@ -135,63 +139,4 @@ impl Worker {
         };
         self.trust_bundles.get_or_insert_with(follow).all().await
     }
-
-    /// The folders behind claims, by the names of volumes.
-    async fn claims(&mut self, pod: &Pod) -> BTreeMap<String, Result<PathBuf, String>> {
-        let mut folders = BTreeMap::new();
-        for volume in pod.spec().volumes.iter().flatten() {
-            let Some(claim) = claim(pod, volume) else {
-                continue;
-            };
-            // What is bound stays so, whether the server is there or not.
-            let folder = match self.claimed.get(&volume.name) {
-                Some(folder) => Ok(folder.clone()),
-                None => self.folder(pod.namespace(), &claim).await,
-            };
-            if let Ok(folder) = &folder {
-                self.claimed.insert(volume.name.clone(), folder.clone());
-            }
-            folders.insert(volume.name.clone(), folder);
-        }
-        folders
-    }
-
-    async fn folder(&self, namespace: &str, claim: &str) -> Result<PathBuf, String> {
-        let client = &self.shared.client;
-        let claims: Api<Lenient<PersistentVolumeClaim>> =
-            Api::namespaced(client.clone(), namespace);
-        let found = claims
-            .get(claim)
-            .await
-            .map_err(|error| format!("error getting PVC {namespace}/{claim}: {error}"))?;
-        let name = found.0.spec.and_then(|spec| spec.volume_name);
-        let name = name.filter(|name| !name.is_empty());
-        let name = name.ok_or_else(|| format!("PVC {namespace}/{claim} is not bound"))?;
-        let volumes: Api<Lenient<PersistentVolume>> = Api::all(client.clone());
-        let volume = volumes.get(&name).await;
-        let volume = volume.map_err(|error| format!("error getting PV {name}: {error}"))?;
-        let spec = volume.0.spec.unwrap_or_default();
-        let path = spec.local.map(|local| local.path);
-        let path = path.or_else(|| spec.host_path.map(|host| host.path));
-        let path = path.map(PathBuf::from);
-        let path =
-            path.ok_or("PersistentVolume type is not supported: only local and hostPath are")?;
-        if path.exists() {
-            Ok(path)
-        } else {
-            Err(format!(
-                "path {:?} does not exist",
-                path.display().to_string()
-            ))
-        }
-    }
-}
-
-/// The claim of a volume; that of an ephemeral one has the names of both.
-fn claim(pod: &Pod, volume: &Volume) -> Option<String> {
-    let named = volume.persistent_volume_claim.as_ref();
-    let own = volume.ephemeral.as_ref();
-    named
-        .map(|claim| claim.claim_name.clone())
-        .or_else(|| own.map(|_| format!("{}-{}", pod.name(), volume.name)))
 }

@@ -248,6 +248,7 @@ impl Worker {
             },
         );
         devices.apply(&mut config);
+        config.devices.extend(mounts::devices(pod, member, &places));
         config.linux.get_or_insert_default().resources = Some(self.resources(pod, member));
         let logs = std::path::Path::new(&sandbox_config.log_directory);
         let logs = logs.join(&member.container.name);

@@ -19,7 +19,7 @@ pub(crate) const POD: &str = "/api/v1/namespaces/default/pods/web";
 
 pub(crate) struct Cluster {
     api: Child,
-    client: Client,
+    pub(crate) client: Client,
     pub(crate) runtime: Runtime,
     settings: Settings,
     stop: CancellationToken,
@@ -48,6 +48,8 @@ impl Cluster {
         let port = harness::free_port().unwrap();
         let tokens = folder.path().join("tokens.csv");
         std::fs::write(&tokens, "admin,admin,1\n").unwrap();
+        let key = folder.path().join("sa.key");
+        std::fs::write(&key, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
         let api = Command::new(binary)
             .arg("kube-apiserver")
             .arg(format!("--etcd-servers={}", store.client_url()))
@@ -55,7 +57,13 @@ impl Cluster {
             .arg("--bind-address=127.0.0.1")
             .arg(format!("--token-auth-file={}", tokens.display()))
             .arg(format!("--cert-dir={}", folder.path().display()))
+            .arg(format!("--service-account-key-file={}", key.display()))
+            .arg(format!(
+                "--service-account-signing-key-file={}",
+                key.display()
+            ))
             .args([
+                "--service-account-issuer=https://test",
                 "--authorization-mode=AlwaysAllow",
                 "--disable-admission-plugins=ServiceAccount",
             ])
@@ -91,8 +99,16 @@ impl Cluster {
 
     /// Ends the kubelet and starts another one.
     pub(crate) async fn restart(&mut self) {
+        self.stop_kubelet().await;
+        self.start_kubelet();
+    }
+
+    pub(crate) async fn stop_kubelet(&mut self) {
         self.stop.cancel();
         (&mut self.kubelet).await.unwrap();
+    }
+
+    pub(crate) fn start_kubelet(&mut self) {
         (self.stop, self.kubelet) = launch(&self.settings, &self.client);
     }
 

@@ -1,0 +1,114 @@
+//! A registered CSI driver, and connections to its node service.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use csiapi::registration::PluginInfo;
+use csiapi::v1::NodeGetCapabilitiesRequest;
+use csiapi::v1::node_client::NodeClient;
+use csiapi::v1::node_service_capability::rpc::Type as Capability;
+use tonic::transport::Channel;
+
+use crate::plugins::socket;
+
+/// The root directory that drivers' manifests assume.
+pub(crate) const DEFAULT_ROOT: &str = "/var/lib/kubelet";
+/// The timeout of a call, as in Kubernetes.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+const MAX_NAME: usize = 63;
+
+/// A driver that has asked to be registered.
+#[derive(Debug)]
+pub(crate) struct Driver {
+    pub(super) name: String,
+    socket: PathBuf,
+    /// The kubelet's root directory as the driver's container knows it.
+    root: PathBuf,
+}
+
+/// A connection for one operation. A driver that has restarted may have other capabilities.
+pub(super) struct Connection {
+    pub(super) client: NodeClient<Channel>,
+    capabilities: Vec<Capability>,
+    root: PathBuf,
+}
+
+impl Driver {
+    /// Validates what the plugin at the socket `registration` says of itself.
+    pub(crate) fn new(root: &Path, registration: &Path, info: &PluginInfo) -> Result<Self, String> {
+        let name = &info.name;
+        if !is_valid_name(name) {
+            return Err(format!(
+                "invalid CSI driver name {:?}: it must be a DNS subdomain of at most {MAX_NAME} characters",
+                socket::truncate(name)
+            ));
+        }
+        let is_v1 = |version: &String| version.trim_start_matches('v').starts_with("1.");
+        if !info.supported_versions.iter().any(is_v1) {
+            return Err(format!("CSI driver {name} does not support CSI 1.x"));
+        }
+        let socket = match info.endpoint.trim_start_matches("unix://") {
+            "" => registration.to_owned(),
+            path if path.starts_with('/') && socket::truncate(path) == path => path.into(),
+            _ => {
+                return Err(format!(
+                    "the endpoint of CSI driver {name} is not the absolute path of a Unix socket"
+                ));
+            }
+        };
+        Ok(Self {
+            name: name.clone(),
+            root: root_as_seen(root, &socket),
+            socket,
+        })
+    }
+
+    pub(super) async fn client(&self) -> Result<NodeClient<Channel>, String> {
+        let channel = socket::connect(&self.socket).await?;
+        Ok(NodeClient::new(channel).max_decoding_message_size(socket::MAX_RESPONSE))
+    }
+
+    pub(super) async fn connect(&self) -> Result<Connection, String> {
+        let mut client = self.client().await?;
+        let response = client.node_get_capabilities(NodeGetCapabilitiesRequest {});
+        let all = socket::call(TIMEOUT, response).await?.capabilities;
+        let rpcs = all.iter().filter_map(|capability| capability.rpc);
+        Ok(Connection {
+            capabilities: rpcs.map(|rpc| rpc.r#type()).collect(),
+            client,
+            root: self.root.clone(),
+        })
+    }
+}
+
+impl Connection {
+    pub(super) fn supports(&self, capability: Capability) -> bool {
+        self.capabilities.contains(&capability)
+    }
+
+    /// The driver's name for a path that is relative to the root directory.
+    pub(super) fn path(&self, relative: &Path) -> String {
+        self.root.join(relative).display().to_string()
+    }
+}
+
+/// The name becomes part of paths.
+fn is_valid_name(name: &str) -> bool {
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+        !label.is_empty() && label.trim_matches('-') == label && label.bytes().all(is_allowed)
+    };
+    name.len() <= MAX_NAME && name.split('.').all(is_label)
+}
+
+/// A manifest mounts the root directory into the driver's container under the same path that it uses for the socket.
+/// That may be a symlink to the real one, typically [`DEFAULT_ROOT`].
+fn root_as_seen(root: &Path, socket: &Path) -> PathBuf {
+    let identity = |path: &Path| path.metadata().ok().map(|it| (it.dev(), it.ino()));
+    let real = identity(root);
+    let mut ancestors = socket.ancestors();
+    let seen = ancestors.find(|path| real.is_some() && identity(path) == real);
+    let seen = seen.unwrap_or(root);
+    std::path::absolute(seen).unwrap_or_else(|_| seen.to_owned())
+}

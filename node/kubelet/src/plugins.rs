@@ -1,0 +1,124 @@
+//! Plugin registration: each Unix socket below `<root>/plugins_registry` is a plugin that asks to be registered.
+//!
+//! ```text
+//! socket appears ─▶ GetInfo ─▶ csi::register ─▶ NotifyRegistrationStatus      (retried with backoff)
+//! socket is removed or replaced ─▶ csi::deregister
+//! ```
+//!
+//! Each socket has a task of its own, so a plugin that hangs delays no other. Only CSI drivers are accepted.
+
+mod directory;
+pub(crate) mod socket;
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use csiapi::registration::registration_client::RegistrationClient;
+use csiapi::registration::{InfoRequest, PluginInfo, RegistrationStatus};
+use tokio::task::JoinSet;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::csi::{self, Driver};
+use crate::shared::Shared;
+use directory::{Directory, Socket};
+
+/// The directory of registration sockets, below the root directory.
+pub(crate) const REGISTRY: &str = "plugins_registry";
+/// The timeout of the registration service's calls.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// A socket exists slightly before its plugin listens.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_secs(120);
+
+/// Registers and deregisters plugins for as long as it is polled.
+pub(crate) async fn watch(shared: &Arc<Shared>) {
+    // Drivers are recorded in the Node, and a registrar exits when its registration fails.
+    while shared.node().is_none() {
+        tokio::time::sleep(INITIAL_BACKOFF).await;
+    }
+    let mut directory = Directory::new(shared.settings.root_dir.join(REGISTRY));
+    let mut known: HashMap<Socket, DropGuard> = HashMap::new();
+    let mut tasks = JoinSet::new();
+    loop {
+        let sockets = directory.scan(&shared.failures);
+        known.retain(|socket, _| sockets.contains(socket));
+        for socket in sockets {
+            let path = socket.path.clone();
+            known.entry(socket).or_insert_with(|| {
+                let removed = CancellationToken::new();
+                tasks.spawn(follow(shared.clone(), path, removed.clone()));
+                removed.drop_guard()
+            });
+        }
+        while tasks.try_join_next().is_some() {}
+        directory.changed().await;
+    }
+}
+
+/// Keeps the plugin of one socket registered until the socket is `removed`.
+async fn follow(shared: Arc<Shared>, path: PathBuf, removed: CancellationToken) {
+    const ACTION: &str = "register the plugin";
+    let mut driver = None;
+    let registering = async {
+        let mut backoff = INITIAL_BACKOFF;
+        while let Err(error) = register(&shared, &path, &mut driver).await {
+            shared.failures.transient(ACTION, path.display(), error);
+            tokio::time::sleep(backoff).await;
+            backoff = MAX_BACKOFF.min(backoff * 2);
+        }
+        shared.failures.clear(ACTION, path.display());
+    };
+    removed.run_until_cancelled(registering).await;
+    removed.cancelled().await;
+    if let Some(driver) = driver {
+        csi::deregister(&shared, &driver).await;
+    }
+}
+
+/// Performs the handshake. `driver` is set as soon as there may be something to deregister. A plugin that can never
+/// be accepted is rejected once, which counts as success.
+async fn register(
+    shared: &Shared,
+    path: &Path,
+    driver: &mut Option<Arc<Driver>>,
+) -> Result<(), String> {
+    let channel = socket::connect(path).await?;
+    let mut client =
+        RegistrationClient::new(channel).max_decoding_message_size(socket::MAX_RESPONSE);
+    let info = socket::call(TIMEOUT, client.get_info(InfoRequest {})).await?;
+    if let Some(earlier) = driver.clone() {
+        csi::deregister(shared, &earlier).await;
+        *driver = None;
+    }
+    let registered = match accept(&shared.settings.root_dir, path, &info) {
+        Ok(accepted) => csi::register(shared, driver.insert(Arc::new(accepted))).await,
+        Err(error) => Err(error),
+    };
+    if let Err(error) = &registered {
+        tracing::warn!(socket = %path.display(), error, "failed to register plugin");
+    }
+    let status = RegistrationStatus {
+        plugin_registered: registered.is_ok(),
+        error: registered.clone().err().unwrap_or_default(),
+    };
+    let notified = socket::call(TIMEOUT, client.notify_registration_status(status)).await;
+    if driver.is_none() {
+        return Ok(());
+    }
+    registered?;
+    notified?;
+    Ok(())
+}
+
+fn accept(root: &Path, path: &Path, info: &PluginInfo) -> Result<Driver, String> {
+    if info.r#type != "CSIPlugin" {
+        return Err(format!(
+            "plugin type {:?} is not supported: only CSI drivers register in {REGISTRY}; device plugins register at \
+             device-plugins/kubelet.sock, and dynamic resource allocation is not implemented",
+            socket::truncate(&info.r#type)
+        ));
+    }
+    Driver::new(root, path, info)
+}

@@ -1,0 +1,97 @@
+//! gRPC calls to a plugin's Unix socket, bounded in time and in the size of what comes back.
+
+use std::error::Error as _;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::path::Path;
+use std::time::Duration;
+
+use hyper_util::rt::TokioIo;
+use rustix::fs::{Mode, OFlags};
+use tokio::net::UnixStream;
+use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Response, Status};
+
+/// The maximum size of a response, in bytes. The largest real ones have a few hundred.
+pub(crate) const MAX_RESPONSE: usize = 64 << 10;
+/// The maximum length of a plugin's text in Events and logs, in characters.
+const MAX_MESSAGE: usize = 768;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A failed call.
+#[derive(Debug)]
+pub(crate) struct CallError {
+    pub(crate) code: Code,
+    /// Whether the plugin has refused the request, as opposed to possibly still carrying it out.
+    pub(crate) is_final: bool,
+    /// In the words of gRPC for Go, which is what users search for.
+    pub(crate) message: String,
+}
+
+impl From<Status> for CallError {
+    fn from(status: Status) -> Self {
+        let code = status.code();
+        let is_pending = matches!(
+            code,
+            Code::Cancelled
+                | Code::DeadlineExceeded
+                | Code::Unavailable
+                | Code::ResourceExhausted
+                | Code::Aborted
+        );
+        let description = truncate(status.message());
+        Self {
+            code,
+            // Only errors of the connection have a source.
+            is_final: !is_pending && status.source().is_none(),
+            message: format!("rpc error: code = {code:?} desc = {description}"),
+        }
+    }
+}
+
+impl From<CallError> for String {
+    fn from(error: CallError) -> Self {
+        error.message
+    }
+}
+
+/// Connects to a socket, whose path may be longer than the 107 bytes of a socket address.
+pub(crate) async fn connect(path: &Path) -> Result<Channel, String> {
+    let owned = path.to_owned();
+    let connector = tower::service_fn(move |_: http::Uri| {
+        let opened = rustix::fs::open(&owned, OFlags::PATH | OFlags::CLOEXEC, Mode::empty());
+        async move {
+            let file = opened?;
+            let stream = UnixStream::connect(format!("/proc/self/fd/{}", file.as_raw_fd())).await?;
+            io::Result::Ok(TokioIo::new(stream))
+        }
+    });
+    let endpoint = Endpoint::from_static("http://localhost");
+    let connecting = endpoint.connect_with_connector(connector);
+    let cause = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
+        Ok(Ok(channel)) => return Ok(channel),
+        Ok(Err(error)) => error.source().unwrap_or(&error).to_string(),
+        Err(elapsed) => elapsed.to_string(),
+    };
+    Err(format!("failed to connect to {}: {cause}", path.display()))
+}
+
+/// Awaits a response for at most `timeout`.
+pub(crate) async fn call<T>(
+    timeout: Duration,
+    response: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, CallError> {
+    match tokio::time::timeout(timeout, response).await {
+        Ok(response) => Ok(response?.into_inner()),
+        Err(_) => Err(Status::deadline_exceeded("context deadline exceeded").into()),
+    }
+}
+
+/// The beginning of a text that a plugin has chosen.
+pub(crate) fn truncate(text: &str) -> &str {
+    let end = text.char_indices().nth(MAX_MESSAGE);
+    end.map_or(text, |(end, _)| &text[..end])
+}
+
+#[cfg(test)]
+mod tests;
