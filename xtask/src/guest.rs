@@ -32,9 +32,10 @@ const PACKAGES: [(&str, &str); 4] = [
 ];
 
 /// Most of these only save time under emulation. AppArmor is enabled, but Debian's own profiles are not loaded.
+/// /tmp stays on the disk, because tests create device nodes there and Debian mounts its tmpfs with `nodev`.
 const KERNEL_ARGUMENTS: &str = "root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off \
     init_on_alloc=0 systemd.unit=job.service systemd.default_timeout_start_sec=600 systemd.mask=apparmor.service \
-    systemd.mask=ldconfig.service systemd.mask=systemd-journal-catalog-update.service";
+    systemd.mask=tmp.mount systemd.mask=ldconfig.service systemd.mask=systemd-journal-catalog-update.service";
 
 /// The options of `cargo xtask guest`.
 #[derive(clap::Args)]

@@ -19,8 +19,8 @@ const SUITE: &str = "trixie";
 
 /// The system itself, then what the tests run.
 const PACKAGES: &str = "linux-image-cloud-amd64,initramfs-tools,zstd,systemd,systemd-sysv,systemd-resolved,dbus,udev,\
-    kmod,apparmor,busybox-static,ca-certificates,containerd,containernetworking-plugins,curl,e2fsprogs,iproute2,\
-    iptables,jq,libcap2-bin,nftables,openssl,procps,runc,strace,sudo,xz-utils";
+    kmod,apparmor,busybox-static,ca-certificates,containerd,containernetworking-plugins,curl,e2fsprogs,gcc,iproute2,\
+    iptables,jq,libc6-dev,libcap2-bin,nftables,openssl,procps,runc,strace,sudo,xz-utils";
 
 /// The guest boots into this unit instead of `multi-user.target`, so installed services stay stopped.
 const JOB_SERVICE: &str = "\

@@ -181,7 +181,9 @@ async fn nothing_is_left_of_a_removed_pod() {
     let parent = config.linux.as_ref().unwrap().cgroup_parent.clone();
     let pod = node.pod(config).await;
     let id = node.run(&pod, shell("sleep 1000 & exec sleep 1000")).await;
-    let memory = std::path::PathBuf::from(format!("/sys/fs/cgroup/memory{parent}"));
+    let is_v2 = std::path::Path::new("/sys/fs/cgroup/cgroup.controllers").exists();
+    let hierarchy = if is_v2 { "" } else { "/memory" };
+    let memory = std::path::PathBuf::from(format!("/sys/fs/cgroup{hierarchy}{parent}"));
     assert!(memory.join(&id).exists());
     for _ in 0..2 {
         let pod_sandbox_id = pod.clone();

@@ -46,7 +46,7 @@ async fn limits_can_be_changed_and_use_is_told() {
     };
     let config = limited("echo 1234 > /file; exec sleep 1000", resources(20_000));
     let id = node.run(&pod, config).await;
-    let quota = "cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us";
+    let quota = "cd /sys/fs/cgroup; cut -d' ' -f1 cpu.max 2>/dev/null || cat cpu/cpu.cfs_quota_us";
     assert_eq!(node.exec(&id, quota).await.1, "20000\n");
     let request = UpdateContainerResourcesRequest {
         container_id: id.clone(),
