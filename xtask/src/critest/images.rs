@@ -1,4 +1,5 @@
-//! Stand-ins for the images that critest pulls. The test that pulls a fixed digest cannot pass with them.
+//! Stand-ins for the images that critest pulls. Two tests cannot pass with them on any runtime: one pulls a fixed
+//! digest, and one expects the exact error text of another shell.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -7,7 +8,8 @@ use serde_json::{Value, json};
 
 use crate::images::{Blob, Image, Layer, Manifest, Reference, stand_ins};
 
-const PAUSE: &str = "trap 'exit 0' TERM INT; while :; do sleep 9999 & wait; done";
+/// Not `sleep`: a test expects no process of that name in its pod.
+const PAUSE: [&str; 3] = ["tail", "-f", "/dev/null"];
 
 /// Images by the last component of their repository's name, without the architecture.
 #[derive(Clone)]
@@ -55,7 +57,7 @@ impl Images {
             ("test-image-user-username-group", as_user("www-data:users")),
         ]);
         for name in "pause sandbox test-image-1 test-image-2 test-image-3 test-image-latest test-image-tag test-image-tags".split(' ') {
-            images.insert(name, running(&[base], &["sh", "-c", PAUSE]));
+            images.insert(name, running(&[base], &PAUSE));
         }
         Ok(Self(images))
     }

@@ -103,6 +103,14 @@ impl Runtime {
             });
         }
         status.image_ref = digest.unwrap_or(status.image_ref);
+        let mounted = status
+            .mounts
+            .iter_mut()
+            .filter_map(|mount| mount.image.as_mut());
+        for (spec, image) in mounted.zip(&container.volumes) {
+            let (_, digest) = self.images.names(&image.id);
+            spec.image_ref = digest.unwrap_or_else(|| image.id.clone());
+        }
         status
     }
 

@@ -143,22 +143,51 @@ async fn privileged_containers_may_do_everything() {
 }
 
 #[tokio::test]
-async fn a_container_never_runs_without_its_apparmor_profile() {
+async fn an_apparmor_profile_is_enforced_or_refused() {
     let mut node = Node::start().await;
-    let pod_sandbox_id = node.pod(node.pod_config("apparmor")).await;
-    let context = LinuxContainerSecurityContext {
-        apparmor: Some(SecurityProfile {
-            profile_type: ProfileType::Localhost.into(),
-            localhost_ref: "pintle-test-missing".to_owned(),
-        }),
-        ..LinuxContainerSecurityContext::default()
+    let pod = node.pod(node.pod_config("apparmor")).await;
+    let confined = |kind: ProfileType, name: &str| {
+        let context = LinuxContainerSecurityContext {
+            apparmor: Some(SecurityProfile {
+                profile_type: kind.into(),
+                localhost_ref: name.to_owned(),
+            }),
+            capabilities: Some(Capability {
+                add_capabilities: strings(&["SYS_ADMIN"]),
+                ..Capability::default()
+            }),
+            ..LinuxContainerSecurityContext::default()
+        };
+        secured("exec sleep 1000", context)
     };
-    let request = CreateContainerRequest {
-        pod_sandbox_id,
-        config: Some(secured("true", context)),
-        sandbox_config: None,
-    };
-    let error = node.cri.create_container(request).await.unwrap_err();
-    assert!(error.message().contains("apparmor"), "{error}");
+    let mut refused = vec![confined(ProfileType::Localhost, "pintle-test-missing")];
+    let default = confined(ProfileType::RuntimeDefault, "");
+    let enabled = std::fs::read_to_string("/sys/module/apparmor/parameters/enabled");
+    if enabled.is_ok_and(|enabled| enabled == "Y\n") {
+        let script = "exec 2>&1; cat /proc/1/attr/current /proc/self/attr/current
+            mount -t tmpfs x /tmp 2>/dev/null || echo denied
+            echo 1 >/proc/sys/kernel/shm_rmid_forced && echo x >/f && ping -c1 127.0.0.1 >/dev/null
+            sleep 1000 & kill $! && echo allowed";
+        let expected = "pintle-default-1 (enforce)\n".repeat(2) + "denied\nallowed\n";
+        // The first container loads the profile that the second one names.
+        for config in [
+            default,
+            confined(ProfileType::Localhost, "pintle-default-1"),
+        ] {
+            let id = node.run(&pod, config).await;
+            assert_eq!(node.exec(&id, script).await.1, expected);
+        }
+    } else {
+        refused.push(default);
+    }
+    for config in refused {
+        let request = CreateContainerRequest {
+            pod_sandbox_id: pod.clone(),
+            config: Some(config),
+            sandbox_config: None,
+        };
+        let error = node.cri.create_container(request).await.unwrap_err();
+        assert!(error.message().contains("apparmor"), "{error}");
+    }
     node.end().await;
 }
