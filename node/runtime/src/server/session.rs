@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
+use std::time::Duration;
 
 use proto::cri::{AttachRequest, ExecRequest};
 use rustix::pipe::{PipeFlags, pipe_with};
@@ -14,6 +15,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use super::{Error, Runtime, shim};
 use crate::message::{Done, Ended, Request, Started};
 use crate::stream::{Size, Stream};
+
+/// How long an attached client that has ended its input still gets output, so that it sees the response.
+const ATTACH_LINGER: Duration = Duration::from_millis(500);
 
 /// The ends of pipes that stay here, and those for the container.
 #[derive(Default)]
@@ -160,9 +164,16 @@ impl Runtime {
             }
             std::future::pending::<()>().await;
         };
+        // As with containerd, the end of the client's input detaches it, unless that closes the container's stdin.
+        let config = self.container(&container)?.record.lock().config.clone();
+        let closes_stdin = config.stdin_once && !config.tty;
+        let detaches = stdin.is_some() && config.stdin && !closes_stdin;
         let typing = async {
             input(stdin, pipes.input.take()).await;
-            std::future::pending::<()>().await;
+            match detaches {
+                true => tokio::time::sleep(ATTACH_LINGER).await,
+                false => std::future::pending().await,
+            }
         };
         let showing = async {
             tokio::join!(

@@ -108,8 +108,7 @@ impl Runtime {
             .iter_mut()
             .filter_map(|mount| mount.image.as_mut());
         for (spec, image) in mounted.zip(&container.volumes) {
-            let (_, digest) = self.images.names(&image.id);
-            spec.image_ref = digest.unwrap_or_else(|| image.id.clone());
+            spec.image_ref.clone_from(&image.id);
         }
         status
     }

@@ -152,3 +152,23 @@ async fn who_comes_late_to_a_container_that_waits_for_them_misses_nothing() {
     assert_eq!(read(run.stderr).await, "wrong\n");
     node.end().await;
 }
+
+#[tokio::test]
+async fn the_end_of_input_detaches_a_client_if_the_containers_stdin_stays_open() {
+    let mut node = Node::start().await;
+    let pod = node.pod(node.pod_config("open")).await;
+    let mut config = shell("read a; read b; echo $a $b");
+    config.stdin = true;
+    let id = node.run(&pod, config).await;
+    for line in ["one\n", "two\n"] {
+        let mut run = attach(&mut node, &id).await;
+        let mut stdin = run.stdin.take().unwrap();
+        stdin.write_all(line.as_bytes()).await.unwrap();
+        drop(stdin);
+        let end = tokio::time::timeout(LIMIT, run.ending.wait()).await;
+        assert_eq!(end.unwrap(), End::Exited(0));
+    }
+    let log = std::fs::read_to_string(node.ended(&id).await.log_path).unwrap();
+    assert_eq!(crate::node::messages(&log), "one two\n");
+    node.end().await;
+}

@@ -66,6 +66,8 @@ async fn root_in_a_user_namespace_owns_its_files_and_nothing_of_the_host() {
         image,
     ];
     let id = node.run(&pod, config).await;
+    let mounted = node.status(&id).await.mounts.remove(2).image.unwrap();
+    assert!(mounted.image_ref.starts_with("sha256:"), "{mounted:?}");
     for (script, expected) in [
         (
             "xargs </proc/1/uid_map; xargs </proc/self/gid_map",
