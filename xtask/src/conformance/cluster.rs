@@ -63,10 +63,15 @@ impl Cluster {
         cluster.server.start(&["up"])?;
         cluster.wait_until_ready(kubectl, cluster.server.name)?;
         let kubeconfig = format!("--kubeconfig={}", cluster.kubeconfig().display());
-        let url = format!("--server=https://{}:6443", ADDRESSES[0]);
+        let url = format!("--server={}", cluster.url());
         cluster.worker.start(&["join", &kubeconfig, &url])?;
         cluster.wait_until_ready(kubectl, cluster.worker.name)?;
         Ok(cluster)
+    }
+
+    /// The API server's URL, at the first node's address.
+    pub(super) fn url(&self) -> String {
+        format!("https://{}:6443", ADDRESSES[0])
     }
 
     /// The administrator's kubeconfig.

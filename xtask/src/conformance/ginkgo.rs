@@ -107,6 +107,8 @@ impl Ginkgo<'_> {
             .arg(self.programs.join("e2e.test"))
             .args(["--", "--provider=skeleton"])
             .arg(format!("--kubeconfig={}", cluster.kubeconfig().display()))
+            // With the kubeconfig's loopback address, the test of HTTP proxies would skip itself.
+            .arg(format!("--host={}", cluster.url()))
             .arg(format!("--kubectl-path={}", self.kubectl.display()))
             // Dumps use SSH. And no system pods are to be waited for, since Pintle's roles are not pods.
             .args(["--disable-log-dump", "--dump-logs-on-failure=false"])
