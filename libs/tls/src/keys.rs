@@ -85,7 +85,8 @@ fn stamps(cert: &Path, key: &Path) -> Result<[Stamp; 2], Error> {
     Ok([files::stamp(cert)?, files::stamp(key)?])
 }
 
-fn read(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, Error> {
+/// Loads a certificate chain and its key.
+pub(crate) fn read(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, Error> {
     certified(files::chain(cert)?, files::key(key)?, provider).map(Arc::new)
 }
 

@@ -11,6 +11,7 @@
 //!   certificate cover the client's address ([`names`]).
 //! - Certificates and keys in forms that Go accepts and rustls does not: [`chain`], [`curves`].
 //! - Cipher suites have Go's names ([`suites`]).
+//! - [`HttpsOptions`] configures an HTTP client of another crate with the same rules.
 //! - [`self_signed`] generates the certificates for `--auto-tls`.
 
 mod chain;
@@ -19,6 +20,7 @@ mod curves;
 mod deprecated;
 mod error;
 mod files;
+mod https;
 mod keys;
 mod names;
 mod optional_client_cert;
@@ -36,6 +38,7 @@ pub use client::{Client, ClientStream, Trust};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use deprecated::in_root::*;
 pub use error::{Error, Rejected, go_error_text};
+pub use https::HttpsOptions;
 pub use names::common_name_in;
 pub use server::{Server, ServerStream};
 pub use settings::{Allowed, Settings, Version};

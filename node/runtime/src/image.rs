@@ -13,6 +13,7 @@ mod error;
 mod import;
 mod layer;
 mod manifest;
+mod progress;
 mod reference;
 mod registry;
 mod service;
@@ -36,6 +37,8 @@ use digest::Digest;
 pub use error::Error;
 use layer::Layer;
 use manifest::Platform;
+pub use progress::Progress;
+use progress::Pulls;
 use reference::{Reference, is_digest};
 pub(crate) use registry::ignored::check as check_registries;
 pub use service::Service;
@@ -65,10 +68,13 @@ struct Inner {
     store: Store,
     settings: Settings,
     machine: Platform,
-    /// Layers that are being unpacked, or are unpacked and wait for the rest of their image. Concurrent pulls of the
-    /// same layer wait for the one in flight.
-    arriving: Mutex<HashMap<Digest, Arc<OnceCell<Arc<Layer>>>>>,
+    arriving: Mutex<Arriving>,
+    pulls: Pulls,
 }
+
+/// Layers that are being unpacked, or wait for the rest of their image, by digest and source. Concurrent pulls wait for
+/// the one in flight only if it has the same source: an image that merely claims a layer cannot hold up others.
+type Arriving = HashMap<(Digest, String), Arc<OnceCell<Arc<Layer>>>>;
 
 /// The parts of an image that a container needs. Holding one keeps its layers on disk.
 #[derive(Clone, Debug, Default)]
@@ -133,6 +139,7 @@ impl Images {
                 settings,
                 machine: manifest::host_platform(),
                 arriving: Mutex::default(),
+                pulls: Pulls::default(),
             }),
         })
     }
@@ -241,8 +248,13 @@ impl Images {
         let target = image.target.as_ref();
         let at_target = |name: &Reference| Some(name.at(target?).to_string());
         let digests = image.names.iter().filter_map(at_target);
-        let all = names.iter().cloned().chain(digests).collect();
-        let id = self.record(image.config, layers, image.size, all).await?;
+        let record = ImageRecord {
+            names: names.iter().cloned().chain(digests).collect(),
+            size: image.size,
+            imported: true,
+            ..ImageRecord::default()
+        };
+        let id = self.record(image.config, layers, record).await?;
         if names.is_empty() {
             names.push(id.to_string());
         }
@@ -258,13 +270,14 @@ impl Images {
                 vacant.fill(source, packed.packed.as_ref(), &packed.digest)
             })
         };
-        self.layer(&packed.digest, unpack).await
+        self.layer(&packed.digest, String::new(), unpack).await
     }
 
     /// Returns an existing layer, waits for one in flight, or fetches it with `bring`.
     async fn layer<F>(
         &self,
         digest: &Digest,
+        source: String,
         bring: impl FnOnce() -> F,
     ) -> Result<Arc<Layer>, Error>
     where
@@ -277,7 +290,7 @@ impl Images {
             self.inner
                 .arriving
                 .lock()
-                .entry(digest.clone())
+                .entry((digest.clone(), source))
                 .or_default(),
         );
         let bring = async || bring().await.map(Arc::new);
@@ -289,25 +302,17 @@ impl Images {
         &self,
         config: Vec<u8>,
         layers: Vec<Arc<Layer>>,
-        size: u64,
-        names: Vec<String>,
+        mut record: ImageRecord,
     ) -> Result<Digest, Error> {
         let this = self.clone();
         blocking(move || {
             let arrived: Vec<Digest> = layers.iter().map(|l| l.digest.clone()).collect();
             let layers = this.inner.store.fit(layers)?;
-            let record = ImageRecord {
-                names: names.into_iter().collect(),
-                layers: layers.iter().map(|layer| layer.digest.clone()).collect(),
-                size,
-                removed: false,
-            };
+            record.layers = layers.iter().map(|layer| layer.digest.clone()).collect();
             let id = this.inner.store.add(&config, &layers, record)?;
             // From here on the store has them.
             let mut arriving = this.inner.arriving.lock();
-            for digest in &arrived {
-                arriving.remove(digest);
-            }
+            arriving.retain(|(digest, _), _| !arrived.contains(digest));
             Ok(id)
         })
         .await

@@ -92,9 +92,19 @@ impl<R: Read> Hashing<R> {
     }
 
     /// Reads what is left and says what all of it was, and how long.
-    pub(crate) fn finish(mut self) -> io::Result<(Digest, u64, R)> {
-        let mut buffer = vec![0; 64 << 10];
-        while self.read(&mut buffer)? > 0 {}
+    pub(crate) fn finish(self) -> io::Result<(Digest, u64, R)> {
+        self.finish_within(u64::MAX)
+    }
+
+    /// As [`Hashing::finish`], but fails if more than `limit` bytes are left.
+    pub(crate) fn finish_within(mut self, limit: u64) -> io::Result<(Digest, u64, R)> {
+        let (mut buffer, start) = (vec![0; 64 << 10], self.read);
+        while self.read(&mut buffer)? > 0 {
+            if self.read - start > limit {
+                let why = "too much data after the end of the archive";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            }
+        }
         let digest = Digest::from_hash(self.hash.finalize().as_slice());
         Ok((digest, self.read, self.inner))
     }

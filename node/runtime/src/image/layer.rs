@@ -25,7 +25,11 @@ use rustix::fs::{FlockOperation, flock};
 use super::Error;
 use super::digest::{Digest, Hashing};
 use super::table::LayerRecord;
+use budget::Capped;
 pub(super) use compression::Plain;
+
+/// The most bytes that may follow the end of a tar archive, where writers put some padding.
+const MAX_TRAILING: u64 = 16 << 20;
 
 /// A layer on disk, and the lock that keeps it there.
 #[derive(Debug)]
@@ -96,37 +100,54 @@ impl StagedLayer {
     }
 
     /// Unpacks an archive that must have these digests: `packed` as it comes, if that is known, and `digest`
-    /// without its compression. Blocks, and takes its time.
+    /// without its compression. Blocks, and takes its time. Leaves nothing on disk if it fails.
     pub(crate) fn fill(
         self,
         source: impl Read,
         packed: Option<&Digest>,
         digest: &Digest,
     ) -> Result<Layer, Error> {
+        let record = self.unpack(source, packed, digest).inspect_err(|_| {
+            if let Err(error) = sys::fs::remove_tree(&self.directory) {
+                tracing::warn!(path = %self.directory.display(), %error, "failed to remove incomplete layer");
+            }
+        })?;
+        Ok(Layer {
+            digest: digest.clone(),
+            record,
+            directory: self.directory,
+            _lock: self.lock,
+        })
+    }
+
+    fn unpack(
+        &self,
+        source: impl Read,
+        packed: Option<&Digest>,
+        digest: &Digest,
+    ) -> Result<LayerRecord, Error> {
         let failed = |source| Error::Layer {
             digest: digest.to_string(),
             source,
         };
+        let source = Capped::new(source, &self.lock).map_err(failed)?;
         let plain = Plain::of(Hashing::new(source)).map_err(failed)?;
+        let plain = Capped::new(plain, &self.lock).map_err(failed)?;
         let root = self.directory.join("fs");
         let (unpacked, plain) = unpack::unpack(Hashing::new(plain), &root).map_err(failed)?;
-        let (actual, _, plain) = plain.finish().map_err(failed)?;
+        let (actual, _, plain) = plain.finish_within(MAX_TRAILING).map_err(failed)?;
         if let Some(packed) = packed {
-            let (actual, _, _) = plain.into_inner().finish().map_err(failed)?;
+            let source = plain.into_inner().into_inner();
+            let (actual, _, _) = source.finish_within(MAX_TRAILING).map_err(failed)?;
             Error::compare(&actual, packed)?;
         }
         Error::compare(&actual, digest)?;
         let implied = self.directory.join("implied");
         fs::write(&implied, unpacked.implied.join(&0)).map_err(Error::io("write", &implied))?;
-        Ok(Layer {
-            digest: digest.clone(),
-            record: LayerRecord {
-                number: self.number,
-                bytes: unpacked.bytes,
-                inodes: unpacked.inodes,
-            },
-            directory: self.directory,
-            _lock: self.lock,
+        Ok(LayerRecord {
+            number: self.number,
+            bytes: unpacked.bytes,
+            inodes: unpacked.inodes,
         })
     }
 }
@@ -168,7 +189,11 @@ pub(crate) fn clean(root: &Path, keep: impl Fn(u64) -> bool) -> io::Result<()> {
         if keep(number) {
             continue;
         }
-        let lock = File::open(&directory)?;
+        let lock = match File::open(&directory) {
+            // A failed unpack has just removed it.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            lock => lock?,
+        };
         if flock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok() {
             sys::fs::remove_tree(&directory)?;
         }

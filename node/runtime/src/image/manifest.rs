@@ -22,6 +22,9 @@ use super::{Config, Error};
 
 pub(crate) use oci_spec::image::Platform;
 
+/// The most layers that overlayfs stacks. Each also keeps a file open.
+const MAX_LAYERS: usize = 500;
+
 /// An OCI content descriptor whose digest is known to be SHA-256.
 #[derive(Clone, Debug)]
 pub(crate) struct Descriptor {
@@ -256,6 +259,11 @@ impl ImageConfig {
             return Err(Error::Unusable(
                 "mismatched image rootfs and manifest layers".to_owned(),
             ));
+        }
+        if expected > MAX_LAYERS {
+            return Err(Error::Unusable(format!(
+                "image has {expected} layers, and at most {MAX_LAYERS} are supported"
+            )));
         }
         Ok(self.diff_ids.clone())
     }

@@ -2,16 +2,19 @@
 //!
 //! Layers are streamed from the network straight into their directories, a few in parallel, and hashed on the way.
 //! Nothing is stored twice, and only the chunks in flight are held in memory. An interrupted download resumes at the
-//! offset that it reached.
+//! offset that it reached. An image that is present and unchanged costs one HEAD request.
 
 mod access;
+mod body;
 mod hosts;
 pub(super) mod ignored;
 mod remote;
+mod resolve;
+mod retry;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use proto::cri::AuthConfig;
 use tokio::sync::mpsc;
@@ -20,13 +23,15 @@ use super::digest::Digest;
 use super::layer::Layer;
 use super::manifest::{Described, Descriptor, ImageConfig, Manifest, suitable};
 use super::reference::{Reference, Version};
+use super::table::ImageRecord;
 use super::{Error, Images, blocking};
 use remote::Remote;
+use resolve::{Resolved, resolve};
 
 /// Layers of one image that are fetched at once, as many as containerd fetches.
 const MAX_CONCURRENT_LAYERS: usize = 3;
-/// Pieces of a layer, of 8 to 64 KiB, between network and disk.
-const PIECES: usize = 32;
+/// Chunks of a layer that are buffered between network and disk.
+const CHUNKS: usize = 32;
 
 impl Images {
     /// Pulls an image, or what is new of it, and returns its id. Several pulls share the layers that they have in
@@ -47,31 +52,54 @@ impl Images {
     async fn pull_parsed(&self, reference: &Reference, auth: &AuthConfig) -> Result<Digest, Error> {
         let registries = self.inner.settings.registries.as_deref();
         let endpoints = hosts::endpoints(registries, &reference.host).map_err(Error::Unusable)?;
-        let (remote, document) =
-            Remote::resolve(reference, &endpoints, auth)
-                .await
-                .map_err(|error| Error::Resolve {
-                    reference: reference.to_string(),
-                    source: Box::new(error),
-                })?;
+        let resolved = resolve(&self.inner.store, reference, endpoints, auth).await;
+        let resolved = resolved.map_err(|error| Error::Resolve {
+            reference: reference.to_string(),
+            source: Box::new(error),
+        })?;
+        match resolved {
+            Resolved::Present(image) => {
+                let (this, name) = (self.clone(), reference.to_string());
+                blocking(move || this.inner.store.add_name(&image, name)).await
+            }
+            Resolved::Document(remote, document) => {
+                self.download(reference, *remote, document).await
+            }
+        }
+    }
+
+    /// Fetches what is missing of the image that a manifest or an index describes.
+    async fn download(
+        &self,
+        reference: &Reference,
+        remote: Remote,
+        document: Vec<u8>,
+    ) -> Result<Digest, Error> {
         let target = Digest::of(&document);
-        let (manifest, mut size) = self.manifest(&remote, document).await?;
+        let (manifest, manifest_size) = self.manifest(&remote, document).await?;
         let known = std::fs::read(self.inner.store.config(&manifest.config.digest));
         let config = match known {
             Ok(config) if Digest::of(&config) == manifest.config.digest => config,
             _ => remote.blob(&manifest.config).await?,
         };
         let digests = ImageConfig::parse(&config)?.layers(manifest.layers.len())?;
-        size += config.len() as u64 + manifest.layers.iter().map(|l| l.size).sum::<u64>();
+        let sizes = manifest.layers.iter().map(|layer| layer.size);
+        let total = sizes.fold(0, u64::saturating_add);
+        let size = total.saturating_add(manifest_size + config.len() as u64);
 
         let remote = Arc::new(remote);
-        let wanted: Vec<_> = manifest.layers.into_iter().zip(digests).collect();
+        let pull = self.inner.pulls.start(reference, digests.len(), total);
+        let wanted: Vec<_> = manifest.layers.into_iter().zip(digests).enumerate().collect();
         let layers: Vec<Arc<Layer>> = stream::iter(wanted)
-            .map(|(descriptor, digest)| {
-                let (this, remote) = (self.clone(), Arc::clone(&remote));
+            .map(|(index, (descriptor, digest))| {
+                let (this, remote, pull) = (self.clone(), Arc::clone(&remote), Arc::clone(&pull));
                 async move {
-                    let bring = || this.fetch(&remote, &descriptor, &digest);
-                    this.layer(&digest, bring).await
+                    let progress = &pull.layers[index];
+                    let source = format!("{}@{}", remote.host, descriptor.digest);
+                    let bring = || this.fetch(&remote, &descriptor, &digest, progress);
+                    let layer = this.layer(&digest, source, bring).await;
+                    progress.store(descriptor.size, Ordering::Relaxed);
+                    layer
                 }
             })
             .buffered(MAX_CONCURRENT_LAYERS)
@@ -81,11 +109,16 @@ impl Images {
         if let Version::Tag(_) = reference.version {
             names.push(reference.to_string());
         }
-        self.record(config, layers, size, names).await
+        let record = ImageRecord {
+            names: names.into_iter().collect(),
+            size,
+            ..ImageRecord::default()
+        };
+        self.record(config, layers, record).await
     }
 
     /// The manifest for this machine, and its size.
-    async fn manifest(&self, remote: &Remote, document: Bytes) -> Result<(Manifest, u64), Error> {
+    async fn manifest(&self, remote: &Remote, document: Vec<u8>) -> Result<(Manifest, u64), Error> {
         let entries = match Described::parse(&document)? {
             Described::Manifest(manifest) => return Ok((manifest, document.len() as u64)),
             Described::Index(entries) => entries,
@@ -110,15 +143,16 @@ impl Images {
         remote: &Remote,
         descriptor: &Descriptor,
         digest: &Digest,
+        progress: &AtomicU64,
     ) -> Result<Layer, Error> {
-        let (sender, receiver) = mpsc::channel(PIECES);
+        let (sender, receiver) = mpsc::channel(CHUNKS);
         let this = self.clone();
         let (packed, digest) = (descriptor.digest.clone(), digest.clone());
         let unpacked = blocking(move || {
             let vacant = this.inner.store.vacant()?;
-            vacant.fill(remote::Pieces::new(receiver), Some(&packed), &digest)
+            vacant.fill(body::Chunks::new(receiver), Some(&packed), &digest)
         });
-        let sent = remote.send(descriptor, sender);
+        let sent = remote.send(descriptor, sender, progress);
         let (sent, unpacked) = tokio::join!(sent, unpacked);
         // If the registry fails, the layer is torn, and that is no news.
         sent?;

@@ -1,7 +1,8 @@
 //! The CRI `ImageService` implementation. Responses to the kubelet follow containerd's.
 
 use std::collections::HashMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::io::ErrorKind;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use proto::cri::image_service_server::ImageService;
 use proto::cri::{
@@ -13,7 +14,11 @@ use proto::cri::{
 use tonic::{Request, Response, Status};
 
 use super::reference::{Reference, is_digest};
-use super::{Error, Images, Listed};
+use super::table::ImageRecord;
+use super::{Error, Images, Listed, Progress};
+
+/// How long the complete layers of a failed pull are kept for the next attempt: longer than the kubelet's backoff.
+const KEEP_LEFTOVERS: Duration = Duration::from_secs(600);
 
 /// Serves [`Images`] to a kubelet; to be wrapped into `ImageServiceServer`.
 ///
@@ -21,6 +26,31 @@ use super::{Error, Images, Listed};
 #[derive(Clone, Debug)]
 pub struct Service {
     pub(super) images: Images,
+}
+
+/// Frees what a failed or cancelled pull has left, some time after it is dropped.
+struct Leftovers {
+    images: Images,
+    /// `None` once the pull has succeeded.
+    keep: Option<Duration>,
+}
+
+impl Drop for Leftovers {
+    fn drop(&mut self) {
+        let (Some(keep), Ok(runtime)) = (self.keep, tokio::runtime::Handle::try_current()) else {
+            return;
+        };
+        if self.images.inner.arriving.lock().is_empty() {
+            return;
+        }
+        let images = self.images.clone();
+        runtime.spawn(async move {
+            tokio::time::sleep(keep).await;
+            if let Err(error) = images.collect().await {
+                tracing::warn!(%error, "failed to remove the layers of a failed image pull");
+            }
+        });
+    }
 }
 
 impl Service {
@@ -41,6 +71,9 @@ impl Service {
             .iter()
             .filter_map(|name| Reference::parse(name).ok())
             .any(|name| listed.names.contains(&name.to_string()));
+        let table = self.images.inner.store.table();
+        let record = table.resolve(&listed.id).and_then(|id| table.images.get(id));
+        let pinned = pinned || record.is_some_and(ImageRecord::is_pinned);
         let (repo_digests, repo_tags) = listed.names.into_iter().partition(|n| is_digest(n));
         Image {
             id: listed.id,
@@ -91,17 +124,19 @@ impl ImageService for Service {
         request: Request<ImageStatusRequest>,
     ) -> Result<Response<ImageStatusResponse>, Status> {
         let request = request.into_inner();
+        let spec = request.image.unwrap_or_default();
         // An unknown image is no error, but no image.
-        let Some(listed) = self.look_up(&request.image.unwrap_or_default()) else {
-            return Ok(Response::new(Default::default()));
-        };
-        let info = if request.verbose {
-            self.info(&listed.id).await.map_err(status)?
-        } else {
-            HashMap::new()
-        };
+        let listed = self.look_up(&spec);
+        let mut info = HashMap::new();
+        if request.verbose {
+            if let Some(listed) = &listed {
+                info = self.info(&listed.id).await.map_err(status)?;
+            }
+            let progress = self.images.inner.pulls.progress(&spec.image);
+            info.extend(progress.into_iter().flat_map(Progress::to_info));
+        }
         Ok(Response::new(ImageStatusResponse {
-            image: Some(self.describe(listed)),
+            image: listed.map(|listed| self.describe(listed)),
             info,
         }))
     }
@@ -113,7 +148,18 @@ impl ImageService for Service {
         let request = request.into_inner();
         let reference = request.image.unwrap_or_default().image;
         let auth = request.auth.unwrap_or_default();
-        let image_ref = self.images.pull(&reference, &auth).await.map_err(status)?;
+        let mut leftovers = Leftovers {
+            images: self.images.clone(),
+            keep: Some(KEEP_LEFTOVERS),
+        };
+        let pulled = self.images.pull(&reference, &auth).await;
+        match &pulled {
+            Ok(_) => leftovers.keep = None,
+            Err(error) if is_disk_full(error) => leftovers.keep = Some(Duration::ZERO),
+            Err(_) => {}
+        }
+        drop(leftovers);
+        let image_ref = pulled.map_err(status)?;
         Ok(Response::new(PullImageResponse { image_ref }))
     }
 
@@ -165,6 +211,16 @@ fn user_of(user: &str) -> (Option<Int64Value>, String) {
     match user.parse() {
         Ok(value) => (Some(Int64Value { value }), String::new()),
         Err(_) => (None, user.to_owned()),
+    }
+}
+
+fn is_disk_full(error: &Error) -> bool {
+    match error {
+        Error::Pull { source, .. } => is_disk_full(source),
+        Error::Io { source, .. } | Error::Layer { source, .. } => {
+            source.kind() == ErrorKind::StorageFull
+        }
+        _ => false,
     }
 }
 

@@ -21,6 +21,7 @@ use rustix::fs::{FallocateFlags, FlockOperation, flock, syncfs};
 use super::digest::Digest;
 use super::layer::{self, Layer, StagedLayer};
 use super::manifest::ImageConfig;
+use super::reference::Reference;
 use super::table::{ImageRecord, Table};
 use super::{Error, Image};
 
@@ -96,6 +97,28 @@ impl Store {
     /// An image by its id.
     pub(crate) fn image(&self, id: &Digest) -> Option<Arc<Image>> {
         self.seen().images.get(id).cloned()
+    }
+
+    /// The image that has exactly this name.
+    pub(crate) fn named(&self, reference: &Reference) -> Option<Arc<Image>> {
+        let (seen, name) = (self.seen(), reference.to_string());
+        let mut images = seen.table.images.iter();
+        let (id, _) = images.find(|(_, image)| image.names.contains(&name))?;
+        seen.images.get(id).cloned()
+    }
+
+    /// Gives an image one more name, and returns its ID. Writes nothing if it has that name.
+    pub(crate) fn add_name(&self, image: &Image, name: String) -> Result<Digest, Error> {
+        self.change(|table, _| {
+            let id = Digest::parse(&image.id).filter(|id| table.images.contains_key(id));
+            let id = id.ok_or_else(|| Error::NotFound(image.id.clone()))?;
+            let record = ImageRecord {
+                names: [name].into(),
+                ..ImageRecord::default()
+            };
+            table.add(&id, record);
+            Ok(id)
+        })
     }
 
     /// A layer that is there, or none.

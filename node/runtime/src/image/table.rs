@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::digest::{Digest, is_hex};
-use super::reference::{Reference, Version};
+use super::reference::{Reference, Version, is_digest};
 
 /// The shortest start of an id that stands for it; tools print 12 or 13 digits, and names may well look like
 /// shorter ones.
@@ -47,20 +47,39 @@ pub(crate) struct ImageRecord {
     /// Removed, but kept while containers use it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) removed: bool,
+    /// Came from an archive, so no registry may have it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) imported: bool,
+}
+
+impl ImageRecord {
+    /// Whether garbage collection has to keep the image.
+    pub(crate) fn is_pinned(&self) -> bool {
+        // Release 565fbf1 did not record imports. Every pulled image has a digest among its names.
+        self.imported || (self.has_tag() && !self.names.iter().any(|name| is_digest(name)))
+    }
+
+    fn has_tag(&self) -> bool {
+        self.names.iter().any(|name| !is_digest(name))
+    }
 }
 
 impl Table {
-    /// Adds an image, or more names to one that is there. A name that another image had moves over.
+    /// Adds an image, or more names to one that is there. A name that another image had moves over, and an imported
+    /// image that loses its last tag that way is no longer pinned.
     pub(crate) fn add(&mut self, id: &Digest, image: ImageRecord) {
         for (other, record) in &mut self.images {
             if other != id {
+                let had_tag = record.has_tag();
                 record.names.retain(|name| !image.names.contains(name));
+                record.imported &= record.has_tag() || !had_tag;
             }
         }
         match self.images.get_mut(id) {
             Some(record) => {
                 record.names.extend(image.names);
                 record.removed = false;
+                record.imported |= image.imported;
             }
             None => drop(self.images.insert(id.clone(), image)),
         }
@@ -73,6 +92,7 @@ impl Table {
         };
         record.names.clear();
         record.removed = true;
+        record.imported = false;
         true
     }
 

@@ -1,5 +1,7 @@
 //! Images that the tests make themselves. Root is needed: layers hold owners.
 
+mod certificates;
+mod faults;
 mod pull;
 mod registry;
 

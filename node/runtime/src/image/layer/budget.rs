@@ -5,7 +5,7 @@
 mod tests;
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Read};
 use std::path::Path;
 
 use rustix::fs::{StatVfs, fstatvfs};
@@ -55,6 +55,36 @@ impl DiskBudget {
             enough(&fstatvfs(&self.disk)?)?;
         }
         Ok(())
+    }
+}
+
+/// A reader that fails after as many bytes as the disk holds. It ends archives that never end without taking space,
+/// such as one that replaces the same file forever.
+pub(super) struct Capped<R> {
+    inner: R,
+    left: u64,
+}
+
+impl<R> Capped<R> {
+    pub(super) fn new(inner: R, disk: &File) -> io::Result<Self> {
+        let disk = fstatvfs(disk)?;
+        let left = disk.f_blocks.saturating_mul(disk.f_frsize);
+        Ok(Self { inner, left })
+    }
+
+    pub(super) fn into_inner(self) -> R {
+        self.inner
+    }
+}
+
+impl<R: Read> Read for Capped<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let n = self.inner.read(buffer)?;
+        self.left = self.left.checked_sub(n as u64).ok_or_else(|| {
+            let why = "no space left on device: the layer is larger than the disk";
+            io::Error::new(io::ErrorKind::StorageFull, why)
+        })?;
+        Ok(n)
     }
 }
 

@@ -18,6 +18,8 @@ use super::below::{LowerLayers, copy};
 
 /// As many links as the kernel follows in one path.
 const LINKS: usize = 40;
+/// The kernel's `PATH_MAX`. A walk holds a descriptor and a path for each component.
+const MAX_PATH: usize = 4096;
 const HANDLE: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
 /// A layer's directory, with path resolution that cannot escape it.
@@ -27,6 +29,8 @@ pub(super) struct Tree {
     last: Option<(Vec<u8>, TreeDir)>,
     /// Directories that nobody asked for by name, yet others had to lie in.
     implied: BTreeSet<Vec<u8>>,
+    /// The path lengths of those created since [`Tree::take_created`].
+    created: Vec<usize>,
     below: LowerLayers,
 }
 
@@ -94,6 +98,7 @@ impl Tree {
             root: Rc::new(root),
             last: None,
             implied: BTreeSet::new(),
+            created: Vec::new(),
             below,
         })
     }
@@ -101,6 +106,11 @@ impl Tree {
     /// The directories that were made on the way to others and never named.
     pub(super) fn into_implied(self) -> BTreeSet<Vec<u8>> {
         self.implied
+    }
+
+    /// The path lengths of the implied directories that were created since the last call.
+    pub(super) fn take_created(&mut self) -> Vec<usize> {
+        std::mem::take(&mut self.created)
     }
 
     /// The directory at this path was asked for by name.
@@ -144,6 +154,9 @@ impl Tree {
                 continue;
             }
             let place = places.last().expect("the root is never popped");
+            if place.path.len() + name.len() >= MAX_PATH {
+                return Err(Errno::NAMETOOLONG);
+            }
             let found = place.kind(&name)?;
             if make && matches!(found, None | Some(Found::Whiteout)) {
                 let path = place.join(&name);
@@ -160,6 +173,7 @@ impl Tree {
                         let mode = Mode::from_raw_mode(0o755);
                         fs::mkdirat(&place.directory, &name, mode)?;
                         fs::chmodat(&place.directory, &name, mode, AtFlags::empty())?;
+                        self.created.push(path.len());
                         self.implied.insert(path);
                     }
                 }

@@ -26,6 +26,12 @@ const HIDES: &[u8] = b".wh.";
 const HIDES_ALL: &[u8] = b".wh..wh..opq";
 /// Other notes of aufs, which nobody else needs.
 const NOTES: &[u8] = b".wh..wh.";
+/// The memory for the paths of a layer's directories, which are kept until its end: enough for 700,000 usual ones.
+const MAX_DIRECTORY_MEMORY: usize = 128 << 20;
+/// What keeping a directory costs beyond its path.
+const DIRECTORY_OVERHEAD: usize = 96;
+/// The bytes of a path that an error shows.
+const SHOWN_PATH: usize = 256;
 
 /// What has come of a layer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,10 +51,11 @@ pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, 
         tree: Tree::open(root, LowerLayers::default())?,
         budget: DiskBudget::of(root)?,
         directories: Vec::new(),
+        directory_memory: 0,
     };
     while let Some(entry) = archive.next()? {
         unpacking.entry(&entry, &mut archive).map_err(|error| {
-            let path = String::from_utf8_lossy(&entry.path);
+            let path = String::from_utf8_lossy(&entry.path[..entry.path.len().min(SHOWN_PATH)]);
             io::Error::new(error.kind(), format!("{path}: {error}"))
         })?;
     }
@@ -74,6 +81,7 @@ struct Unpacking {
     budget: DiskBudget,
     /// Directories and the times that they shall have.
     directories: Vec<(Vec<u8>, Timestamps)>,
+    directory_memory: usize,
 }
 
 impl Unpacking {
@@ -85,6 +93,10 @@ impl Unpacking {
             return self.dress(&root, b".", entry);
         }
         let place = self.tree.directory(&parent)?;
+        for length in self.tree.take_created() {
+            self.budget.inode()?;
+            self.count_directory(length)?;
+        }
         if name == HIDES_ALL {
             return Ok(place.make_opaque(b"")?);
         }
@@ -111,6 +123,14 @@ impl Unpacking {
         // The directory below was deleted before this one came.
         if found == Some(Found::Whiteout) && entry.kind == Kind::Directory {
             place.make_opaque(name)?;
+        }
+        Ok(())
+    }
+
+    fn count_directory(&mut self, path_length: usize) -> io::Result<()> {
+        self.directory_memory += path_length + DIRECTORY_OVERHEAD;
+        if self.directory_memory > MAX_DIRECTORY_MEMORY {
+            return Err(invalid("layer has too many directories"));
         }
         Ok(())
     }
@@ -237,7 +257,9 @@ impl Unpacking {
             })?;
         }
         if entry.kind == Kind::Directory {
-            self.directories.push((place.join(name), times(entry)));
+            let path = place.join(name);
+            self.count_directory(path.len())?;
+            self.directories.push((path, times(entry)));
         } else {
             sys::utimensat(at, name, &times(entry), here)?;
         }

@@ -11,8 +11,12 @@ use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 use reqwest::{Client, Method, Url};
 use serde::Deserialize;
 
-use super::remote::{silent, unexpected};
+use super::body;
+use super::retry::Failure;
 use crate::image::Error;
+
+/// The largest response of a token service.
+const MAX_TOKEN_RESPONSE: usize = 1 << 20;
 
 /// Registry credentials from a pull secret.
 #[derive(Clone, PartialEq, Eq)]
@@ -54,7 +58,9 @@ impl Credentials {
         if !auth.registry_token.is_empty() {
             return Ok(Self::Token(auth.registry_token.clone()));
         }
-        if !auth.username.is_empty() {
+        // `docker login` stores an identity token together with a user name, and no password.
+        let has_token_only = auth.password.is_empty() && !auth.identity_token.is_empty();
+        if !auth.username.is_empty() && !has_token_only {
             return Ok(Self::Password(auth.username.clone(), auth.password.clone()));
         }
         if !auth.identity_token.is_empty() {
@@ -84,7 +90,7 @@ pub(super) async fn authorize(
     refusal: &HeaderMap,
     login: &Credentials,
     repository: &str,
-) -> Result<String, Error> {
+) -> Result<String, Failure> {
     if let Credentials::Token(token) = login {
         return Ok(format!("Bearer {token}"));
     }
@@ -106,7 +112,7 @@ pub(super) async fn authorize(
             "Basic {}",
             STANDARD.encode(format!("{user}:{password}"))
         )),
-        _ => Err(Error::Denied),
+        _ => Err(Error::Denied.into()),
     }
 }
 
@@ -116,7 +122,7 @@ async fn token(
     challenge: &Challenge,
     login: &Credentials,
     repository: &str,
-) -> Result<String, Error> {
+) -> Result<String, Failure> {
     let parameter = |name: &str| {
         let found = challenge.parameters.iter().find(|(key, _)| key == name);
         found.map(|(_, value)| value.as_str())
@@ -153,16 +159,25 @@ async fn token(
         Credentials::Password(user, password) => request.basic_auth(user, Some(password)),
         _ => request,
     };
-    let response = request.send().await.map_err(|error| silent(&error))?;
+    let response = request.send().await.map_err(Failure::network)?;
     if !response.status().is_success() {
-        let Error::Registry(why) = unexpected(response).await else {
-            return Err(Error::Denied);
+        let method = match login {
+            Credentials::Identity(_) => Method::POST,
+            _ => Method::GET,
         };
-        return Err(Error::Registry(format!(
-            "failed to authorize: failed to fetch token: {why}"
-        )));
+        let failure = Failure::status(&method, response).await;
+        let context = |why| format!("failed to authorize: failed to fetch token: {why}");
+        let error = match failure.error {
+            Error::Registry(why) => Error::Registry(context(why)),
+            Error::Silent(why) => Error::Silent(context(why)),
+            _ => return Err(Error::Denied.into()),
+        };
+        return Err(Failure { error, ..failure });
     }
-    let given: TokenResponse = response.json().await.map_err(|error| silent(&error))?;
+    let bytes = body::read(response, MAX_TOKEN_RESPONSE).await?;
+    let given: TokenResponse = serde_json::from_slice(&bytes).map_err(|_| {
+        Error::Registry("failed to authorize: unable to decode token response".to_owned())
+    })?;
     let token = if given.token.is_empty() {
         given.access_token
     } else {

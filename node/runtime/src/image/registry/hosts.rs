@@ -6,13 +6,15 @@
 //! [host."https://mirror.example:5000"]         # tried first, in file order
 //!   capabilities = ["pull", "resolve"]
 //!   ca = "mirror.pem"                          # or several; beside this file, if not absolute
+//!   client = [["me.cert", "me.key"]]           # or files that each hold certificate and key
 //!   skip_verify = false
 //!   override_path = false                      # true: the URL is the API root; false: /v2 is appended
 //!   [host."https://mirror.example:5000".header]
 //!     x-name = "value"                         # or several
 //! ```
 //!
-//! Client certificates are not supported.
+//! A directory without a `hosts.toml` has Docker's layout: each `*.crt` is a CA, and each `*.cert` a client certificate
+//! whose key is in the `*.key` of the same name.
 
 #[cfg(test)]
 mod tests;
@@ -33,6 +35,8 @@ pub(super) struct Endpoint {
     pub(super) mirror: bool,
     /// Authorities that are trusted beside the system's.
     pub(super) authorities: Vec<PathBuf>,
+    /// The files of client certificates and their keys, which may be the same file.
+    pub(super) identities: Vec<(PathBuf, PathBuf)>,
     pub(super) skip_verify: bool,
     /// The `resolve` capability: whether it is trusted to resolve tags to digests.
     pub(super) resolves: bool,
@@ -64,12 +68,63 @@ pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<End
     for name in names.into_iter().flatten() {
         let directory = root.join(name);
         let path = directory.join("hosts.toml");
-        if let Ok(text) = std::fs::read_to_string(&path) {
-            return read(&text, &directory, host)
-                .map_err(|why| format!("failed to read {}: {why}", path.display()));
+        let failed = |why: String| format!("failed to read {}: {why}", path.display());
+        match std::fs::read_to_string(&path) {
+            Ok(text) => return read(&text, &directory, host).map_err(failed),
+            Err(error) if path.exists() => return Err(failed(error.to_string())),
+            Err(_) => {}
+        }
+        if let Some(endpoints) = from_certificates(&directory, host) {
+            return Ok(endpoints);
         }
     }
     Ok(own(host))
+}
+
+/// The sorted entries of a directory; none if it cannot be read.
+pub(super) fn entries(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// Parses `client`: a file, or a list of files and of `[certificate, key]` pairs. `None` if it is neither.
+pub(super) fn client_pairs(value: &Value) -> Option<Vec<(&str, &str)>> {
+    let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+    let pairs = items.iter().map(|item| match item.as_array().map(Vec::as_slice) {
+        None => item.as_str().map(|both| (both, both)),
+        Some([both]) => both.as_str().map(|both| (both, both)),
+        Some([cert, key]) if key.as_str() == Some("") => cert.as_str().map(|both| (both, both)),
+        Some([cert, key]) => cert.as_str().zip(key.as_str()),
+        Some(_) => None,
+    });
+    pairs.collect()
+}
+
+/// The endpoints of a registry whose directory holds only certificates. `None` if it holds none.
+fn from_certificates(directory: &Path, host: &str) -> Option<Vec<Endpoint>> {
+    let files = |extension: &str| {
+        let mut files = entries(directory);
+        files.retain(|file| file.extension().is_some_and(|it| it == extension) && file.is_file());
+        files
+    };
+    let with_key = |cert: PathBuf| match cert.with_extension("key") {
+        key if key.exists() => (cert, key),
+        _ => (cert.clone(), cert),
+    };
+    let authorities = files("crt");
+    let identities: Vec<_> = files("cert").into_iter().map(with_key).collect();
+    if authorities.is_empty() && identities.is_empty() {
+        return None;
+    }
+    // With certificates, HTTPS comes first on loopback too.
+    let endpoints = own(host).into_iter().rev().map(|endpoint| Endpoint {
+        authorities: authorities.clone(),
+        identities: identities.clone(),
+        ..endpoint
+    });
+    Some(endpoints.collect())
 }
 
 /// The endpoints of a registry without configuration. One on loopback rarely has a certificate.
@@ -158,6 +213,9 @@ fn endpoint(
         let values = values.iter().filter_map(Value::as_str);
         values.map(|value| (name.clone(), value.to_owned()))
     });
+    let pairs = options.get("client").and_then(client_pairs);
+    let identities = pairs.into_iter().flatten();
+    let identities = identities.map(|(cert, key)| (directory.join(cert), directory.join(key)));
     Ok(Some(Endpoint {
         url,
         host: server.to_owned(),
@@ -166,6 +224,7 @@ fn endpoint(
             .into_iter()
             .map(|path| directory.join(path))
             .collect(),
+        identities: identities.collect(),
         skip_verify: flag("skip_verify"),
         resolves: can("resolve"),
         headers: headers.collect(),

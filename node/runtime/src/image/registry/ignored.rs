@@ -1,10 +1,12 @@
-//! Warnings about files and `hosts.toml` settings in a `certs.d` directory that have no effect.
+//! Warnings about `hosts.toml` settings in a `certs.d` directory that have no effect.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use toml::{Table, Value};
 use unenforced::Warnings;
+
+use super::hosts::{client_pairs, entries};
 
 /// The warnings about all registries below `root`. A file that cannot be parsed fails the pulls that need it.
 pub(crate) fn check(root: &Path) -> Warnings {
@@ -12,17 +14,6 @@ pub(crate) fn check(root: &Path) -> Warnings {
     for directory in entries(root) {
         let path = directory.join("hosts.toml");
         let Ok(text) = fs::read_to_string(&path) else {
-            for file in entries(&directory) {
-                if file
-                    .extension()
-                    .is_some_and(|it| it == "crt" || it == "cert")
-                {
-                    warnings.add(
-                        file.display(),
-                        "only certificates that a hosts.toml names as ca are read",
-                    );
-                }
-            }
             continue;
         };
         let mut file: Table = text.parse().unwrap_or_default();
@@ -45,13 +36,6 @@ pub(crate) fn check(root: &Path) -> Warnings {
     warnings
 }
 
-fn entries(directory: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    paths.sort();
-    paths
-}
-
 fn options(options: &Table, prefix: &str, warnings: &mut Warnings) {
     let is_strings = |value: &Value| match value {
         Value::Array(items) => items.iter().all(Value::is_str),
@@ -60,6 +44,7 @@ fn options(options: &Table, prefix: &str, warnings: &mut Warnings) {
     for (key, value) in options {
         let instead = match key.as_str() {
             "ca" | "capabilities" if is_strings(value) => continue,
+            "client" if client_pairs(value).is_some() => continue,
             "skip_verify" | "override_path" if value.is_bool() => continue,
             "header"
                 if value
@@ -69,8 +54,7 @@ fn options(options: &Table, prefix: &str, warnings: &mut Warnings) {
                 continue;
             }
             "ca" | "capabilities" | "skip_verify" | "override_path" | "header" | "server"
-            | "host" => "its value has the wrong type or place",
-            "client" => "no client certificate is sent to the registry",
+            | "host" | "client" => "its value has the wrong type or place",
             _ => "it is unknown or not implemented",
         };
         warnings.add(format_args!("{prefix}{key}"), instead);

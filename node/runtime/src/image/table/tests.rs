@@ -82,3 +82,25 @@ fn a_removed_image_comes_back_when_it_is_pulled_again() {
     table.sweep(|_| false);
     assert_eq!(table.resolve("localhost/a:1"), Some(&id("a")));
 }
+
+#[test]
+fn an_import_is_pinned_until_it_is_replaced_or_removed() {
+    let digest = |name: &str| format!("localhost/a@{}", id(name));
+    let record = |name: &str, imported| ImageRecord {
+        imported,
+        ..image(&["localhost/a:1", &digest(name)], &[])
+    };
+    let pinned = |table: &Table| ["old", "new"].map(|name| table.images[&id(name)].is_pinned());
+    let mut table = Table::default();
+    table.add(&id("new"), record("new", false));
+    table.add(&id("old"), record("old", true));
+    assert_eq!(pinned(&table), [true, false]);
+    table.add(&id("new"), record("new", true));
+    table.add(&id("new"), record("new", false));
+    assert_eq!(pinned(&table), [false, true]);
+    table.remove(&id("new"));
+    table.add(&id("new"), record("new", false));
+    assert_eq!(pinned(&table), [false, false]);
+    // As an earlier release recorded an import.
+    assert!(image(&["localhost/a:1"], &[]).is_pinned());
+}

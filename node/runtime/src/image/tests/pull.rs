@@ -83,6 +83,7 @@ async fn a_kubelet_pulls_looks_and_removes() {
             .sum::<u64>()
     );
     assert_eq!(found.uid.unwrap().value, 7);
+    assert!(!found.pinned);
     assert_eq!(
         status(&found.repo_digests[0]).await.image.unwrap().id,
         found.id
@@ -286,7 +287,63 @@ async fn mirrors_are_asked_in_place_of_the_registry() {
     images.pull(name, &AuthConfig::default()).await.unwrap();
     assert_eq!(images.list()[0].names[0], name);
     assert_eq!(
-        registry.asked("/v2/pause/manifests/3.10?ns=registry.example"),
+        registry.asked("GET /v2/pause/manifests/3.10?ns=registry.example"),
         1
     );
+}
+
+#[tokio::test]
+async fn an_unchanged_image_costs_one_head_request() {
+    let root = tempfile::tempdir().unwrap();
+    let registry = Registry::default();
+    let address = registry.start().await;
+    let [old, new] = ["old", "new"].map(|it| Built::new(it, &[(layer(&[("a", it)]), Pack::Gzip)]));
+    let images = open(root.path()).await;
+    let pull = async |name: &str| {
+        let (name, auth) = (format!("{address}/{name}"), AuthConfig::default());
+        (images.pull(&name, &auth).await.unwrap(), registry.take_requests())
+    };
+    let head = |version: &str| vec![format!("HEAD /v2/x/manifests/{version}")];
+    registry.push("1", &old);
+    pull("x:1").await;
+    assert_eq!(pull("x:1").await, (old.id(), head("1")));
+    let digest = old.manifest.clone().unwrap();
+    assert_eq!(pull(&format!("x@{digest}")).await, (old.id(), head(digest.as_str())));
+
+    // A second tag, a tag that moves, and one that moves back.
+    registry.push("2", &old);
+    assert_eq!(pull("x:2").await, (old.id(), head("2")));
+    registry.push("2", &new);
+    assert_eq!(pull("x:2").await.0, new.id());
+    registry.push("2", &old);
+    assert_eq!(pull("x:2").await, (old.id(), head("2")));
+    assert_eq!(read(&images, &format!("{address}/x:2"), "a"), "old");
+
+    // Another repository has to serve the manifest itself.
+    assert_eq!(pull("y:1").await.1[1..], ["GET /v2/y/manifests/1"]);
+    // Having the image is no substitute for access to it.
+    registry.let_in("Basic other");
+    let denied = images.pull(&format!("{address}/x:1"), &AuthConfig::default()).await;
+    assert!(denied.unwrap_err().to_string().contains("access denied"));
+}
+
+#[tokio::test]
+async fn an_imported_image_is_pinned_and_removable() {
+    let root = tempfile::tempdir().unwrap();
+    let images = open(root.path()).await;
+    let archive = root.path().join("image.tar");
+    let built = Built::new("x", &[(layer(&[("a", "1")]), Pack::Gzip)]);
+    built.layout(&json!({"io.containerd.image.name": "own:1"}), &archive);
+    images.import(&archive).await.unwrap();
+    drop(images);
+
+    let service = Service::new(open(root.path()).await);
+    let list = async || {
+        let listed = service.list_images(Request::new(ListImagesRequest::default()));
+        listed.await.unwrap().into_inner().images
+    };
+    assert!(list().await[0].pinned);
+    let remove = RemoveImageRequest { image: spec("own:1") };
+    service.remove_image(Request::new(remove)).await.unwrap();
+    assert!(list().await.is_empty());
 }

@@ -24,12 +24,22 @@ pub(super) struct Registry(Arc<Inner>);
 struct Inner {
     blobs: Mutex<HashMap<Digest, Vec<u8>>>,
     tags: Mutex<HashMap<String, Digest>>,
-    /// Paths that were asked for.
+    /// Requests, as `METHOD uri`.
     asked: Mutex<Vec<String>>,
     /// Whether each connection breaks in the middle of a blob.
     breaks: AtomicBool,
     /// `Basic …` or `Bearer …`, if only that is let in.
     login: Mutex<Option<String>>,
+    faults: Mutex<Vec<Fault>>,
+}
+
+/// A response that replaces the regular one.
+#[derive(Debug)]
+struct Fault {
+    /// Part of the `METHOD uri` of the requests that get it.
+    request: String,
+    times: usize,
+    response: fn() -> Response,
 }
 
 impl Registry {
@@ -40,6 +50,38 @@ impl Registry {
         let router = Router::new().fallback(answer).with_state(self.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
         address
+    }
+
+    /// Starts one that speaks TLS.
+    pub(super) async fn start_tls(&self, server: tls::Server) -> SocketAddr {
+        let plain = self.start().await;
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(async move {
+            while let Ok((socket, _)) = listener.accept().await {
+                let server = server.clone();
+                tokio::spawn(async move {
+                    let mut outer = server.accept(socket).await.ok()?;
+                    let mut inner = tokio::net::TcpStream::connect(plain).await.ok()?;
+                    tokio::io::copy_bidirectional(&mut outer, &mut inner).await.ok()
+                });
+            }
+        });
+        address
+    }
+
+    /// Replaces the next `times` responses to requests whose `METHOD uri` contains `request`.
+    pub(super) fn fail(&self, request: &str, times: usize, response: fn() -> Response) {
+        self.0.faults.lock().push(Fault {
+            request: request.to_owned(),
+            times,
+            response,
+        });
+    }
+
+    /// The requests since the last call.
+    pub(super) fn take_requests(&self) -> Vec<String> {
+        std::mem::take(&mut self.0.asked.lock())
     }
 
     pub(super) fn push(&self, tag: &str, built: &Built) {
@@ -76,7 +118,13 @@ impl Registry {
 async fn answer(State(registry): State<Registry>, request: Request) -> Response {
     let inner = &registry.0;
     let path = request.uri().path().to_owned();
-    inner.asked.lock().push(request.uri().to_string());
+    let line = format!("{} {}", request.method(), request.uri());
+    inner.asked.lock().push(line.clone());
+    let applies = |fault: &&mut Fault| fault.times > 0 && line.contains(&fault.request);
+    if let Some(fault) = inner.faults.lock().iter_mut().find(applies) {
+        fault.times -= 1;
+        return (fault.response)();
+    }
     let login = inner.login.lock().clone();
     let given = request.headers().get(header::AUTHORIZATION);
     if path == "/token" {
@@ -103,7 +151,8 @@ async fn answer(State(registry): State<Registry>, request: Request) -> Response 
         return (StatusCode::NOT_FOUND, body).into_response();
     };
     if path.contains("/manifests/") {
-        return blob.into_response();
+        let digest = [("docker-content-digest", Digest::of(&blob).to_string())];
+        return (digest, blob).into_response();
     }
     let range = request.headers().get(header::RANGE);
     let from: Option<usize> = range.and_then(|range| {

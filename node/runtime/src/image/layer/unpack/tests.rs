@@ -324,3 +324,17 @@ fn archives_of_the_systems_tar_come_out_as_they_went_in() {
         assert!(unpacked.implied.is_empty());
     }
 }
+
+#[test]
+fn a_path_beyond_path_max_is_refused() {
+    let mut builder = Builder::new(Vec::new());
+    let mut header = Header::new_gnu();
+    header.set_size(0);
+    let path = format!("{}/", "d".repeat(200)).repeat(4000) + "file";
+    builder.append_data(&mut header, path, &[][..]).unwrap();
+    let error = try_unpack(&builder.into_inner().unwrap()).unwrap_err();
+    assert!(
+        error.contains("name too long") && error.len() < 400,
+        "{error}"
+    );
+}

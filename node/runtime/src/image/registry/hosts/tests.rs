@@ -103,7 +103,7 @@ fn top_level_options_without_a_server_apply_to_the_registry_itself() {
 fn what_is_not_read_yields_a_warning() {
     let root = tempfile::tempdir().unwrap();
     let text = "server = 'https://a'\nskip_verify = 'yes'\nca = ['a.crt']\n\
-        [host.'https://m']\nclient = 'c.pem'\noverride_path = true\nheader = { x = ['1'] }";
+        [host.'https://m']\nclient = 7\noverride_path = true\nheader = { x = ['1'] }";
     for (name, text) in [("a/hosts.toml", text), ("a/a.crt", ""), ("b/ca.crt", "")] {
         let path = root.path().join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -113,8 +113,21 @@ fn what_is_not_read_yields_a_warning() {
     let lines = warnings.lines().join("\n");
     assert_eq!(
         lines.replace(root.path().to_str().unwrap(), ""),
-        "/a/hosts.toml: host.\"https://m\".client has no effect: no client certificate is sent to the registry\n\
-         /a/hosts.toml: skip_verify has no effect: its value has the wrong type or place\n\
-         /b/ca.crt has no effect: only certificates that a hosts.toml names as ca are read"
+        "/a/hosts.toml: host.\"https://m\".client has no effect: its value has the wrong type or place\n\
+         /a/hosts.toml: skip_verify has no effect: its value has the wrong type or place"
     );
+}
+
+#[test]
+fn client_certificates_are_files_or_pairs() {
+    for (client, expected) in [
+        ("'a.pem'", "/a.pem+/a.pem"),
+        ("['a.pem', 'b.pem']", "/a.pem+/a.pem /b.pem+/b.pem"),
+        ("[['a', 'a.key'], ['b', '']]", "/a+/a.key /b+/b"),
+    ] {
+        let found = read(&format!("client = {client}"), Path::new("/"), "x").unwrap();
+        let pairs = found[0].identities.iter();
+        let pairs = pairs.map(|(cert, key)| format!("{}+{}", cert.display(), key.display()));
+        assert_eq!(pairs.collect::<Vec<_>>().join(" "), expected);
+    }
 }

@@ -1,0 +1,212 @@
+//! Retries of registry requests: which failures are transient, and the bounded backoff between attempts.
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use jiff::fmt::rfc2822::DateTimeParser;
+use reqwest::header::RETRY_AFTER;
+use reqwest::{Method, Response, StatusCode};
+
+use super::body;
+use crate::image::Error;
+
+/// Retries after the first attempt.
+const MAX_RETRIES: u32 = 5;
+/// The delay before the first retry, which doubles with each.
+const FIRST_DELAY: Duration = Duration::from_millis(250);
+/// The sum of all delays. A registry that wants a longer pause fails the pull at once, and the kubelet backs off.
+const MAX_TOTAL_DELAY: Duration = Duration::from_secs(60);
+/// The bytes of an error response that are read.
+const MAX_ERROR_BODY: usize = 64 << 10;
+/// The characters of a registry's message that reach an Event.
+const MAX_MESSAGE: usize = 512;
+
+/// A failed request.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) error: Error,
+    pub(super) cause: Cause,
+    /// The least delay before a retry; `None` if retrying is pointless.
+    pub(super) retry: Option<Duration>,
+}
+
+/// How far a request got. Of several endpoints' failures the greatest is reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cause {
+    Network,
+    /// Also what a TLS server responds to plain HTTP with.
+    BadRequest,
+    Certificate,
+    NotFound,
+    Rejected,
+    /// Also any failure of the token service.
+    Unauthorized,
+}
+
+/// The delays between the attempts of one request.
+#[derive(Debug, Default)]
+pub(super) struct Backoff {
+    retries: u32,
+    total: Duration,
+}
+
+impl Failure {
+    /// A request without a complete response. A broken connection is transient. One that cannot be made or that timed
+    /// out is not: a pull without a network should fail quickly.
+    pub(super) fn network(error: reqwest::Error) -> Self {
+        let mut is_transient = !(error.is_connect()
+            || error.is_timeout()
+            || error.is_redirect()
+            || error.is_builder());
+        let url = error.url().map(|url| format!("{}: ", shown(url)));
+        let error = error.without_url();
+        let mut text = error.to_string();
+        let mut source = std::error::Error::source(&error);
+        while let Some(cause) = source {
+            text = format!("{text}: {cause}");
+            // The server does not speak HTTP.
+            is_transient &= !cause.downcast_ref().is_some_and(hyper::Error::is_parse);
+            source = cause.source();
+        }
+        let is_certificate = text.contains("invalid peer certificate");
+        if is_certificate && text.contains("UnknownIssuer") {
+            text.push_str("; put the registry's CA into <registry config dir>/<host>/ca.crt");
+        }
+        let url = url.unwrap_or_default();
+        Self {
+            error: Error::Silent(format!("failed to do request: {url}{text}")),
+            cause: match is_certificate {
+                true => Cause::Certificate,
+                false => Cause::Network,
+            },
+            retry: is_transient.then_some(Duration::ZERO),
+        }
+    }
+
+    /// An unexpected response, with the message in the registry's error format.
+    pub(super) async fn status(method: &Method, response: Response) -> Self {
+        let (status, url) = (response.status(), shown(response.url()));
+        match status {
+            StatusCode::NOT_FOUND => return Error::Missing(url).into(),
+            StatusCode::UNAUTHORIZED => return Error::Denied.into(),
+            _ => {}
+        }
+        let retry_after = response.headers().get(RETRY_AFTER);
+        let retry_after =
+            retry_after.and_then(|value| parse_retry_after(value.to_str().ok()?, Timestamp::now()));
+        let mut text = format!("unexpected status from {method} request to {url}: {status}");
+        let bytes = body::read(response, MAX_ERROR_BODY).await;
+        let body: serde_json::Value =
+            serde_json::from_slice(&bytes.unwrap_or_default()).unwrap_or_default();
+        if let Some(message) = body["errors"][0]["message"].as_str() {
+            text.push_str(": ");
+            text.extend(
+                message
+                    .chars()
+                    .filter(|c| !c.is_control())
+                    .take(MAX_MESSAGE),
+            );
+        }
+        if !is_transient(status) {
+            return Self {
+                error: Error::Registry(text),
+                cause: match status {
+                    StatusCode::BAD_REQUEST => Cause::BadRequest,
+                    _ => Cause::Rejected,
+                },
+                retry: None,
+            };
+        }
+        if let Some(delay) = retry_after {
+            text = format!("{text} (retry after {}s)", delay.as_secs());
+        }
+        Self {
+            error: Error::Silent(text),
+            cause: Cause::Rejected,
+            retry: Some(retry_after.unwrap_or_default()),
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let cause = match error {
+            Error::Silent(_) => Cause::Network,
+            Error::Missing(_) => Cause::NotFound,
+            Error::Denied => Cause::Unauthorized,
+            _ => Cause::Rejected,
+        };
+        Self {
+            error,
+            cause,
+            retry: None,
+        }
+    }
+}
+
+impl Backoff {
+    /// Sleeps before the next attempt, for `least` or longer. Returns false at once if there is none.
+    pub(super) async fn wait(&mut self, least: Option<Duration>) -> bool {
+        // Jitter keeps the nodes of a cluster from retrying in step.
+        let Some(delay) = least.and_then(|least| self.next(least, rand::random())) else {
+            return false;
+        };
+        tokio::time::sleep(delay).await;
+        true
+    }
+
+    /// `jitter`, from 0 to 1, adds up to a quarter.
+    fn next(&mut self, least: Duration, jitter: f64) -> Option<Duration> {
+        let own = (FIRST_DELAY * (1 << self.retries)).mul_f64(1.0 + jitter / 4.0);
+        let delay = own.max(least);
+        let total = self.total.saturating_add(delay);
+        if self.retries == MAX_RETRIES || total > MAX_TOTAL_DELAY {
+            return None;
+        }
+        (self.retries, self.total) = (self.retries + 1, total);
+        Some(delay)
+    }
+}
+
+/// Repeats a request for as long as it fails transiently and the backoff allows.
+pub(super) async fn retrying<T, F>(request: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Failure>>,
+{
+    let mut backoff = Backoff::default();
+    loop {
+        let failure = match request().await {
+            Ok(value) => return Ok(value),
+            Err(failure) => failure,
+        };
+        if !backoff.wait(failure.retry).await {
+            return Err(failure.error);
+        }
+    }
+}
+
+fn is_transient(status: StatusCode) -> bool {
+    match status {
+        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => true,
+        StatusCode::NOT_IMPLEMENTED | StatusCode::HTTP_VERSION_NOT_SUPPORTED => false,
+        _ => status.is_server_error(),
+    }
+}
+
+/// Parses seconds or an HTTP date.
+fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
+    if let Ok(seconds) = value.trim().parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+    let date = DateTimeParser::new().parse_timestamp(value).ok()?;
+    Some(date.duration_since(now).try_into().unwrap_or_default())
+}
+
+/// A URL for messages. The query of a redirect's target is a signature that grants access.
+fn shown(url: &reqwest::Url) -> String {
+    let text = format!("{}{}", url.origin().ascii_serialization(), url.path());
+    text.chars().take(MAX_MESSAGE).collect()
+}
