@@ -1,5 +1,7 @@
 //! `pintle image`: lists, imports, pulls and removes container images on this machine's node, through the CRI socket.
 
+mod pull;
+
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -8,7 +10,7 @@ use clap::Subcommand;
 use kubelet::cri::Cri;
 use proto::archives::ImportRequest;
 use proto::archives::archives_client::ArchivesClient;
-use proto::cri::{ImageSpec, ListImagesRequest, PullImageRequest, RemoveImageRequest};
+use proto::cri::{ImageSpec, ListImagesRequest, RemoveImageRequest};
 use tonic::transport::Endpoint;
 
 use crate::up::container_runtime::ContainerRuntime;
@@ -26,7 +28,7 @@ pub(crate) struct Image {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Import images from archives (OCI layouts or `docker save` output)
+    /// Import images from archives (OCI layouts or `docker save` output); they are never garbage collected
     Import {
         /// Name for the single image in the archive; with it, a root file system tarball can be imported too
         #[arg(long)]
@@ -37,7 +39,7 @@ enum Action {
     },
     /// List images
     Ls,
-    /// Pull an image from its registry
+    /// Pull an image from its registry, with the credentials of `docker login`
     Pull {
         /// Image reference, such as `nginx:1.29`
         reference: String,
@@ -74,7 +76,8 @@ impl Image {
         };
         let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
         let channel = channel.with_context(no_node)?;
-        let mut images = Cri::new(&endpoint)?.images();
+        let cri = Cri::new(&endpoint)?;
+        let mut images = cri.images();
         match &self.action {
             Action::Import { name, files } => {
                 if name.is_some() && files.len() > 1 {
@@ -97,11 +100,15 @@ impl Image {
                 let response = images.list_images(ListImagesRequest::default()).await;
                 let found = response.map_err(runtime_error)?.into_inner().images;
                 for image in found {
-                    let names = if image.repo_tags.is_empty() {
+                    let mut names = if image.repo_tags.is_empty() {
                         image.repo_digests
                     } else {
                         image.repo_tags
                     };
+                    // Only `rm` removes it, which needs its ID.
+                    if names.is_empty() && image.pinned {
+                        names.push("<none>".to_owned());
+                    }
                     for name in names {
                         let id = image.id.get(7..19).unwrap_or(&image.id);
                         writeln!(out, "{id}  {:>8} KiB  {name}", image.size / 1024)?;
@@ -109,12 +116,8 @@ impl Image {
                 }
             }
             Action::Pull { reference } => {
-                let request = PullImageRequest {
-                    image: Some(spec(reference)),
-                    ..PullImageRequest::default()
-                };
-                let response = images.pull_image(request).await.map_err(runtime_error)?;
-                writeln!(out, "{}", response.into_inner().image_ref)?;
+                let id = pull::pull(&cri, reference).await.map_err(runtime_error)?;
+                writeln!(out, "{id}")?;
             }
             Action::Rm { references } => {
                 for reference in references {

@@ -5,13 +5,39 @@
 #[cfg(test)]
 mod tests;
 
+use std::net::IpAddr;
+use std::path::Path;
+
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri::DnsConfig;
 
 use crate::pod::PodExt;
+use crate::settings::Settings;
 
 /// The maximum number of name servers, which is the C library's limit.
 const MOST_SERVERS: usize = 3;
+/// The limits of the search list, as in Kubernetes: its domains, and its length with separators.
+const MAX_SEARCHES: usize = 32;
+const MAX_SEARCH_LENGTH: usize = 2048;
+const HOST_FILE: &str = "/etc/resolv.conf";
+/// Where systemd-resolved and NetworkManager list the servers behind their stub on loopback.
+const UPSTREAM_FILES: [&str; 2] = [
+    "/run/systemd/resolve/resolv.conf",
+    "/run/NetworkManager/no-stub-resolv.conf",
+];
+
+/// The node's resolver as a pod can use it. It is read each time, because it changes with a laptop's network.
+pub(crate) fn host(settings: &Settings, pod: &Pod) -> DnsConfig {
+    let load = |path: &Path| read(&std::fs::read_to_string(path).unwrap_or_default());
+    let own = load(&settings.resolv_conf);
+    if pod.is_host_network() || settings.resolv_conf != Path::new(HOST_FILE) {
+        return own;
+    }
+    let upstream = UPSTREAM_FILES
+        .iter()
+        .map(|path| load(Path::new(path)).servers);
+    reachable(own, upstream.chain([settings.cluster_dns.clone()]))
+}
 
 /// What the node itself has.
 #[must_use]
@@ -25,8 +51,12 @@ pub fn read(text: &str) -> DnsConfig {
         match kind {
             Some("nameserver") => config.servers.extend(words.take(1)),
             // The last line counts.
-            Some("search") => config.searches = words.collect(),
-            Some("options") => config.options = words.collect(),
+            Some("search") => {
+                // systemd-resolved writes `search .` for an empty list. With it, musl resolves no outside name.
+                let domains = words.map(|domain| domain.trim_end_matches('.').to_owned());
+                config.searches = domains.filter(|domain| !domain.is_empty()).collect();
+            }
+            Some("options") => words.for_each(|option| set_option(&mut config.options, option)),
             _ => {}
         }
     }
@@ -52,15 +82,18 @@ pub fn config(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> 
         append(&mut config.searches, own.searches.iter().flatten());
         for option in own.options.iter().flatten() {
             let name = option.name.as_deref().unwrap_or_default();
-            let known = |known: &String| known.split(':').next() == Some(name);
-            config.options.retain(|option| !known(option));
-            config.options.push(match option.value.as_deref() {
+            let option = match option.value.as_deref() {
                 Some(value) if !value.is_empty() => format!("{name}:{value}"),
                 _ => name.to_owned(),
-            });
+            };
+            set_option(&mut config.options, option);
         }
     }
     config.servers.truncate(MOST_SERVERS);
+    config.searches.truncate(MAX_SEARCHES);
+    while config.searches.join(" ").len() > MAX_SEARCH_LENGTH {
+        config.searches.pop();
+    }
     config
 }
 
@@ -79,6 +112,32 @@ fn cluster(namespace: &str, servers: &[String], domain: &str, host: &DnsConfig) 
         searches,
         options: vec!["ndots:5".to_owned()],
     }
+}
+
+/// Drops the servers that only the host's network namespace can reach. If those were all, the first list of
+/// `fallbacks` with others takes their place.
+fn reachable(mut config: DnsConfig, fallbacks: impl Iterator<Item = Vec<String>>) -> DnsConfig {
+    if config.servers.is_empty() {
+        return config;
+    }
+    // A link-local address with an interface name does not parse.
+    let is_reachable = |server: &String| {
+        server
+            .parse()
+            .is_ok_and(|ip: IpAddr| !ip.is_loopback() && !ip.is_unspecified())
+    };
+    let lists = std::iter::once(config.servers.clone()).chain(fallbacks);
+    let mut lists = lists.map(|list| list.into_iter().filter(is_reachable).collect::<Vec<_>>());
+    if let Some(servers) = lists.find(|servers| !servers.is_empty()) {
+        config.servers = servers;
+    }
+    config
+}
+
+/// Adds `name` or `name:value`, in place of an option of that name.
+fn set_option(options: &mut Vec<String>, option: String) {
+    options.retain(|known| known.split(':').next() != option.split(':').next());
+    options.push(option);
 }
 
 /// Adds what is not there yet.

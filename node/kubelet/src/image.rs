@@ -2,10 +2,12 @@
 //!
 //! Source of rules and texts: Kubernetes, `pkg/kubelet/images`.
 
+pub mod docker_config;
 mod keyring;
 mod name;
 
 use std::collections::HashMap;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -21,6 +23,7 @@ use crate::events::Recorder;
 use crate::pod::{Member, PodExt};
 use crate::security::ImageUser;
 use crate::worker_state::Failure;
+use docker_config::{DockerConfig, is_denied};
 
 /// The maximum image pull backoff.
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
@@ -30,6 +33,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(300);
 pub(crate) struct Images {
     cri: Cri,
     events: Recorder,
+    logins: DockerConfig,
     pauses: Mutex<PullBackoffs>,
 }
 
@@ -76,10 +80,11 @@ pub(crate) struct ImageRequest<'a> {
 }
 
 impl Images {
-    /// Images at a runtime.
+    /// Images at a runtime. `root_dir` may hold registry credentials.
     #[must_use]
-    pub(crate) fn new(cri: Cri, events: Recorder) -> Self {
+    pub(crate) fn new(cri: Cri, events: Recorder, root_dir: &Path) -> Self {
         Self {
+            logins: DockerConfig::of_kubelet(root_dir),
             cri,
             events,
             pauses: Mutex::new(PullBackoffs {
@@ -172,32 +177,53 @@ impl Images {
         }
     }
 
-    /// With each name and password that fits, then without any.
+    /// Tries the pod's pull secrets, and then the node's logins.
     async fn try_all(&self, need: &ImageRequest<'_>, full: &str) -> Result<cri::Image, Status> {
-        let mut keys: Vec<Option<cri::AuthConfig>> = keyring::find(full, need.secrets)
-            .into_iter()
-            .map(Some)
-            .collect();
-        if keys.is_empty() {
-            keys.push(None);
-        }
-        let mut last = Status::unknown("no image pull was attempted");
-        for auth in keys {
-            let request = cri::PullImageRequest {
-                image: Some(image(full)),
-                auth,
-                sandbox_config: Some(need.sandbox.clone()),
-            };
-            match self.cri.images().pull_image(request).await {
-                Ok(answer) => {
-                    let id = answer.into_inner().image_ref;
-                    let there = self.cri.image(&id).await?;
-                    return there.ok_or_else(|| Status::not_found("image not found after pull"));
-                }
-                Err(error) => last = error,
+        let mut last = None;
+        for auth in keyring::find(full, need.secrets) {
+            match self.try_one(need, full, Some(auth)).await {
+                Ok(image) => return Ok(image),
+                Err(error) => last = Some(error),
             }
         }
-        Err(last)
+        let has_secrets = last.is_some();
+        let logins = self.logins.credentials(full).await;
+        for auth in logins.auths {
+            match self.try_one(need, full, Some(auth)).await {
+                Ok(image) => return Ok(image),
+                Err(error) => last = Some(error),
+            }
+        }
+        let pulled = match last {
+            None => self.try_one(need, full, None).await,
+            // An expired login on the node must not block public images.
+            Some(error) if !has_secrets && is_denied(&error) => {
+                self.try_one(need, full, None).await.or(Err(error))
+            }
+            Some(error) => Err(error),
+        };
+        pulled.map_err(|error| match logins.error {
+            Some(cause) if is_denied(&error) => {
+                Status::new(error.code(), format!("{} ({cause})", error.message()))
+            }
+            _ => error,
+        })
+    }
+
+    async fn try_one(
+        &self,
+        need: &ImageRequest<'_>,
+        full: &str,
+        auth: Option<cri::AuthConfig>,
+    ) -> Result<cri::Image, Status> {
+        let request = cri::PullImageRequest {
+            image: Some(image(full)),
+            auth,
+            sandbox_config: Some(need.sandbox.clone()),
+        };
+        let response = self.cri.images().pull_image(request).await?;
+        let there = self.cri.image(&response.into_inner().image_ref).await?;
+        there.ok_or_else(|| Status::not_found("image not found after pull"))
     }
 
     fn pause(&self, key: &str) -> Option<(Timestamp, String)> {

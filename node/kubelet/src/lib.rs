@@ -66,6 +66,7 @@ pub mod worker_state;
 mod workers;
 
 pub use clean::{clear, clear_own};
+pub use image::docker_config;
 pub use serve::{Error, serve};
 pub use settings::Settings;
 

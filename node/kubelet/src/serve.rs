@@ -30,7 +30,7 @@ use crate::shared::Shared;
 use crate::static_pods::{self, is_mirror};
 use crate::table::Table;
 use crate::workers::Workers;
-use crate::{clean, dns, evict, node, pleg, rotate, status_manager};
+use crate::{clean, evict, node, pleg, rotate, status_manager};
 
 /// The interval between attempts to reach the runtime at startup.
 const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -159,7 +159,6 @@ async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
 
 fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version: &str) -> Shared {
     let events = Recorder::start(client.clone(), &settings.node_name);
-    let resolver = std::fs::read_to_string(&settings.resolv_conf);
     let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
     Shared {
         csi: Csi::restore(&settings.root_dir),
@@ -167,8 +166,7 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
         qos: QosWeights::new(&machine.allocatable),
         machine,
         pressures: Pressures::default(),
-        resolver: dns::read(&resolver.unwrap_or_default()),
-        images: Images::new(cri.clone(), events.clone()),
+        images: Images::new(cri.clone(), events.clone(), &settings.root_dir),
         config_maps: Objects::new(client.clone()),
         secrets: Objects::new(client.clone()),
         trust_bundles: Collection::new(),

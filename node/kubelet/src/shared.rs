@@ -5,7 +5,6 @@ use std::sync::Arc;
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PodStatus, Secret, Service};
 use kube::Client;
-use proto::cri::DnsConfig;
 use reconcile::FailureLog;
 use reconcile::informer::Store;
 use reconcile::queue::Queue;
@@ -42,8 +41,6 @@ pub(crate) struct Shared {
     pub(crate) devices: Arc<DeviceManager>,
     /// The CPU weights of the QoS cgroups.
     pub(crate) qos: QosWeights,
-    /// The node's own resolver.
-    pub(crate) resolver: DnsConfig,
     /// The event recorder.
     pub(crate) events: Recorder,
     /// Finds and pulls images.

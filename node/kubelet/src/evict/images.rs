@@ -68,6 +68,12 @@ impl Images {
                 image: Some(image(&old.id)),
             };
             cri.images().remove_image(request).await?;
+            let name = old.repo_tags.first().unwrap_or(&old.id);
+            tracing::warn!(
+                image = name,
+                bytes = old.size,
+                "disk is short of space, removed unused image"
+            );
             excess -= i64::try_from(old.size).unwrap_or(i64::MAX);
         }
         Ok(())

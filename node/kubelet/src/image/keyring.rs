@@ -15,13 +15,19 @@ use super::name::registry;
 
 /// All that fit an image, those for the longest part of its name first.
 pub(super) fn find(image: &str, secrets: &[&Secret]) -> Vec<AuthConfig> {
+    matching(image, secrets.iter().flat_map(|secret| entries(secret)))
+}
+
+/// The same for the entries of a Docker configuration's `auths`.
+pub(super) fn matching(
+    image: &str,
+    entries: impl Iterator<Item = (String, Value)>,
+) -> Vec<AuthConfig> {
     let mut found: Vec<(usize, AuthConfig)> = Vec::new();
-    for secret in secrets {
-        for (place, entry) in entries(secret) {
-            let place = plain(&place);
-            if fits(&place, image) {
-                found.extend(auth(&entry).map(|auth| (place.len(), auth)));
-            }
+    for (place, entry) in entries {
+        let place = plain(&place);
+        if fits(&place, image) {
+            found.extend(auth(&entry).map(|auth| (place.len(), auth)));
         }
     }
     found.sort_by_key(|(length, _)| std::cmp::Reverse(*length));
@@ -45,7 +51,7 @@ fn entries(secret: &Secret) -> Vec<(String, Value)> {
 }
 
 /// Places are written in many ways: `https://index.docker.io/v1/` is `docker.io`.
-fn plain(place: &str) -> String {
+pub(super) fn plain(place: &str) -> String {
     let place = place.strip_prefix("https://").unwrap_or(place);
     let place = place.strip_prefix("http://").unwrap_or(place);
     let place = place.trim_end_matches('/');
@@ -61,6 +67,7 @@ fn fits(place: &str, image: &str) -> bool {
     let host = registry(image);
     let (wanted, path) = place.split_once('/').unwrap_or((place, ""));
     let same_host = {
+        let host = plain(host);
         let (mut left, mut right) = (wanted.split('.'), host.split('.'));
         loop {
             match (left.next(), right.next()) {
@@ -86,6 +93,10 @@ fn auth(entry: &Value) -> Option<AuthConfig> {
         (username, password) = (name.to_owned(), secret.trim_end_matches('\0').to_owned());
     }
     let identity_token = text("identitytoken").to_owned();
+    // `docker login` stores a token with a placeholder name, which runtimes would try as a password login.
+    if !identity_token.is_empty() && password.is_empty() {
+        username.clear();
+    }
     let is_any = !username.is_empty() || !identity_token.is_empty();
     is_any.then(|| AuthConfig {
         username,

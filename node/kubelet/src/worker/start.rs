@@ -20,7 +20,7 @@ use crate::plan::{Cause, amounts, back_off_key};
 use crate::pod::{Member, PodExt};
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
-use crate::{cgroup, hook, hosts, resources, sandbox, security};
+use crate::{cgroup, dns, hook, hosts, resources, sandbox, security};
 
 /// The initial delay after a failed pull, after which the container is reported as waiting.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
@@ -109,7 +109,8 @@ impl Worker {
     }
 
     fn sandbox(&self, pod: &Pod, attempt: u32) -> cri::PodSandboxConfig {
-        sandbox::config(&self.shared.settings, pod, attempt, &self.shared.resolver)
+        let settings = &self.shared.settings;
+        sandbox::config(settings, pod, attempt, &dns::host(settings, pod))
     }
 
     /// Init containers run again in a new sandbox.

@@ -1,0 +1,253 @@
+//! Registry credentials that `docker login` has stored on this machine, in `config.json` or with a credential helper.
+//!
+//! Files are read at each pull, so a new login needs no restart. Nothing here fails a pull: the image may be public.
+
+#[cfg(test)]
+mod tests;
+
+use std::ffi::OsString;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+use std::{env, fs};
+
+use proto::cri::AuthConfig;
+use rustix::process::{Pid, Signal, kill_process_group};
+use serde::Deserialize;
+use serde_json::Value;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::process::Command;
+
+use super::keyring;
+use super::name::registry;
+
+const CONFIG: &str = "config.json";
+/// The older format: the content of `auths` alone.
+const LEGACY_CONFIG: &str = ".dockercfg";
+/// The name that Docker stores Docker Hub's credentials under.
+const HUB_SERVER: &str = "https://index.docker.io/v1/";
+const HELPER_TIMEOUT: Duration = Duration::from_secs(15);
+/// The most that is read of a file or of a helper's output.
+const MAX_SIZE: u64 = 1 << 20;
+/// The characters of a helper's error message that are shown.
+const MAX_MESSAGE: usize = 200;
+
+/// The places where credentials are looked for.
+#[derive(Clone, Debug)]
+pub struct DockerConfig {
+    files: Vec<PathBuf>,
+    /// The `PATH` for helpers, if it is not the process's.
+    helper_path: Option<OsString>,
+    helper_timeout: Duration,
+}
+
+/// The credentials for an image.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Credentials {
+    /// The best match first.
+    pub auths: Vec<AuthConfig>,
+    /// The first file or helper that failed. It holds no secret.
+    pub error: Option<String>,
+}
+
+/// The output of `docker-credential-<name> get`.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct HelperResponse {
+    username: String,
+    secret: String,
+}
+
+/// Kills a helper and its children when dropped, unless it has exited.
+struct ProcessGroup(Option<Pid>);
+
+impl DockerConfig {
+    /// The file that the `docker` command uses: `config.json` in `$DOCKER_CONFIG`, or else in `~/.docker`.
+    #[must_use]
+    pub fn of_user() -> Self {
+        Self::new(
+            user_directory()
+                .map(|it| it.join(CONFIG))
+                .into_iter()
+                .collect(),
+        )
+    }
+
+    /// The files that Kubernetes' kubelet reads, in its order.
+    pub(crate) fn of_kubelet(root_dir: &Path) -> Self {
+        let directories = |home: Option<PathBuf>, root: &str| {
+            let all = [
+                Some(root_dir.into()),
+                Some(".".into()),
+                home,
+                Some(root.into()),
+            ];
+            all.into_iter().flatten()
+        };
+        let current = directories(user_directory(), "/.docker").map(|it| it.join(CONFIG));
+        let legacy = directories(variable("HOME"), "/").map(|it| it.join(LEGACY_CONFIG));
+        Self::new(current.chain(legacy).collect())
+    }
+
+    fn new(files: Vec<PathBuf>) -> Self {
+        Self {
+            files,
+            helper_path: None,
+            helper_timeout: HELPER_TIMEOUT,
+        }
+    }
+
+    /// The credentials in the first file that has any for an image's registry.
+    pub async fn credentials(&self, image: &str) -> Credentials {
+        let host = keyring::plain(registry(image));
+        let mut found = Credentials::default();
+        for path in &self.files {
+            let config = match read(path) {
+                Ok(Some(config)) => config,
+                Ok(None) => continue,
+                Err(error) => {
+                    let error = format!("failed to read {}: {error}", path.display());
+                    found.error.get_or_insert(error);
+                    continue;
+                }
+            };
+            if let Some(name) = helper_name(&config, &host) {
+                match self.run_helper(name, &host).await {
+                    Ok(auth) => found.auths.extend(auth),
+                    Err(error) => {
+                        let error =
+                            format!("credential helper docker-credential-{name} failed: {error}");
+                        found.error.get_or_insert(error);
+                    }
+                }
+            }
+            let auths = match path.ends_with(LEGACY_CONFIG) {
+                true => &config,
+                false => &config["auths"],
+            };
+            let entries = auths.as_object().cloned().into_iter().flatten();
+            found.auths.extend(keyring::matching(image, entries));
+            if !found.auths.is_empty() {
+                break;
+            }
+        }
+        found
+    }
+
+    async fn run_helper(&self, name: &str, host: &str) -> Result<Option<AuthConfig>, String> {
+        if name.contains('/') {
+            return Err("its name is a path".to_owned());
+        }
+        let mut command = Command::new(format!("docker-credential-{name}"));
+        command.envs(self.helper_path.iter().map(|path| ("PATH", path)));
+        let server = if host == "docker.io" {
+            HUB_SERVER
+        } else {
+            host
+        };
+        let timeout = self.helper_timeout;
+        let (succeeded, output) = tokio::time::timeout(timeout, get(command, server))
+            .await
+            .map_err(|_| format!("no response within {timeout:?}"))?
+            .map_err(|error| error.to_string())?;
+        if !succeeded {
+            // The protocol has errors on stdout.
+            let message = String::from_utf8_lossy(&output);
+            if message.contains("credentials not found") {
+                return Ok(None);
+            }
+            let line = message.lines().find(|line| !line.contains(['{', '"']));
+            let line = line.unwrap_or("it exited with an error");
+            return Err(line
+                .chars()
+                .filter(|c| !c.is_control())
+                .take(MAX_MESSAGE)
+                .collect());
+        }
+        // A parse error could quote the secret.
+        let HelperResponse { username, secret } = serde_json::from_slice(&output)
+            .map_err(|_| "its output is not a JSON object with Username and Secret")?;
+        let mut auth = AuthConfig::default();
+        match username.as_str() {
+            _ if secret.is_empty() => return Ok(None),
+            "<token>" => auth.identity_token = secret,
+            _ => (auth.username, auth.password) = (username, secret),
+        }
+        Ok(Some(auth))
+    }
+}
+
+/// Whether a pull failed because the registry rejected the credentials, by the messages of common runtimes.
+#[must_use]
+pub fn is_denied(error: &tonic::Status) -> bool {
+    let message = error.message().to_ascii_lowercase();
+    let signs = ["denied", "unauthorized", "forbidden", "failed to authorize"];
+    signs.iter().any(|sign| message.contains(sign))
+}
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        if let Some(leader) = self.0 {
+            // The group may be gone.
+            let _ = kill_process_group(leader, Signal::KILL);
+        }
+    }
+}
+
+/// Runs a helper's `get`, and returns whether it succeeded and its output.
+async fn get(mut command: Command, server: &str) -> std::io::Result<(bool, Vec<u8>)> {
+    command.arg("get").process_group(0);
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
+    let mut child = command.spawn()?;
+    let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
+    let mut stdin = child.stdin.take().expect("it is piped");
+    // A helper need not read its input.
+    let _ = stdin.write_all(server.as_bytes()).await;
+    drop(stdin);
+    let mut output = Vec::new();
+    let stdout = child.stdout.take().expect("it is piped");
+    if stdout.take(MAX_SIZE).read_to_end(&mut output).await? as u64 == MAX_SIZE {
+        return Err(std::io::Error::other("its output is too large"));
+    }
+    let status = child.wait().await?;
+    group.0 = None;
+    Ok((status.success(), output))
+}
+
+/// The helper for a registry: its own in `credHelpers`, or else `credsStore`.
+fn helper_name<'a>(config: &'a Value, host: &str) -> Option<&'a str> {
+    let mut helpers = config["credHelpers"].as_object().into_iter().flatten();
+    let own = helpers.find(|(server, _)| keyring::plain(server) == host);
+    let name = own.map_or(&config["credsStore"], |(_, name)| name);
+    name.as_str().filter(|name| !name.is_empty())
+}
+
+/// Parses a file; `None` if it is missing, empty or no regular file.
+fn read(path: &Path) -> std::io::Result<Option<Value>> {
+    if !path.is_file() {
+        return Ok(None);
+    }
+    let mut bytes = Vec::new();
+    fs::File::open(path)?
+        .take(MAX_SIZE)
+        .read_to_end(&mut bytes)?;
+    if bytes.trim_ascii().is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(serde_json::from_slice(&bytes)?))
+}
+
+fn user_directory() -> Option<PathBuf> {
+    variable("DOCKER_CONFIG").or_else(|| Some(variable("HOME")?.join(".docker")))
+}
+
+fn variable(name: &str) -> Option<PathBuf> {
+    env::var_os(name)
+        .filter(|value| !value.is_empty())
+        .map(PathBuf::from)
+}
