@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use crate::up::container_runtime::ContainerRuntime;
 use crate::up::identity::NodeId;
 use crate::up::lock::Lock;
-use crate::up::{claim, data_dir, teardown};
+use crate::up::{claim, data_dir, storage, teardown};
 
 /// The flags of `pintle down`.
 #[derive(clap::Args)]
@@ -41,6 +41,7 @@ impl Down {
         if end_pods(&path, NodeId::find(&path)?.zip(container_runtime.as_ref()))? {
             writeln!(out, "ended all pods")?;
         }
+        storage::detach(&path)?;
         if container_runtime.is_some() {
             ContainerRuntime::forget(&path)?;
         }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use base64::Engine as _;
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
+use k8s_openapi::api::networking::v1::ServiceCIDR;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config};
 use pki::{Pair, Request};
@@ -24,6 +25,7 @@ use crate::up::address::{self, Exit};
 use crate::up::lock::Lock;
 use crate::up::node::{self, KubeletTlsConfig};
 use crate::up::node_config::{NodeConfig, NodeFlags};
+use crate::up::service_cidr::ServiceCidr;
 use crate::up::{claim, data_dir};
 
 const CSR_PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
@@ -52,12 +54,12 @@ impl Join {
         allocator::give_back();
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
+        apiserver::run::log(0);
         let node_config = self.node.resolve(&self.data_dir)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()
             .context("failed to start the async runtime")?;
-        apiserver::run::log(0);
         self.node.warn_unused(false);
         runtime
             .block_on(self.run_until_signal(&node_config, out))?
@@ -84,7 +86,8 @@ impl Join {
             client_ca_file: folder.join("ca.crt"),
         };
         let stop = CancellationToken::new();
-        let mut components = node::start(kubelet, proxy, &tls, node_config, &stop)?;
+        let services = ServiceCidr::read(&node_config.data_dir)?;
+        let mut components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
         writeln!(out, "The node {} has joined.", node_config.name)?;
         let ended = tokio::select! {
             Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
@@ -121,6 +124,9 @@ impl Join {
             );
         }
         let admin = reconcile::client::connect(config)?;
+        if let Some(services) = service_cidr(&admin).await? {
+            services.record(&node_config.data_dir)?;
+        }
         let user = format!("system:node:{}", node_config.name);
         let nodes = Some("system:nodes");
         let own = Request::new(&user, nodes, &[], &[])?;
@@ -163,6 +169,16 @@ async fn client(path: &Path) -> anyhow::Result<Client> {
         .context("this machine has not joined a cluster yet: pass --kubeconfig")?;
     let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
     Ok(reconcile::client::connect(config)?)
+}
+
+/// The cluster's IPv4 Service CIDR, if it publishes one.
+async fn service_cidr(admin: &Client) -> anyhow::Result<Option<ServiceCidr>> {
+    let all: Api<ServiceCIDR> = Api::all(admin.clone());
+    let found = all.get_opt("kubernetes").await;
+    let found = found.context("failed to get the cluster's ServiceCIDR")?;
+    let cidrs = found.and_then(|found| found.spec?.cidrs).unwrap_or_default();
+    let mut cidrs = cidrs.iter().filter_map(|cidr| cidr.parse().ok().map(ServiceCidr));
+    Ok(cidrs.find(|cidr| !cidr.0.is_ipv6()))
 }
 
 /// Creates and approves a CSR, waits for its certificate, and stores the key pair as `stem` in `folder`.

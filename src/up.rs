@@ -7,6 +7,7 @@
 
 pub(crate) mod address;
 pub(crate) mod claim;
+mod cni;
 pub(crate) mod container_runtime;
 pub(crate) mod data_dir;
 pub(crate) mod identity;
@@ -15,6 +16,8 @@ pub(crate) mod machine;
 pub(crate) mod node;
 pub(crate) mod node_config;
 pub(crate) mod rbac;
+pub(crate) mod service_cidr;
+pub(crate) mod storage;
 pub(crate) mod teardown;
 mod usage;
 
@@ -42,6 +45,7 @@ use address::Exit;
 use lock::Lock;
 use node::KubeletTlsConfig;
 use node_config::{NodeConfig, NodeFlags};
+use service_cidr::ServiceCidr;
 
 /// How often certificates are checked; those close to expiry are renewed.
 const CERT_RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -68,6 +72,9 @@ pub(crate) struct Up {
     /// Run only the control plane (store, API server, controllers, scheduler); does not require root
     #[arg(long)]
     no_node: bool,
+    /// IPv4 range for the cluster IPs of Services; only a new cluster can choose it [default: 10.96.0.0/12]
+    #[arg(long)]
+    service_cidr: Option<ServiceCidr>,
     /// Time without a heartbeat after which a node is marked unreachable
     #[arg(long, default_value = "40s", value_parser = gocompat::duration::parse_non_negative)]
     node_monitor_grace_period: Duration,
@@ -102,6 +109,8 @@ impl Up {
         allocator::give_back();
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
+        apiserver::run::log(0);
+        ServiceCidr::settle(&self.data_dir, self.service_cidr)?;
         let node_config = match self.no_node {
             true => None,
             false => Some(self.node.resolve(&self.data_dir)?),
@@ -111,7 +120,6 @@ impl Up {
             .enable_all()
             .build()
             .context("failed to start the async runtime")?;
-        apiserver::run::log(0);
         self.node.warn_unused(self.no_node);
         runtime
             .block_on(self.run_until_signal(node_config))?
@@ -196,6 +204,7 @@ impl Up {
             node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),
             host,
             addresses,
+            service: ServiceCidr::read(&self.data_dir)?.api_server(),
             ..pki::Names::default()
         };
         Ok(pki::ensure(
@@ -286,6 +295,7 @@ impl Up {
                 checked,
             ]
         });
+        let services = ServiceCidr::read(&self.data_dir)?;
         let tolerated = self.default_toleration_seconds;
         let arguments = [
             "kube-apiserver".to_owned(),
@@ -300,7 +310,7 @@ impl Up {
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),
-            "--service-cluster-ip-range=10.96.0.0/12".to_owned(),
+            format!("--service-cluster-ip-range={services}"),
             file("client-ca-file", &pki.ca.cert),
             file("tls-cert-file", &pki.api_server.cert),
             file("tls-private-key-file", &pki.api_server.key),
@@ -369,8 +379,9 @@ impl Up {
         let user = format!("system:node:{}", node_config.name);
         let kubelet = rbac::client(&server, &user, &["system:nodes"]);
         let proxy = rbac::client(&server, "system:kube-proxy", &[]);
-        let components = node::start(kubelet, proxy, &tls, node_config, &stop)?;
-        node::start_dns(&server, node_config, &stop);
+        let services = ServiceCidr::read(&self.data_dir)?;
+        let components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
+        node::start_dns(&server, node_config, services, &stop);
         let client = rbac::client(&server, "system:apiserver", &["system:masters"]);
         let name = node_config.name.clone();
         let socket = node_config

@@ -12,16 +12,17 @@ use std::{fs, io};
 use anyhow::Context;
 use osutil::fs::{create_private_dir, write_private};
 
-use super::{container_runtime, identity, lock};
+use super::{container_runtime, identity, lock, storage};
 
 /// Lists the entries that were there first, one on each line.
 const PREEXISTING: &str = "pintle.preexisting";
 
 /// What Pintle creates, in the order of removal: what may hold a mount point first, so that a purge that fails on one
 /// has removed no cluster state, and the markers last, so that it can be repeated.
-const ENTRIES: [&str; 10] = [
+const ENTRIES: [&str; 11] = [
     "kubelet",
     "runtime",
+    storage::IMAGE,
     "logs",
     "store",
     "admin.kubeconfig",

@@ -1,12 +1,20 @@
-//! Host detection and preflight checks: the host name, the node IP, and the root, overlayfs and cgroup requirements.
+//! Host detection and preflight checks: the host name, the node IP, routes, and the root and cgroup requirements.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::Path;
 
-use anyhow::{Context, bail};
+use anyhow::{anyhow, bail};
+use nftables::Prefix;
 
 /// An address of the documentation's range (RFC 5737): nothing is sent there, only the route is looked up.
-const ROUTE_PROBE: (Ipv4Addr, u16) = (Ipv4Addr::new(203, 0, 113, 1), 9);
+const ROUTE_PROBE: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 1);
+
+/// An IPv4 route of the main table.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Route {
+    pub(crate) network: Prefix,
+    pub(crate) interface: String,
+}
 
 /// The host name, in lower case.
 pub(crate) fn host_name() -> String {
@@ -19,37 +27,65 @@ pub(crate) fn host_name() -> String {
 /// The address by which others reach this machine: that of its default route.
 ///
 /// # Errors
-/// There is no such route.
+/// There is no such route; the error lists the addresses to choose from.
 pub(crate) fn address() -> anyhow::Result<IpAddr> {
-    let probe = || {
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
-        socket.connect(ROUTE_PROBE)?;
-        socket.local_addr()
+    source_for(ROUTE_PROBE.into()).ok_or_else(|| {
+        let mut choices: Vec<String> = routes().iter().filter_map(choice).collect();
+        choices.dedup();
+        let advice = match choices.is_empty() {
+            true => "give an interface an address, and pass that as --node-ip".to_owned(),
+            false => format!("pass --node-ip with one of its addresses: {}", choices.join(", ")),
+        };
+        anyhow!("failed to detect the node IP: this machine has no default route; {advice}")
+    })
+}
+
+/// The machine's routes; none if they cannot be read.
+pub(crate) fn routes() -> Vec<Route> {
+    let table = std::fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default();
+    let parse = |line: &str| {
+        // Addresses are in network byte order, printed as native integers.
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let number = |index: usize| u32::from_str_radix(fields.get(index)?, 16).ok();
+        let address = Ipv4Addr::from(number(1)?.to_ne_bytes());
+        Some(Route {
+            network: Prefix::new(address.into(), number(7)?.count_ones() as u8).ok()?,
+            interface: (*fields.first()?).to_owned(),
+        })
     };
-    let found: std::io::Result<_> = probe();
-    found
-        .map(|address| address.ip())
-        .context("failed to detect the node IP: this machine has no default route; pass --node-ip")
+    table.lines().filter_map(parse).collect()
 }
 
 /// Checks that this machine can run pods.
 ///
 /// # Errors
 /// Describes the first unmet requirement.
-pub(crate) fn check(embedded: bool) -> anyhow::Result<()> {
+pub(crate) fn check() -> anyhow::Result<()> {
     if !rustix::process::geteuid().is_root() {
         bail!(
             "running pods requires root: run as root, or pass --no-node to run only the control plane"
         );
-    }
-    let kinds =
-        std::fs::read_to_string("/proc/filesystems").context("failed to read /proc/filesystems")?;
-    if embedded && !kinds.split_whitespace().any(|kind| kind == "overlay") {
-        bail!("overlayfs is not available, and containers require it: run `modprobe overlay`");
     }
     let groups = Path::new("/sys/fs/cgroup");
     if !groups.join("memory").is_dir() && !groups.join("cgroup.controllers").is_file() {
         bail!("no cgroup file system at {}: mount one", groups.display());
     }
     Ok(())
+}
+
+/// The address that the machine would send from. Connecting a UDP socket sends nothing.
+fn source_for(target: IpAddr) -> Option<IpAddr> {
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    socket.connect((target, 9)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
+
+/// The machine's address in a route's network, as `192.0.2.1 (eth0)`, unless that network is the pods'.
+fn choice(route: &Route) -> Option<String> {
+    let IpAddr::V4(network) = route.network.address() else {
+        return None;
+    };
+    let source = source_for(Ipv4Addr::from(u32::from(network) | 1).into())?;
+    let pods: Prefix = super::node::CLUSTER_CIDR.parse().ok()?;
+    (!pods.contains(network.into())).then(|| format!("{source} ({})", route.interface))
 }

@@ -7,11 +7,11 @@
 //! Containers keep running when the process exits; the next start adopts them.
 
 use std::future::Future;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use apiserver::server::Server;
 use dns::Dns;
 use kube::Client;
@@ -19,6 +19,7 @@ use kubelet::thresholds::{ThresholdValue, Thresholds};
 use proxy::Proxy;
 use proxy::firewall::Firewall;
 use proxy::routes::PodRoutes;
+use proxy::uplink::Uplink;
 use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -26,11 +27,10 @@ use tokio_util::sync::CancellationToken;
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::rbac;
+use super::service_cidr::ServiceCidr;
 
 /// The cluster CIDR, from which each node gets its pod CIDR.
 pub(crate) const CLUSTER_CIDR: &str = "10.244.0.0/16";
-/// The address of the Service by which pods find the DNS server.
-const DNS_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 96, 0, 10));
 const ZONE: &str = "cluster.local";
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
@@ -50,12 +50,12 @@ impl NodeConfig {
         self.runtime.clone().unwrap_or_else(own)
     }
 
-    fn kubelet(&self, tls: &KubeletTlsConfig) -> kubelet::Settings {
+    fn kubelet(&self, tls: &KubeletTlsConfig, services: ServiceCidr) -> kubelet::Settings {
         kubelet::Settings {
             node_ips: vec![self.address],
             root_dir: self.data_dir.join("kubelet"),
             pod_logs_dir: self.data_dir.join("logs"),
-            cluster_dns: vec![DNS_ADDRESS.to_string()],
+            cluster_dns: vec![services.dns().to_string()],
             cluster_domain: ZONE.to_owned(),
             cgroup_root: self.id.cgroup_root(),
             eviction_hard: DEFAULT_EVICTION_HARD,
@@ -78,11 +78,12 @@ pub(crate) struct KubeletTlsConfig {
     pub(crate) client_ca_file: PathBuf,
 }
 
-/// The settings of a node's embedded runtime.
+/// The settings of a node's embedded runtime, with the built-in bridge.
 pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
     let mut settings =
         runtime::Settings::new(id.socket(), data_dir.join("runtime"), id.state_dir());
     settings.network.cluster_cidr = Some(CLUSTER_CIDR.to_owned());
+    settings.network.cni_conf_dir = PathBuf::new();
     settings
 }
 
@@ -105,23 +106,33 @@ pub(crate) fn start(
     proxy: Client,
     tls: &KubeletTlsConfig,
     node_config: &NodeConfig,
+    services: ServiceCidr,
     stop: &CancellationToken,
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
+    services.warn_of_clashes();
+    let pods = CLUSTER_CIDR
+        .parse()
+        .map_err(|error| anyhow!("{CLUSTER_CIDR}: {error}"))?;
+    // CNI plugins may route pod addresses that are not known here.
+    let has_own_bridge = node_config.runtime.is_none() && node_config.cni_conf_dir.is_none();
+    let forwarded = (has_own_bridge && node_config.firewall_rules).then_some(pods);
+    let state_dir = node_config.id.firewall_dir();
+    let uplink = Uplink::prepare(node_config.address, services.0, forwarded, &state_dir)
+        .context("failed to record the state of IP forwarding")?;
+    tokio::spawn(uplink.run(stop.clone()));
     let mut components = JoinSet::new();
     if node_config.runtime.is_none() {
         let mut settings = runtime(&node_config.data_dir, node_config.id);
         settings.images.registries = Some(node_config.registries.clone());
+        settings.network.cni_conf_dir = node_config.cni_conf_dir.clone().unwrap_or_default();
         let serving = runtime::serve(settings, stop.clone());
         spawn_component(&mut components, "container runtime", serving);
     }
-    let serving = kubelet::serve(node_config.kubelet(tls), client, stop.clone());
+    let serving = kubelet::serve(node_config.kubelet(tls, services), client, stop.clone());
     spawn_component(&mut components, "kubelet", serving);
     if node_config.firewall_rules {
         tokio::spawn(firewall(node_config.id, node_config.runtime.is_none()).run(stop.clone()));
     }
-    let pods = CLUSTER_CIDR
-        .parse()
-        .map_err(|error| anyhow!("{CLUSTER_CIDR}: {error}"))?;
     let node = node_config.name.clone();
     let routes = PodRoutes { node: node.clone() };
     let rules = Proxy {
@@ -135,12 +146,12 @@ pub(crate) fn start(
 }
 
 /// Starts the DNS server, which one node of a cluster has.
-pub(crate) fn start_dns(server: &Arc<Server>, node_config: &NodeConfig, stop: &CancellationToken) {
+pub(crate) fn start_dns(server: &Arc<Server>, node_config: &NodeConfig, services: ServiceCidr, stop: &CancellationToken) {
     let dns = Dns {
         // Any port: pods ask the Service.
         listen: SocketAddr::new(node_config.address, 0),
         zone: ZONE.to_owned(),
-        cluster_ip: DNS_ADDRESS,
+        cluster_ip: services.dns(),
         node: node_config.name.clone(),
         resolv_conf: "/etc/resolv.conf".into(),
     };

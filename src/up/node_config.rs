@@ -7,7 +7,7 @@ use anyhow::Context;
 
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::machine;
+use super::{cni, machine, storage};
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 
@@ -30,6 +30,8 @@ pub(crate) struct NodeConfig {
     pub(crate) runtime: Option<String>,
     /// The embedded runtime's registry configuration directory.
     pub(crate) registries: PathBuf,
+    /// The embedded runtime's CNI configuration directory; `None` for the built-in bridge.
+    pub(crate) cni_conf_dir: Option<PathBuf>,
 }
 
 /// The flags that configure this machine's node.
@@ -48,6 +50,10 @@ pub(crate) struct NodeFlags {
     /// `<registry>/hosts.toml`
     #[arg(long, default_value = REGISTRY_CONFIG_DIR)]
     registry_config_dir: PathBuf,
+    /// Directory of CNI configuration, such as /etc/cni/net.d, for the embedded runtime to use instead of the built-in
+    /// bridge
+    #[arg(long)]
+    cni_conf_dir: Option<PathBuf>,
     /// Do not add rules for cluster traffic to the host's firewall (Docker's iptables policy, ufw, firewalld, nftables)
     #[arg(long)]
     no_firewall_rules: bool,
@@ -64,16 +70,19 @@ impl NodeFlags {
             ("--node-ip", self.node_ip.is_some()),
             ("--container-runtime-endpoint", external),
             ("--registry-config-dir", registries),
+            ("--cni-conf-dir", self.cni_conf_dir.is_some()),
         ] {
             if no_node && is_set {
                 warnings.add(flag, "no node runs with --no-node");
             }
         }
-        if !no_node && external && registries {
-            warnings.add(
-                "--registry-config-dir",
-                "an external runtime has its own configuration",
-            );
+        for (flag, is_set) in [
+            ("--registry-config-dir", registries),
+            ("--cni-conf-dir", self.cni_conf_dir.is_some()),
+        ] {
+            if !no_node && external && is_set {
+                warnings.add(flag, "an external runtime has its own configuration");
+            }
         }
         warnings.log();
     }
@@ -83,7 +92,7 @@ impl NodeFlags {
     /// # Errors
     /// This machine does not meet a node's requirements; the error names the missing one.
     pub(crate) fn resolve(&self, data_dir: &Path) -> anyhow::Result<NodeConfig> {
-        machine::check(self.container_runtime_endpoint.is_none())?;
+        machine::check()?;
         let absolute = |path: &Path| {
             std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))
         };
@@ -93,6 +102,15 @@ impl NodeFlags {
         // In this order: a runtime record without an ID marks a directory of release 565fbf1.
         let id = NodeId::ensure(&data_dir)?;
         ContainerRuntime::new(self.container_runtime_endpoint.as_deref()).note(&data_dir)?;
+        let mut cni_conf_dir = None;
+        if self.container_runtime_endpoint.is_none() {
+            storage::prepare(&data_dir)?;
+            let flag = self.cni_conf_dir.as_deref().map(absolute).transpose()?;
+            cni_conf_dir = cni::conf_dir(flag, &data_dir);
+            if cni_conf_dir.is_none() {
+                cni::warn_of_ignored();
+            }
+        }
         Ok(NodeConfig {
             name: self.node_name.clone().unwrap_or_else(machine::host_name),
             address,
@@ -102,6 +120,7 @@ impl NodeFlags {
             data_dir,
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
+            cni_conf_dir,
         })
     }
 }

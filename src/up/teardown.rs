@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use anyhow::Context;
 use kubelet::cri::Cri;
+use proxy::uplink::Uplink;
 use runtime::network::{self, Network};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::claim::{NetworkLock, Record};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::node;
+use super::{node, storage};
 
 /// The kernel releases the cgroups and interfaces of killed processes asynchronously: how often and at what interval
 /// that is checked.
@@ -40,6 +41,8 @@ pub(crate) async fn node(
                 // The shims cannot record an exit under the old path, so an ordinary stop would time out.
                 runtime::end_shims(&id.state_dir()).await;
             }
+            // If it is damaged, the pods are still ended by their shims and cgroups.
+            let _ = storage::attach(data_dir);
             let settings = node::runtime(data_dir, id);
             runtime::forget_foreign_pods(&settings, &id.cgroup_root())?;
             runtime::clear(&settings).await?;
@@ -51,7 +54,12 @@ pub(crate) async fn node(
         }
     }
     // Mounts elsewhere in the data directory, such as a disk for the store, are the user's.
-    for directory in ["kubelet/pods", "runtime/pods", "runtime/containers"] {
+    for directory in [
+        "kubelet/pods",
+        "kubelet/plugins",
+        "runtime/pods",
+        "runtime/containers",
+    ] {
         sys::mount::unmount_below(&data_dir.join(directory))?;
     }
     host(id, holds_network).await.map(drop)
@@ -84,6 +92,9 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
         proxy::cleanup().context("failed to remove the rules of Services")?;
         let routes = proxy::routes::clear().await;
         routes.context("failed to remove the routes to pods")?;
+        let bridges = [true, false].map(|embedded| node::firewall(id, embedded).interface);
+        let uplink = Uplink::clear(&id.firewall_dir(), &[&bridges[0], &bridges[1]]).await;
+        uplink.context("failed to restore IP forwarding")?;
         let firewall = node::firewall(id, true).clear().await;
         firewall.context("failed to remove the rules in the host firewall")?;
     }

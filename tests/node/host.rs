@@ -1,4 +1,4 @@
-//! Pintle and its host: other clusters, the user's files, firewalls, a changing address, and an upgrade.
+//! Pintle and its host: other clusters, the user's files, firewalls, a changing address, an awkward machine, and an upgrade.
 //!
 //! The scripts start and stop Pintle themselves, with the helper `host/host.sh`.
 
@@ -70,6 +70,12 @@ fn pods_work_behind_a_default_deny_firewall() {
 fn the_cluster_follows_the_address_of_its_machine() {
     let text = include_str!("host/address.txt");
     run("the_cluster_follows_the_address_of_its_machine", text);
+}
+
+#[test]
+fn pods_work_on_an_awkward_machine() {
+    let text = include_str!("host/awkward.txt");
+    run("pods_work_on_an_awkward_machine", text);
 }
 
 #[test]

@@ -177,7 +177,7 @@ async fn detect() -> io::Result<Vec<Backend>> {
     let mut chains = chains.map_err(io::Error::other)?;
     chains.retain(|chain| {
         matches!(chain.hook, Hook::Input | Hook::Forward | Hook::Output)
-            && chain.table.name != crate::table::NAME
+            && ![crate::table::NAME, crate::uplink::TABLE].contains(&chain.table.name.as_str())
     });
     let tables = chains.chunk_by(|one, other| one.table == other.table);
     Ok(tables.filter_map(classify).collect())

@@ -24,8 +24,14 @@ const SETTINGS: [(&str, &str); 4] = [
 ];
 
 /// Enables the sysctls. Skips those that the kernel lacks, and warns about those that cannot be set.
-pub(crate) fn prepare() {
+///
+/// IPv6 forwarding is left alone without `ipv6`: with it the kernel ignores router advertisements, and the host loses
+/// its IPv6 default route.
+pub(crate) fn prepare(ipv6: bool) {
     for (name, consequence) in SETTINGS {
+        if !ipv6 && name.starts_with("net/ipv6/") {
+            continue;
+        }
         let path = Path::new("/proc/sys").join(name);
         let Ok(now) = std::fs::read_to_string(&path) else {
             continue;

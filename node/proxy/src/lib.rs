@@ -22,6 +22,7 @@ mod service;
 mod source;
 mod sync;
 mod table;
+pub mod uplink;
 
 use async_trait::async_trait;
 use kube::Client;
@@ -54,7 +55,7 @@ impl Controller for Proxy {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        host::prepare();
+        host::prepare(self.pods.is_empty() || self.pods.iter().any(Prefix::is_ipv6));
         let settings = Settings {
             place: NodeTopology {
                 node: self.node.clone(),

@@ -21,6 +21,8 @@ use reconcile::{Controller, Error, run::until};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use kernel::OURS;
+
 /// When routes are tried again that the kernel refused: a link may have been down.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 

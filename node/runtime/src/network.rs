@@ -125,6 +125,8 @@ struct Inner {
     cni: Cni,
     /// What the kernel follows.
     rules: Mutex<Rules>,
+    /// The CNI error that was logged last.
+    cni_error: Mutex<Option<String>>,
 }
 
 impl Network {
@@ -141,6 +143,7 @@ impl Network {
                 bridge: Bridge::new(&settings.bridge),
                 cni: Cni::open(&settings)?,
                 rules: Mutex::default(),
+                cni_error: Mutex::default(),
                 settings,
             }),
         };
@@ -265,8 +268,8 @@ impl Network {
     ///
     /// What is missing.
     pub fn ready(&self) -> Result<(), String> {
-        match self.inner.cni.list() {
-            Ok(None) => self.ranges().map(drop).map_err(|error| error.to_string()),
+        let ready = match self.inner.cni.list() {
+            Ok(None) => return self.ranges().map(drop).map_err(|error| error.to_string()),
             Ok(Some(list)) => {
                 let ready = self.inner.cni.ready(&list);
                 // The answer is for the next time; nobody waits for plugins here.
@@ -277,7 +280,14 @@ impl Network {
                 ready
             }
             Err(error) => Err(error.to_string()),
+        };
+        let error = ready.clone().err();
+        let logged = std::mem::replace(&mut *self.inner.cni_error.lock(), error.clone());
+        if let Some(error) = error.filter(|error| logged.as_ref() != Some(error)) {
+            let directory = self.inner.settings.cni_conf_dir.display();
+            tracing::warn!(%directory, error, "the node is not ready until its CNI configuration works or is removed");
         }
+        ready
     }
 }
 

@@ -13,7 +13,7 @@ use rtnetlink::{Handle, RouteMessageBuilder, new_connection};
 use super::Routes;
 
 /// By this number our routes are known; `ip route` shows it as `proto 80`.
-const OURS: RouteProtocol = RouteProtocol::Other(80);
+pub(crate) const OURS: RouteProtocol = RouteProtocol::Other(80);
 
 /// Why routes are not as they should be.
 #[derive(Debug, thiserror::Error)]

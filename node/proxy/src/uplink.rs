@@ -1,0 +1,228 @@
+//! The node's own interface on a host that is not set up as a router: the limits of IP forwarding, and a route to
+//! Services where there is no default route.
+//!
+//! - A host that did not forward before does not start to route for its neighbors: a table drops their connections
+//!   to other interfaces. [`Uplink::clear`] turns forwarding off again.
+//! - The kernel needs a route for a connection to a cluster IP before the NAT rules see it. The fallback route is in
+//!   the routing table `default`, which is consulted after `main`, so it never hides a route of the host.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, UdpSocket};
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
+
+use futures::TryStreamExt as _;
+use nftables::{Batch, Chain, Family, Field, Hook, Prefix, Rule, Table, Value, priority};
+use rtnetlink::packet_route::link::LinkAttribute;
+use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
+use rtnetlink::{Handle, RouteMessageBuilder, new_connection};
+use tokio_util::sync::CancellationToken;
+
+use crate::routes::OURS;
+
+/// The name of the nftables table.
+pub(crate) const TABLE: &str = "pintle-forward";
+const IP_FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
+/// Exists if forwarding was off before the node started, and lists the interfaces of that moment.
+const RECORD: &str = "forwarding";
+/// `RT_TABLE_DEFAULT`.
+const FALLBACK_TABLE: u8 = 253;
+const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What a node maintains for the interface that has its address.
+#[derive(Clone, Debug)]
+pub struct Uplink {
+    address: IpAddr,
+    services: Prefix,
+    pods: Option<Prefix>,
+}
+
+impl Uplink {
+    /// Records whether the host forwards; call it before anything enables that. `pods` is the IPv4 pod CIDR of the
+    /// cluster, or `None` to leave forwarding unrestricted. `state_dir` must be emptied at boot.
+    ///
+    /// # Errors
+    ///
+    /// If the record cannot be written.
+    pub fn prepare(
+        address: IpAddr,
+        services: Prefix,
+        pods: Option<Prefix>,
+        state_dir: &Path,
+    ) -> io::Result<Self> {
+        if fs::read_to_string(IP_FORWARD).is_ok_and(|value| value.trim() == "0") {
+            fs::create_dir_all(state_dir)?;
+            let names: Vec<String> = interfaces()?.into_iter().collect();
+            fs::write(state_dir.join(RECORD), names.join("\n"))?;
+        }
+        Ok(Self {
+            address,
+            services,
+            pods: pods.filter(|_| state_dir.join(RECORD).exists()),
+        })
+    }
+
+    /// Keeps the table and the route in place until `stop`. They stay afterwards, as the pods do.
+    pub async fn run(self, stop: CancellationToken) {
+        let failures = reconcile::FailureLog::default();
+        let repairing = async {
+            let mut first = true;
+            loop {
+                match self.repair(first).await {
+                    Ok(()) => first = false,
+                    Err(error) => {
+                        let address = self.address.to_string();
+                        failures.warn("configure the node's interface", &address, error);
+                    }
+                }
+                tokio::time::sleep(REPAIR_INTERVAL).await;
+            }
+        };
+        stop.run_until_cancelled(repairing).await;
+    }
+
+    /// Removes the table and the route. Turns forwarding off if it was off, unless an interface has appeared since:
+    /// Docker, libvirt or a VPN may have found it on and rely on it. `own` names the pod bridges.
+    ///
+    /// # Errors
+    ///
+    /// If the kernel refuses.
+    pub async fn clear(state_dir: &Path, own: &[&str]) -> io::Result<()> {
+        if let Ok(before) = fs::read_to_string(state_dir.join(RECORD)) {
+            let is_known = |name: &String| {
+                own.contains(&name.as_str()) || before.lines().any(|line| line == name)
+            };
+            if interfaces()?.iter().all(is_known) {
+                fs::write(IP_FORWARD, "0")?;
+            }
+            fs::remove_file(state_dir.join(RECORD))?;
+        }
+        remove_table()?;
+        let handle = connect()?;
+        let all = RouteMessageBuilder::<std::net::Ipv4Addr>::new().build();
+        let routes: Result<Vec<RouteMessage>, _> =
+            handle.route().get(all).execute().try_collect().await;
+        for route in routes.map_err(io::Error::other)? {
+            if route.header.protocol == OURS && route.header.table == FALLBACK_TABLE {
+                let deleted = handle.route().del(route).execute().await;
+                deleted.map_err(io::Error::other)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `first` replaces the table of an earlier run, which may have had another interface or other flags.
+    async fn repair(&self, first: bool) -> io::Result<()> {
+        if first && self.pods.is_none() {
+            remove_table()?;
+        }
+        let guard = match self.pods {
+            Some(_) if !first && nftables::exists(&table()).map_err(io::Error::other)? => None,
+            pods => pods,
+        };
+        let needs_route = !self.has_service_route();
+        if guard.is_none() && !needs_route {
+            return Ok(());
+        }
+        let handle = connect()?;
+        // A lost address is reported elsewhere.
+        let Some((index, name)) = self.interface(&handle).await.map_err(io::Error::other)? else {
+            return Ok(());
+        };
+        if let Some(pods) = guard {
+            nftables::apply(&guard_batch(&name, &pods)).map_err(io::Error::other)?;
+        }
+        if let (true, IpAddr::V4(to), IpAddr::V4(source)) =
+            (needs_route, self.services.address(), self.address)
+        {
+            let route = RouteMessageBuilder::<std::net::Ipv4Addr>::new()
+                .destination_prefix(to, self.services.length())
+                .output_interface(index)
+                .pref_source(source)
+                .scope(RouteScope::Link)
+                .table_id(FALLBACK_TABLE.into())
+                .protocol(OURS)
+                .build();
+            let added = handle.route().add(route).replace().execute().await;
+            added.map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+
+    /// Connecting a UDP socket looks up the route and sends nothing. Two addresses at the ends of the range are
+    /// tried, because one of the host's own networks may cover either.
+    fn has_service_route(&self) -> bool {
+        let IpAddr::V4(network) = self.services.address() else {
+            return true;
+        };
+        let hosts = u32::MAX.checked_shr(self.services.length().into());
+        let last = u32::from(network) | hosts.unwrap_or(0);
+        let ends = [u32::from(network).saturating_add(1), last.saturating_sub(1)];
+        ends.into_iter().all(|address| {
+            let target = (std::net::Ipv4Addr::from(address), 9);
+            let connected = UdpSocket::bind(("0.0.0.0", 0)).and_then(|it| it.connect(target));
+            !connected.is_err_and(|error| error.kind() == io::ErrorKind::NetworkUnreachable)
+        })
+    }
+
+    /// The index and name of the interface that has the node's address.
+    async fn interface(&self, handle: &Handle) -> Result<Option<(u32, String)>, rtnetlink::Error> {
+        let addresses = handle.address().get().set_address_filter(self.address);
+        let addresses: Vec<_> = addresses.execute().try_collect().await?;
+        let Some(index) = addresses.first().map(|address| address.header.index) else {
+            return Ok(None);
+        };
+        let links = handle.link().get().match_index(index);
+        let links: Vec<_> = links.execute().try_collect().await?;
+        let mut attributes = links.into_iter().flat_map(|link| link.attributes);
+        Ok(attributes.find_map(|attribute| match attribute {
+            LinkAttribute::IfName(name) => Some((index, name)),
+            _ => None,
+        }))
+    }
+}
+
+fn table() -> Table {
+    Table::new(Family::Ip, TABLE)
+}
+
+/// Packets that leave by the same interface pass: with `br_netfilter`, those of a bridged uplink look like that.
+fn guard_batch(interface: &str, pods: &Prefix) -> Batch {
+    let (table, mut batch) = (table(), Batch::default());
+    batch.replace_table(&table);
+    batch.add_chain(&table, &Chain::filter("forward", Hook::Forward, priority::FILTER));
+    let rule = Rule::new()
+        .is(Field::InputInterface, Value::interface(interface))
+        .is_not(Field::OutputInterface, Value::interface(interface))
+        .not_to(pods)
+        .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
+        .lacks(Field::Status, Field::DNAT)
+        .drop()
+        .comment("this host did not route before Pintle enabled forwarding");
+    batch.add_rule(&table, "forward", &rule);
+    batch
+}
+
+fn remove_table() -> io::Result<()> {
+    let mut batch = Batch::default();
+    batch.remove_table(&table());
+    nftables::apply(&batch).map_err(io::Error::other)
+}
+
+/// A route netlink connection, which ends with its handle.
+fn connect() -> io::Result<Handle> {
+    let (connection, handle, _) = new_connection()?;
+    tokio::spawn(connection);
+    Ok(handle)
+}
+
+/// The names of the interfaces, without the veth ends that come and go with containers.
+fn interfaces() -> io::Result<BTreeSet<String>> {
+    let text = fs::read_to_string("/proc/thread-self/net/dev")?;
+    let names = text.lines().filter_map(|line| Some(line.split_once(':')?.0.trim()));
+    Ok(names.filter(|name| !name.starts_with("veth")).map(str::to_owned).collect())
+}
