@@ -7,6 +7,7 @@ use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::ReplicationController;
 use reconcile::Controller;
 
+use crate::attach_detach::AttachDetach;
 use crate::autoscaler::Autoscalers;
 use crate::certificates::{Certificates, Signer};
 use crate::cluster_role_aggregation::ClusterRoleAggregation;
@@ -140,6 +141,10 @@ pub(crate) fn all_with(
         (
             "persistent-volume-binder",
             Arc::new(VolumeBinder::new(informers)),
+        ),
+        (
+            "attachdetach-controller",
+            Arc::new(AttachDetach::new(informers)),
         ),
         (
             "pvc-protection-controller",

@@ -31,6 +31,7 @@
 
 pub mod all;
 mod amount;
+mod attach_detach;
 pub mod autoscaler;
 mod bootstrap_signer;
 pub mod certificates;

@@ -19,11 +19,10 @@ use crate::profile::{DEFAULT, Profile};
 use crate::queue::Backoff;
 
 /// Kubernetes plugins that neither filter nor score here, and cannot be disabled.
-const BUILT_IN: [&str; 6] = [
+const BUILT_IN: [&str; 5] = [
     "SchedulingGates",
     "PrioritySort",
     "DefaultBinder",
-    "NodeVolumeLimits",
     "NodeDeclaredFeatures",
     PREEMPTION,
 ];

@@ -13,6 +13,7 @@ mod node_name;
 mod node_ports;
 mod node_resources;
 mod node_unschedulable;
+mod node_volume_limits;
 mod pod_topology_spread;
 mod taint_toleration;
 #[cfg(test)]
@@ -160,6 +161,7 @@ pub fn all() -> Vec<Entry> {
         entry(Arc::new(node_ports::NodePorts), 0),
         entry(Arc::new(Fit::default()), 1),
         entry(Arc::new(volume_restrictions::VolumeRestrictions), 0),
+        entry(Arc::new(node_volume_limits::NodeVolumeLimits), 0),
         entry(Arc::new(volume_binding::VolumeBinding), 1),
         entry(Arc::new(volume_zone::VolumeZone), 0),
         entry(Arc::new(PodTopologySpread::default()), 2),

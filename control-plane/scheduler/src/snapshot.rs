@@ -4,6 +4,7 @@
 //! are set aside until it appears, and count for nothing. Derived data (node order, label values) is built on first
 //! use, and invalidated or updated when nodes change.
 
+mod csi;
 mod families;
 mod images;
 mod namespaces;
@@ -21,6 +22,7 @@ use std::sync::{Arc, OnceLock};
 use crate::view::budget::Budget;
 use crate::view::{Node, Pod};
 
+pub(crate) use csi::Csi;
 pub use families::Families;
 pub use images::Images;
 pub use namespaces::Namespaces;

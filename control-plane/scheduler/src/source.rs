@@ -1,6 +1,8 @@
 //! The scheduler's informers and event handlers: watches each kind that decisions depend on, and updates the state.
 
+use std::collections::HashMap;
 use std::fmt::Debug;
+use std::hash::Hash;
 use std::sync::Arc;
 
 use api::selector::LabelSelector;
@@ -9,12 +11,13 @@ use k8s_openapi::api::core::v1::{
     Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReplicationController, Service,
 };
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use k8s_openapi::api::storage::v1::StorageClass;
+use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass};
 use kube::api::Api;
 use kube::{Client, Resource};
 use reconcile::informer::{self, Change, Key, Store};
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -22,6 +25,7 @@ use crate::shared::Shared;
 use crate::snapshot::Owner;
 use crate::state::State;
 use crate::view::budget::Budget;
+use crate::view::csi::{self, Capacity, Driver, Handle};
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{self, Labels};
 
@@ -39,6 +43,7 @@ pub(crate) async fn follow(client: &Client, shared: &Arc<Shared>, tasks: &mut Jo
     following.infrastructure();
     following.workloads();
     following.storage();
+    following.csi();
     // Last, so that pods find their nodes.
     following.pods();
     futures::future::join_all(following.synced).await;
@@ -148,18 +153,75 @@ impl Following<'_> {
             }
             changed.storage.send_replace(());
         });
-        self.one::<PersistentVolume, Volume>(
-            "",
-            Into::into,
-            |state, key, volume, _| match volume {
-                Some(volume) => state.set_volume(volume, Instant::now()),
+        let read = |volume: PersistentVolume| (Handle::of(&volume), Arc::new(Volume::from(volume)));
+        self.one("", read, |state, key, volume, _| {
+            let handle = volume.as_ref().and_then(|it| it.0.as_ref());
+            put(
+                &mut state.world.storage.csi.handles,
+                key.name.clone(),
+                handle,
+            );
+            match volume {
+                Some(volume) => state.set_volume(volume.1.clone(), Instant::now()),
                 None => drop(state.world.storage.volumes.remove(&key.name)),
-            },
-        );
+            }
+        });
         self.one::<StorageClass, Class>("", Into::into, |state, key, class, _| match class {
             Some(class) => state.set_class(class, Instant::now()),
             None => drop(state.world.storage.classes.remove(&key.name)),
         });
+    }
+
+    fn csi(&mut self) {
+        self.one::<CSINode, _>("", csi::limits, |state, key, limits, _| {
+            state.update_csi(
+                |csi| put(&mut csi.limits, key.name, limits.as_deref()),
+                Instant::now(),
+            );
+        });
+        let needed = Arc::new(Notify::new());
+        let notify = needed.clone();
+        self.one::<CSIDriver, Driver>("", Into::into, move |state, key, driver, known| {
+            if known.reports_capacity {
+                notify.notify_one();
+            }
+            state.update_csi(
+                |csi| put(&mut csi.drivers, key.name, driver.as_deref()),
+                Instant::now(),
+            );
+        });
+        // Until capacities arrive, such a driver has no room anywhere, so nothing waits for this informer.
+        let (client, shared) = (self.client.clone(), self.shared.clone());
+        self.tasks.spawn(async move {
+            needed.notified().await;
+            let mut tasks = JoinSet::new();
+            let mut following = Following {
+                client: &client,
+                shared: &shared,
+                tasks: &mut tasks,
+                synced: Vec::new(),
+            };
+            following.capacities();
+            tasks.join_all().await;
+        });
+    }
+
+    fn capacities(&mut self) {
+        self.one::<CSIStorageCapacity, Capacity>("", Into::into, |state, key, capacity, _| {
+            let key = (key.namespace, key.name);
+            state.update_csi(
+                |csi| put(&mut csi.capacities, key, capacity.as_deref()),
+                Instant::now(),
+            );
+        });
+    }
+}
+
+/// Inserts a value, or removes the key if there is none.
+fn put<K: Eq + Hash, V: Clone>(map: &mut HashMap<K, V>, key: K, value: Option<&V>) {
+    match value {
+        Some(value) => drop(map.insert(key, value.clone())),
+        None => drop(map.remove(&key)),
     }
 }
 

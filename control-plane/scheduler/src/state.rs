@@ -19,7 +19,7 @@ use crate::plugin::volume_binding::Bindings;
 use crate::preempt::{self, Plan};
 use crate::profile::Profile;
 use crate::queue::{Backoff, Queue, UnschedulablePlugins};
-use crate::snapshot::Snapshot;
+use crate::snapshot::{Csi, Snapshot};
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{Node, Pod};
 
@@ -339,6 +339,12 @@ impl State {
     /// Handles an added or updated StorageClass.
     pub fn set_class(&mut self, class: Arc<Class>, now: Instant) {
         self.world.storage.classes.insert(class.name.clone(), class);
+        self.requeue_for(&ClusterEvent::Storage(Change::Class), now);
+    }
+
+    /// Handles a change of a CSINode, CSIDriver or CSIStorageCapacity, which concerns the same pods as one of a class.
+    pub(crate) fn update_csi(&mut self, change: impl FnOnce(&mut Csi), now: Instant) {
+        change(&mut self.world.storage.csi);
         self.requeue_for(&ClusterEvent::Storage(Change::Class), now);
     }
 

@@ -4,7 +4,9 @@ use unenforced::Warnings;
 
 use super::Flags;
 use crate::volume_protection::attributes_class;
-use crate::{bootstrap_signer, pod_certificate_cleaner, service_account_token, token_cleaner};
+use crate::{
+    attach_detach, bootstrap_signer, pod_certificate_cleaner, service_account_token, token_cleaner,
+};
 
 /// The controllers that `*` does not enable.
 pub(super) const OFF_BY_DEFAULT: [&str; 2] = [bootstrap_signer::NAME, token_cleaner::NAME];
@@ -18,7 +20,7 @@ pub(super) const CSR_PARTS: [&str; 3] = [CSR_APPROVING, CSR_SIGNING, CSR_CLEANER
 
 /// The controllers that exist here, each with the older name that Kubernetes still takes.
 #[rustfmt::skip]
-pub(super) const IMPLEMENTED: [(&str, Option<&str>); 36] = [
+pub(super) const IMPLEMENTED: [(&str, Option<&str>); 37] = [
     (CSR, None),
     (CSR_APPROVING, Some("csrapproving")),
     (CSR_CLEANER, Some("csrcleaner")),
@@ -28,6 +30,7 @@ pub(super) const IMPLEMENTED: [(&str, Option<&str>); 36] = [
     (token_cleaner::NAME, Some("tokencleaner")),
     (pod_certificate_cleaner::NAME, None),
     (attributes_class::NAME, None),
+    (attach_detach::NAME, Some("attachdetach")),
     ("clusterrole-aggregation-controller", Some("clusterrole-aggregation")),
     ("cronjob-controller", Some("cronjob")),
     ("daemonset-controller", Some("daemonset")),

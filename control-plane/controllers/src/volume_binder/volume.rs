@@ -45,6 +45,8 @@ impl Sync<'_> {
             // The look at the claim goes on with it.
             None => {}
             Some(bound) if bound == name => self.phase(&volume, "Bound", "").await?,
+            // It was provisioned for a claim that has found another one; its provisioner deletes it.
+            Some(_) if is_disposable(&volume) => self.release(&volume).await?,
             Some(_) => self.unbind(&volume).await?,
         }
         Ok(Next::Done)
@@ -122,4 +124,10 @@ impl Sync<'_> {
             .await?;
         Ok(())
     }
+}
+
+fn is_disposable(volume: &PersistentVolume) -> bool {
+    let spec = volume.spec.as_ref();
+    let policy = spec.and_then(|spec| spec.persistent_volume_reclaim_policy.as_deref());
+    policy == Some("Delete") && volume.annotations().contains_key(PROVISIONED_BY)
 }

@@ -45,6 +45,7 @@ async fn scenarios(cluster: &Cluster) {
     services::lead_to_pods(cluster).await;
     budgets::keep_pods(cluster).await;
     volumes::serve_claims(cluster).await;
+    volumes::are_provisioned_and_attached(cluster).await;
     nodes::certificates(cluster).await;
     nodes::have_ranges(cluster).await;
     nodes::are_told_to_be_lost(cluster).await;

@@ -33,7 +33,7 @@ const POINTS: [&str; 13] = [
     "postBind",
 ];
 /// Those of [`BUILT_IN`] that are only names.
-const NOT_IMPLEMENTED: [&str; 2] = ["NodeVolumeLimits", "NodeDeclaredFeatures"];
+const NOT_IMPLEMENTED: [&str; 1] = ["NodeDeclaredFeatures"];
 
 /// The warnings about a file, given as its tree and as what was read of that.
 pub(super) fn check(tree: &Value, file: &File) -> Warnings {

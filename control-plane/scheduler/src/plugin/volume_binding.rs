@@ -1,7 +1,7 @@
 //! The VolumeBinding plugin: a pod fits only where its PersistentVolumes are reachable or can be provisioned. A
 //! `WaitForFirstConsumer` PVC gets its volume with the decision: an existing PV, or one provisioned for the node.
 //!
-//! CSIStorageCapacity is not considered.
+//! CSIStorageCapacity filters nodes, but does not score them.
 
 #[cfg(test)]
 mod tests;
@@ -190,8 +190,7 @@ fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Uns
         }
     }
     let bindings = find_waiting(&claims.waiting, node, storage);
-    if bindings.is_none() {
-        let reason = "node(s) didn't find available persistent volumes to bind";
+    if let Err(reason) = bindings {
         // Conflicts with the node go first, volumes that are not there last.
         let at = usize::from(
             reasons
@@ -200,7 +199,7 @@ fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Uns
         );
         reasons.insert(at, reason.into());
     }
-    match bindings.filter(|_| reasons.is_empty()) {
+    match bindings.ok().filter(|_| reasons.is_empty()) {
         Some(bindings) => Ok(bindings),
         None => Err(Unschedulable {
             reasons,
@@ -209,12 +208,17 @@ fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Uns
     }
 }
 
-fn find_waiting(claims: &[Arc<Claim>], node: &Node, storage: &Storage) -> Option<Bindings> {
+fn find_waiting(
+    claims: &[Arc<Claim>],
+    node: &Node,
+    storage: &Storage,
+) -> Result<Bindings, &'static str> {
+    const NOT_FOUND: &str = "node(s) didn't find available persistent volumes to bind";
     let mut bindings = Bindings::default();
     for claim in claims {
         let chosen = storage.node_of(claim);
         if chosen.is_some_and(|chosen| chosen != node.name) {
-            return None;
+            return Err(NOT_FOUND);
         }
         let taken: Vec<&str> = bindings
             .found
@@ -229,13 +233,16 @@ fn find_waiting(claims: &[Arc<Claim>], node: &Node, storage: &Storage) -> Option
             bindings.found.push((claim.clone(), volume));
             continue;
         }
-        let class = storage.classes.get(&claim.class)?;
+        let class = storage.classes.get(&claim.class).ok_or(NOT_FOUND)?;
         if class.provisioner.is_empty() || !class.reaches(&node.labels) {
-            return None;
+            return Err(NOT_FOUND);
+        }
+        if !storage.csi.has_capacity(class, claim.size, &node.labels) {
+            return Err("node(s) did not have enough free storage");
         }
         bindings.made.push(claim.clone());
     }
-    Some(bindings)
+    Ok(bindings)
 }
 
 /// The volume that is kept for a claim, or the smallest that will do.

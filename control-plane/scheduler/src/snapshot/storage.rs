@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use super::Csi;
 use crate::view::Pod;
 use crate::view::storage::{Claim, Class, Volume};
 
@@ -18,6 +19,7 @@ pub struct Storage {
     pub volumes: BTreeMap<String, Arc<Volume>>,
     /// The classes, by name.
     pub classes: HashMap<String, Arc<Class>>,
+    pub(crate) csi: Csi,
     /// How many pods on nodes use a claim.
     used: HashMap<Key, u32>,
     /// Assumed bindings: the PVC's UID, by PV name.

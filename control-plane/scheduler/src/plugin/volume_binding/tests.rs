@@ -2,6 +2,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::fixture::{node, pod, read, world};
+use crate::plugin::node_volume_limits::NodeVolumeLimits;
+use crate::view::csi::{Driver, Handle};
 
 fn claim(name: &str, more: &Value) -> Arc<Claim> {
     let mut claim = json!({
@@ -153,4 +155,75 @@ fn claims_that_are_not_ready_are_told() {
     ] {
         assert_eq!(on(&world, &using(&[claim]), "a"), Err(expected.to_owned()));
     }
+}
+
+#[test]
+fn volumes_are_provisioned_only_where_the_driver_reports_room() {
+    let mut world = cluster(&[claim("c", &json!({}))], &[], "d");
+    let driver = Driver {
+        reports_capacity: true,
+        ..Driver::default()
+    };
+    world.storage.csi.drivers.insert("d".to_owned(), driver);
+    for (host, class, largest) in [
+        ("a", "local", "1Gi"),
+        ("b", "local", "1023Mi"),
+        ("b", "other", "5Gi"),
+    ] {
+        let capacity: k8s_openapi::api::storage::v1::CSIStorageCapacity = read(json!({
+            "metadata": {}, "storageClassName": class, "capacity": "9Gi", "maximumVolumeSize": largest,
+            "nodeTopology": {"matchLabels": {"kubernetes.io/hostname": host}},
+        }));
+        let key = (host.to_owned(), class.to_owned());
+        world.storage.csi.capacities.insert(key, capacity.into());
+    }
+    assert_eq!(on(&world, &using(&["c"]), "a"), Ok(()));
+    let full = "node(s) did not have enough free storage";
+    assert_eq!(on(&world, &using(&["c"]), "b"), Err(full.to_owned()));
+}
+
+#[test]
+fn csi_volumes_count_once_against_the_node_s_limit() {
+    let claims = [
+        claim("old", &json!({"volumeName": "v"})),
+        claim("c", &json!({})),
+        claim("d", &json!({})),
+    ];
+    let mut world = cluster(&claims, &[volume("v", "2Gi", "a")], "d");
+    let csi = &mut world.storage.csi;
+    let handle = Handle {
+        driver: "d".to_owned(),
+        id: "h".to_owned(),
+    };
+    csi.handles.insert("v".to_owned(), handle);
+    csi.limits
+        .insert("a".to_owned(), [("d".to_owned(), Some(2))].into());
+    let fits = |world: &Snapshot, claims: &[&str], node: &str| {
+        let mut host = world.host(node).unwrap().clone();
+        host.add(Arc::new(using(&["old"])));
+        let pod = using(claims);
+        let check = NodeVolumeLimits
+            .prepare(&pod, world)
+            .unwrap()
+            .check
+            .unwrap();
+        check
+            .fits(&host)
+            .map_err(|refusal| refusal.reasons.join(", "))
+    };
+    assert_eq!(fits(&world, &["old", "c"], "a"), Ok(()));
+    assert_eq!(
+        fits(&world, &["c", "d"], "a").unwrap_err(),
+        "node(s) exceed max volume count"
+    );
+    assert_eq!(fits(&world, &["c", "d"], "b"), Ok(()));
+    let driver = Driver {
+        must_be_installed: true,
+        ..Driver::default()
+    };
+    world.storage.csi.drivers.insert("d".to_owned(), driver);
+    assert_eq!(
+        fits(&world, &["c"], "b").unwrap_err(),
+        "d CSI driver is not installed on the node"
+    );
 }
