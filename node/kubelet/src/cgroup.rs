@@ -69,7 +69,10 @@ pub(crate) fn prepare(settings: &Settings, pod: &Pod) -> io::Result<()> {
         let place = Path::new(MOUNT).join(path);
         fs::create_dir_all(&place)?;
         for (file, value) in limits_v2(pod) {
-            set(&place.join(file), &value);
+            // The kernel would meet such a limit by killing the pod; cgroup v1 refuses it.
+            if file != "memory.max" || !uses_more_than(&place, &value) {
+                set(&place.join(file), &value);
+            }
         }
         return Ok(());
     }
@@ -186,6 +189,15 @@ fn delegate(root: &Path, path: &Path) -> io::Result<()> {
         fs::create_dir_all(&place)?;
     }
     Ok(())
+}
+
+/// Whether a v2 cgroup has more anonymous and shared memory, which cannot be reclaimed, than `limit` bytes.
+fn uses_more_than(cgroup: &Path, limit: &str) -> bool {
+    let stat = fs::read_to_string(cgroup.join("memory.stat")).unwrap_or_default();
+    let fields = stat.lines().filter_map(|line| line.split_once(' '));
+    let fields = fields.filter(|(name, _)| ["anon", "shmem"].contains(name));
+    let used: u64 = fields.filter_map(|(_, it)| it.parse::<u64>().ok()).sum();
+    limit.parse().is_ok_and(|limit: u64| used > limit)
 }
 
 fn set(file: &Path, value: &str) {

@@ -43,6 +43,7 @@ pub mod pods;
 pub mod pressure;
 mod probe;
 pub mod references;
+mod resize;
 pub mod resources;
 pub mod restart;
 mod rotate;

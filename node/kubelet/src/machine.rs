@@ -11,7 +11,7 @@ use api::quantity::{Format, Quantity as Amount};
 use k8s_openapi::api::core::v1::NodeSystemInfo;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use crate::resources::List;
+use crate::resources::{self, List};
 use crate::settings::Settings;
 
 /// Memory that pods do not get, so that the kubelet can act before the kernel does, in bytes.
@@ -75,7 +75,15 @@ fn allocatable(capacity: &List, reserved: &BTreeMap<String, String>) -> List {
             amount.sub(own);
         }
         match name.as_str() {
-            "memory" => amount.sub(&Amount::new(SPARED_MEMORY, Format::BinarySi)),
+            "memory" => {
+                // Huge pages are part of the memory, and resources of their own.
+                let huge = capacity
+                    .keys()
+                    .filter(|name| name.starts_with("hugepages-"));
+                let huge = huge.filter_map(|name| resources::whole(Some(capacity), name));
+                let spared = SPARED_MEMORY + huge.sum::<i64>();
+                amount.sub(&Amount::new(spared, Format::BinarySi));
+            }
             "ephemeral-storage" => {
                 let spared = amount.value() / SPARED_DISK;
                 amount = Amount::new(amount.value() - spared, Format::DecimalSi);

@@ -1,8 +1,12 @@
 //! A read-only view of this node's pods, for the kubelet's HTTP server.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
+
+/// Numbers of terminated containers, by container type, exit code and reason.
+pub type Terminations = BTreeMap<(&'static str, i32, String), u64>;
 
 /// The pods that this node runs, with the status that the kubelet knows, which is at least as new as what
 /// the API server has. Containers are found by the ids in it.
@@ -12,4 +16,9 @@ pub trait Pods: Send + Sync + 'static {
 
     /// Returns the pod with this namespace and name.
     fn get(&self, namespace: &str, name: &str) -> Option<Arc<Pod>>;
+
+    /// Returns how many containers have terminated since the kubelet started.
+    fn terminations(&self) -> Terminations {
+        Terminations::new()
+    }
 }

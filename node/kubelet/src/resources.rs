@@ -105,13 +105,13 @@ fn amount(list: Option<&List>, name: &str) -> Option<Amount> {
 /// The weight of thousandths of a processor.
 #[must_use]
 pub fn shares(milli: i64) -> i64 {
-    (milli * 1024 / 1000).clamp(LEAST_SHARES, 262_144)
+    (milli.saturating_mul(1024) / 1000).clamp(LEAST_SHARES, 262_144)
 }
 
 /// The part of [`PERIOD`] that thousandths of a processor are.
 #[must_use]
 pub fn quota(milli: i64) -> i64 {
-    (milli * PERIOD / 1000).max(LEAST_QUOTA)
+    (milli.saturating_mul(PERIOD) / 1000).max(LEAST_QUOTA)
 }
 
 /// What a container may use, as the runtime takes it. `capacity` is the node's memory in bytes.
@@ -119,7 +119,10 @@ pub fn quota(milli: i64) -> i64 {
 pub fn of_container(pod: &Pod, container: &Container, capacity: i64) -> LinuxContainerResources {
     let resources = container.resources.clone().unwrap_or_default();
     let (requests, limits) = (resources.requests.as_ref(), resources.limits.as_ref());
-    let limit = milli(limits, "cpu");
+    // Programs size themselves by their own cgroup, so a pod-level limit is repeated there.
+    let pod_limits = pod.spec().resources.as_ref();
+    let pod_limits = pod_limits.and_then(|resources| resources.limits.as_ref());
+    let limit = milli(limits, "cpu").or(milli(pod_limits, "cpu"));
     let request = milli(requests, "cpu").or(if requests.is_some_and(|it| it.contains_key("cpu")) {
         Some(0)
     } else {
@@ -129,7 +132,9 @@ pub fn of_container(pod: &Pod, container: &Container, capacity: i64) -> LinuxCon
         cpu_period: PERIOD,
         cpu_quota: limit.map_or(0, quota),
         cpu_shares: shares(request.unwrap_or(0)),
-        memory_limit_in_bytes: whole(limits, "memory").unwrap_or(0),
+        memory_limit_in_bytes: whole(limits, "memory")
+            .or(whole(pod_limits, "memory"))
+            .unwrap_or(0),
         oom_score_adj: oom_score_adj(pod, requests, capacity),
         ..LinuxContainerResources::default()
     }
@@ -189,6 +194,31 @@ fn total(pod: &Pod, field: Field) -> BTreeMap<String, i64> {
             _ => (name, amount.value()),
         })
         .collect()
+}
+
+/// The page size in bytes of an emptyDir whose medium is `HugePages` or `HugePages-<size>`.
+///
+/// # Errors
+/// The pod does not request pages of that size, or the medium leaves a choice between several.
+pub(crate) fn huge_page_size(pod: &Pod, medium: &str) -> Result<i64, String> {
+    let size = |text: &str| Amount::parse(text).ok().map(|size| size.value());
+    let requested = requests(pod).into_keys();
+    let mut sizes: Vec<i64> = requested
+        .filter_map(|name| size(name.strip_prefix("hugepages-")?))
+        .collect();
+    if medium != "HugePages" {
+        let wanted = medium.strip_prefix("HugePages-").and_then(size);
+        sizes.retain(|size| Some(*size) == wanted);
+    }
+    match sizes[..] {
+        [size] => Ok(size),
+        [] => Err(format!(
+            "medium {medium} matches no huge page size that the pod requests"
+        )),
+        _ => Err(format!(
+            "medium {medium} needs a size, because the pod requests several"
+        )),
+    }
 }
 
 /// Whether a resource is one that Kubernetes does not define, such as `example.com/gpu`.

@@ -258,6 +258,7 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
         Change::Applied(_, pod) => workers.apply(&pod),
         Change::Deleted(_, pod) => workers.remove(&pod),
         Change::Synced => {
+            workers.synced();
             mirrors.notify_one();
             let (shared, known) = (shared.clone(), known.clone());
             tokio::spawn(async move {

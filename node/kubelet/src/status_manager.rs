@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 
 use crate::evict::DISRUPTION_REASON;
 use crate::pod::PodExt;
+use crate::resize;
 use crate::static_pods::is_static;
 use crate::status::OWN;
 use crate::table::Table;
@@ -69,6 +70,16 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
     }
     let api: Api<Lenient<Pod>> = Api::namespaced(client.clone(), pod.namespace());
     let mut body = json!({ "status": patch(pod.status()) });
+    // Only a pod whose spec has changed can have had these conditions.
+    if let Some(Value::Array(conditions)) = body["status"].get_mut("conditions")
+        && pod.generation() > Some(1)
+    {
+        for kind in resize::CONDITIONS {
+            if conditions.iter().all(|condition| condition["type"] != kind) {
+                conditions.push(json!({"type": kind, "$patch": "delete"}));
+            }
+        }
+    }
     if !is_static(pod) {
         // The server knows static pods by copies with ids of their own.
         body["metadata"] = json!({ "uid": pod.uid() });
@@ -121,7 +132,8 @@ fn patch(status: &PodStatus) -> Value {
     if let Some(Value::Array(conditions)) = patch.get_mut("conditions") {
         conditions.retain(|condition| {
             let kind = condition.get("type").and_then(Value::as_str);
-            kind.is_some_and(|kind| OWN.contains(&kind)) || condition["reason"] == DISRUPTION_REASON
+            kind.is_some_and(|kind| OWN.contains(&kind) || resize::CONDITIONS.contains(&kind))
+                || condition["reason"] == DISRUPTION_REASON
         });
         for condition in conditions.iter_mut().filter_map(Value::as_object_mut) {
             for field in ["lastProbeTime", "reason", "message"] {

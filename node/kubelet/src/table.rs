@@ -1,19 +1,22 @@
 //! The pod and status cache: this node's pods with their latest status, and the updates not yet written to the API server.
 
+mod terminations;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::pod::PodExt;
-use crate::pods::Pods;
+use crate::pods::{Pods, Terminations};
 
 /// This node's pods and their latest statuses, by UID.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     entries: RwLock<BTreeMap<String, Entry>>,
+    terminations: Mutex<Terminations>,
 }
 
 #[derive(Debug)]
@@ -66,6 +69,7 @@ impl Table {
         if entry.version > 0 && entry.pod.status.as_ref() == Some(&status) {
             return false;
         }
+        terminations::count(&mut self.terminations.lock(), entry.pod.status(), &status);
         let mut pod = Pod::clone(&entry.pod);
         pod.status = Some(status);
         entry.pod = Arc::new(pod);
@@ -111,6 +115,10 @@ impl Table {
 }
 
 impl Pods for Table {
+    fn terminations(&self) -> Terminations {
+        self.terminations.lock().clone()
+    }
+
     fn all(&self) -> Vec<Arc<Pod>> {
         let entries = self.entries.read();
         entries.values().map(|entry| entry.pod.clone()).collect()

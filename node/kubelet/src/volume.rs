@@ -207,6 +207,10 @@ fn empty_dir(
             let size = [own, pod, node].into_iter().flatten().min();
             mount::memory(path, size).map_err(text)?;
         }
+        medium if medium.starts_with("HugePages") => {
+            let page_size = resources::huge_page_size(sources.pod, medium)?;
+            mount::huge_pages(path, page_size).map_err(text)?;
+        }
         other => return Err(format!("unsupported medium {other:?}")),
     }
     if is_new {

@@ -10,6 +10,7 @@
 mod devices;
 mod end;
 mod observe;
+mod resize;
 mod setup;
 mod start;
 
@@ -50,6 +51,8 @@ pub(crate) struct Desired {
     pub(crate) is_gone: bool,
     /// Why the node cannot keep it.
     pub(crate) ended: Option<Failure>,
+    /// Why `pod` has other resources than the API server's spec.
+    pub(crate) pending_resize: Option<Failure>,
 }
 
 /// The task that syncs one pod.
@@ -70,6 +73,8 @@ pub(crate) struct Worker {
     exits: HashMap<String, ContainerStatus>,
     /// Why the kubelet has ended the pod.
     ended: Option<Failure>,
+    /// Why the last attempt to resize a container failed.
+    resize_error: Option<Failure>,
     /// Nothing of the pod runs, and its volumes are gone.
     is_closed: bool,
     /// Held while the runtime makes something.
@@ -110,6 +115,7 @@ impl Worker {
             volumes: ExternalVolumes::default(),
             exits: HashMap::new(),
             ended: rejected,
+            resize_error: None,
             is_closed: false,
             making: Arc::default(),
         }
@@ -145,6 +151,7 @@ impl Worker {
             pod,
             is_gone,
             ended,
+            ..
         } = self.desired.borrow_and_update().clone();
         self.ended = self.ended.take().or(ended);
         if is_gone || pod.is_deleting() {
@@ -325,6 +332,7 @@ impl Worker {
             is_over,
             now: Timestamp::now(),
         });
+        self.report_resize(pod, observed, previous, &mut status);
         self.shared.devices.add_health(pod.uid(), &mut status);
         evict::mark_disruption(pod, &mut status, Timestamp::now());
         self.shared.update_status(pod.uid(), status);

@@ -14,9 +14,9 @@ use crate::evict;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::shared::Shared;
-use crate::status;
 use crate::worker::{Desired, Worker};
 use crate::worker_state::Failure;
+use crate::{resize, status};
 
 /// The workers of all pods on this node.
 pub(crate) struct Workers {
@@ -31,6 +31,8 @@ struct Handle {
     desired: watch::Sender<Desired>,
     wake: Arc<Notify>,
     task: AbortHandle,
+    /// The API server's pod, while its resize is not allocated.
+    resizing: Option<Arc<Pod>>,
 }
 
 impl Drop for Workers {
@@ -55,22 +57,11 @@ impl Workers {
 
     /// The pod is there, or is other than before.
     pub(crate) fn apply(&self, pod: &Arc<Pod>) {
-        let desired = Desired {
-            pod: pod.clone(),
-            is_gone: false,
-            ended: None,
-        };
         let mut all = self.all.lock();
         if let Some(handle) = all.get(pod.uid()) {
             if !handle.task.is_finished() {
-                self.shared.table.put(pod);
-                handle.desired.send_if_modified(|known| {
-                    let is_other = differs(&known.pod, pod);
-                    // Whoever is ended stays so, whatever the server says.
-                    let ended = known.ended.take();
-                    *known = Desired { ended, ..desired };
-                    is_other
-                });
+                self.update(pod, &mut all);
+                self.retry_resizes(&mut all);
                 return;
             }
             // It has cleaned up, and the server keeps the pod for somebody else.
@@ -92,12 +83,22 @@ impl Workers {
                 ..why
             }
         });
-        self.shared.table.put(pod);
+        let (allocated, pending_resize) = match pod.status().start_time {
+            Some(_) => defer_resize(pod),
+            None => (pod.clone(), None),
+        };
+        let resizing = pending_resize.is_some().then(|| pod.clone());
+        self.shared.table.put(&allocated);
         if let Some(why) = &rejected {
             let status = status::rejected(pod, why, jiff::Timestamp::now());
             self.shared.update_status(pod.uid(), status);
         }
-        let (desired, receiver) = watch::channel(desired);
+        let (desired, receiver) = watch::channel(Desired {
+            pod: allocated,
+            is_gone: false,
+            ended: None,
+            pending_resize,
+        });
         let wake = Arc::new(Notify::new());
         self.shared.devices.adopt(pod.uid(), &wake);
         evict::enforce_storage_limits(&self.shared, pod, &desired);
@@ -107,6 +108,7 @@ impl Workers {
             desired,
             wake,
             task,
+            resizing,
         };
         all.insert(pod.uid().to_owned(), handle);
     }
@@ -114,14 +116,22 @@ impl Workers {
     /// The server has removed the pod.
     pub(crate) fn remove(&self, pod: &Arc<Pod>) {
         self.shared.devices.expect_release(pod.uid());
-        if let Some(handle) = self.all.lock().remove(pod.uid()) {
+        let mut all = self.all.lock();
+        if let Some(handle) = all.remove(pod.uid()) {
             // The worker ends by itself when it has cleaned up.
             handle.desired.send_replace(Desired {
                 pod: pod.clone(),
                 is_gone: true,
                 ended: None,
+                pending_resize: None,
             });
         }
+        self.retry_resizes(&mut all);
+    }
+
+    /// All pods of the API server have been applied.
+    pub(crate) fn synced(&self) {
+        self.retry_resizes(&mut self.all.lock());
     }
 
     /// Evicts a pod.
@@ -146,23 +156,98 @@ impl Workers {
         self.all.lock().is_empty()
     }
 
+    /// Passes a new version of a pod to its worker.
+    fn update(&self, pod: &Arc<Pod>, all: &mut HashMap<String, Handle>) {
+        let Some(known) = all.get(pod.uid()).map(|it| it.desired.borrow().clone()) else {
+            return;
+        };
+        let (allocated, pending) = self.allocate(pod, &known.pod, all);
+        let reason = |it: &Option<Failure>| it.as_ref().map(|it| it.reason.clone());
+        if let Some(why) = &pending
+            && (reason(&pending), pod.generation())
+                != (reason(&known.pending_resize), known.pod.generation())
+        {
+            let (events, reason) = (&self.shared.events, format!("Resize{}", why.reason));
+            events.pod(pod, None, EventType::Warning, &reason, why.message.clone());
+        }
+        self.shared.table.put(&allocated);
+        let Some(handle) = all.get_mut(pod.uid()) else {
+            return;
+        };
+        handle.resizing = pending.is_some().then(|| pod.clone());
+        handle.desired.send_if_modified(|known| {
+            let is_other = differs(&known.pod, &allocated)
+                || known.pod.generation() != pod.generation()
+                || known.pending_resize != pending;
+            (known.pod, known.pending_resize) = (allocated, pending);
+            is_other
+        });
+    }
+
+    /// The pod with the resources that it may have, and why those are not the ones in its spec.
+    fn allocate(
+        &self,
+        wanted: &Arc<Pod>,
+        allocated: &Pod,
+        all: &HashMap<String, Handle>,
+    ) -> (Arc<Pod>, Option<Failure>) {
+        if !resize::is_requested(wanted, allocated) {
+            return (wanted.clone(), None);
+        }
+        let others = self.others(wanted, all);
+        let others: Vec<&Pod> = others.iter().map(AsRef::as_ref).collect();
+        match resize::admit(wanted, allocated, &others, &self.shared.machine.allocatable) {
+            Ok(()) => (wanted.clone(), None),
+            Err(why) => (
+                Arc::new(resize::without_resize(wanted, allocated)),
+                Some(why),
+            ),
+        }
+    }
+
+    /// Allocates the pending resizes that fit now, those of higher priority first.
+    fn retry_resizes(&self, all: &mut HashMap<String, Handle>) {
+        let pending = all.values().filter_map(|handle| handle.resizing.clone());
+        let mut pending: Vec<Arc<Pod>> = pending.filter(|pod| !pod.is_deleting()).collect();
+        pending.sort_by_key(|pod| std::cmp::Reverse(pod.spec().priority));
+        for pod in pending {
+            self.update(&pod, all);
+        }
+    }
+
+    /// The other pods that take room on the node.
+    fn others(&self, pod: &Pod, all: &HashMap<String, Handle>) -> Vec<Arc<Pod>> {
+        let mut others = self.shared.table.all();
+        // One that the server has removed takes no room any more, though its worker may not be done.
+        others.retain(|other| {
+            !other.is_terminal() && other.uid() != pod.uid() && all.contains_key(other.uid())
+        });
+        others
+    }
+
     /// Why a new pod cannot run here, beside all these.
     fn check(&self, pod: &Pod, all: &HashMap<String, Handle>) -> Option<Failure> {
         // Whoever was let in before stays in.
         if pod.is_deleting() || pod.status().start_time.is_some() {
             return None;
         }
-        let others = self.shared.table.all();
-        // One that the server has removed takes no room any more, though its worker may not be done.
-        let active = others.iter().filter(|other| {
-            !other.is_terminal() && other.uid() != pod.uid() && all.contains_key(other.uid())
-        });
+        let others = self.others(pod, all);
         let node = self.shared.node();
         let node = node.map(|node| self.shared.devices.without_devices(node));
-        let active: Vec<&Pod> = active.map(AsRef::as_ref).collect();
+        let active: Vec<&Pod> = others.iter().map(AsRef::as_ref).collect();
         let allocatable = &self.shared.machine.allocatable;
         admit(pod, &active, node.as_deref(), allocatable).err()
     }
+}
+
+/// Holds back a resize that an earlier kubelet has left pending or missed, until the node's other pods are known.
+fn defer_resize(pod: &Arc<Pod>) -> (Arc<Pod>, Option<Failure>) {
+    let reported = resize::as_reported(pod);
+    if !resize::is_requested(pod, &reported) {
+        return (pod.clone(), None);
+    }
+    let why = Failure::new("Deferred", "The kubelet has restarted");
+    (Arc::new(reported), Some(why))
 }
 
 /// Whether an update needs a sync. The worker's own status updates do not.

@@ -18,6 +18,8 @@ mod devices;
 mod eviction;
 #[path = "whole/plugin.rs"]
 mod plugin;
+#[path = "whole/resize.rs"]
+mod resize;
 #[path = "whole/runtime.rs"]
 mod runtime;
 

@@ -2,6 +2,9 @@
 //!
 //! A pod that exceeds its own limits does not get it: a Job's failure policy counts that as the pod's fault.
 
+#[cfg(test)]
+mod tests;
+
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;

@@ -1,7 +1,7 @@
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 
-use super::{class, limits, of_container, requests};
+use super::{class, huge_page_size, limits, of_container, requests};
 use crate::plan::tests::pod;
 use crate::pod::PodExt as _;
 
@@ -86,4 +86,28 @@ fn a_pod_asks_for_what_runs_at_the_same_time() {
     // The init container beside the sidecar needs more than all others together.
     assert_eq!(requests(&pod)["cpu"], 1110);
     assert_eq!(limits(&pod)["cpu"], 1110);
+}
+
+#[test]
+fn a_huge_page_medium_selects_one_of_the_requested_sizes() {
+    let size =
+        |requests: Value, medium| huge_page_size(&of(json!({"requests": requests})), medium).ok();
+    let one = json!({"hugepages-2Mi": "4Mi"});
+    let two = json!({"hugepages-2Mi": "4Mi", "hugepages-1Gi": "1Gi"});
+    assert_eq!(size(one.clone(), "HugePages"), Some(2 << 20));
+    assert_eq!(size(one, "HugePages-1Gi"), None);
+    assert_eq!(size(two.clone(), "HugePages-1Gi"), Some(1 << 30));
+    assert_eq!(size(two, "HugePages"), None);
+}
+
+#[test]
+fn a_container_without_limits_has_those_of_its_pod() {
+    let spec = json!({
+        "resources": {"limits": {"cpu": "500m", "memory": "64Mi"}},
+        "containers": [{"name": "a", "resources": {"limits": {"memory": "32Mi"}}}],
+    });
+    let pod = pod(spec);
+    let resources = of_container(&pod, &pod.spec().containers[0], 1 << 30);
+    assert_eq!(resources.cpu_quota, 50_000);
+    assert_eq!(resources.memory_limit_in_bytes, 32 << 20);
 }

@@ -104,7 +104,8 @@ pub(super) async fn cadvisor(server: &Server) -> Response {
 /// The kubelet's own metrics.
 pub(super) fn own(server: &Server) -> Response {
     let pods = server.pods.all();
-    metrics(kubelet::write(&server.node, &pods, server.figures.started))
+    let text = kubelet::write(&server.node, &pods, server.figures.started);
+    metrics(text + &kubelet::terminations(&server.pods.terminations()))
 }
 
 /// Handles `/metrics/probes`.

@@ -26,6 +26,17 @@ pub(super) fn memory(path: &Path, size: Option<i64>) -> io::Result<()> {
     Ok(())
 }
 
+/// Mounts a hugetlbfs with pages of this many bytes, unless something is mounted there.
+pub(super) fn huge_pages(path: &Path, page_size: i64) -> io::Result<()> {
+    if sys::fs::is_mount_point(path)? {
+        return Ok(());
+    }
+    let options = CString::new(format!("pagesize={page_size}"))?;
+    let flags = MountFlags::empty();
+    rustix::mount::mount("nodev", path, "hugetlbfs", flags, options.as_c_str())?;
+    Ok(())
+}
+
 /// Bind mounts `source`, which must be inside `root`, at `target`. It is opened first and checked afterwards, so that
 /// it cannot be swapped for a symlink in between.
 pub(super) fn bind(root: &Path, source: &Path, target: &Path) -> io::Result<()> {

@@ -16,11 +16,11 @@ use crate::container::{self, Parts};
 use crate::env::{self, Sources};
 use crate::image::{ImageError, ImageRequest};
 use crate::observed::{RuntimePodStatus, attempt};
-use crate::plan::{Cause, amounts, back_off_key};
+use crate::plan::{Cause, back_off_key};
 use crate::pod::{Member, PodExt};
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
-use crate::{cgroup, dns, hook, hosts, resources, sandbox, security};
+use crate::{dns, hook, hosts, sandbox, security};
 
 /// The initial delay after a failed pull, after which the container is reported as waiting.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
@@ -327,37 +327,6 @@ impl Worker {
             failure: Failure::new("PostStartHookError", outcome.text),
             retry: retry.or_else(|| Some(Timestamp::now())),
         })
-    }
-
-    /// Gives a running container the resources that its pod has now; so does its cgroup, when it is set up.
-    pub(super) async fn resize(
-        &mut self,
-        pod: &Arc<Pod>,
-        id: &str,
-        name: &str,
-    ) -> Result<(), Timestamp> {
-        let Some(member) = pod.member(name) else {
-            return Ok(());
-        };
-        let resources = self.resources(pod, &member);
-        if let Err(error) = self.shared.cri.update_container(id, resources).await {
-            let text = format!("Error: {}", error.message());
-            self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
-            return Err(after(RETRY_INTERVAL));
-        }
-        self.memory.resized.insert(id.to_owned(), amounts(&member));
-        // On cgroup v1, the pod's CPU quota can be lowered only after those of its containers.
-        if let Err(error) = cgroup::prepare(&self.shared.settings, pod) {
-            tracing::warn!(pod = pod.full_name(), %error, "failed to resize the pod cgroup");
-        }
-        Ok(())
-    }
-
-    fn resources(&self, pod: &Pod, member: &Member<'_>) -> cri::LinuxContainerResources {
-        let (machine, container) = (&self.shared.machine, &member.container);
-        let mut resources = resources::of_container(pod, container, machine.memory);
-        cgroup::Host::detect().confine(&mut resources, pod, container, &machine.capacity);
-        resources
     }
 
     fn ips(&self, pod: &Pod, observed: &RuntimePodStatus) -> Vec<String> {

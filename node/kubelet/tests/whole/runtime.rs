@@ -416,13 +416,38 @@ impl RuntimeService for Runtime {
         ok(cri::UpdateRuntimeConfigResponse {})
     }
 
+    async fn update_container_resources(
+        &self,
+        request: Request<cri::UpdateContainerResourcesRequest>,
+    ) -> Answer<cri::UpdateContainerResourcesResponse> {
+        let request = request.into_inner();
+        let mut books = self.books.lock().unwrap();
+        let container = books.containers.get_mut(&request.container_id).unwrap();
+        container.config.linux.as_mut().unwrap().resources = request.linux;
+        ok(cri::UpdateContainerResourcesResponse {})
+    }
+
+    /// Every container uses 10 MiB of memory.
+    async fn container_stats(
+        &self,
+        _: Request<cri::ContainerStatsRequest>,
+    ) -> Answer<cri::ContainerStatsResponse> {
+        let memory = Some(cri::MemoryUsage {
+            working_set_bytes: Some(cri::UInt64Value { value: 10 << 20 }),
+            ..cri::MemoryUsage::default()
+        });
+        let stats = Some(cri::ContainerStats {
+            memory,
+            ..cri::ContainerStats::default()
+        });
+        ok(cri::ContainerStatsResponse { stats })
+    }
+
     absent! {
-        update_container_resources(UpdateContainerResourcesRequest) -> UpdateContainerResourcesResponse;
         reopen_container_log(ReopenContainerLogRequest) -> ReopenContainerLogResponse;
         exec(ExecRequest) -> ExecResponse;
         attach(AttachRequest) -> AttachResponse;
         port_forward(PortForwardRequest) -> PortForwardResponse;
-        container_stats(ContainerStatsRequest) -> ContainerStatsResponse;
         list_container_stats(ListContainerStatsRequest) -> ListContainerStatsResponse;
         pod_sandbox_stats(PodSandboxStatsRequest) -> PodSandboxStatsResponse;
         list_pod_sandbox_stats(ListPodSandboxStatsRequest) -> ListPodSandboxStatsResponse;

@@ -9,6 +9,7 @@ use osutil::process::Stat;
 
 use super::super::container::statuses;
 use super::text::{Kind, Text, seconds};
+use crate::pods::Terminations;
 
 /// Renders the metrics in the Prometheus text format.
 pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String {
@@ -53,6 +54,23 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String
     let mut memory = text.family("process_resident_memory_bytes", Kind::Gauge, help);
     memory.put(&[], stat.resident_bytes, None);
     text.finish() + &self::started(started)
+}
+
+/// Renders the counters of terminated containers.
+pub(super) fn terminations(counts: &Terminations) -> String {
+    let mut text = Text::default();
+    let help = "[ALPHA] Containers that have terminated, by type, exit code and reason.";
+    let mut family = text.family("kubelet_terminated_containers_total", Kind::Counter, help);
+    for ((kind, code, reason), count) in counts {
+        let code = code.to_string();
+        let labels = [
+            ("container_type", *kind),
+            ("exit_code", &code),
+            ("reason", reason),
+        ];
+        family.put(&labels, count, None);
+    }
+    text.finish()
 }
 
 /// Since when it runs.
