@@ -175,7 +175,11 @@ impl Up {
         let told: serde_json::Value = serde_json::from_slice(&told).unwrap();
         let group = told["kubeletconfig"]["cgroupRoot"].as_str().unwrap();
         let trees = fs::read_dir("/sys/fs/cgroup").unwrap();
-        let groups = trees.map(|tree| tree.unwrap().path().join(group.trim_start_matches('/')));
+        // With cgroup v2, the directory itself is the only tree.
+        let trees = trees
+            .map(|tree| tree.unwrap().path())
+            .chain(["/sys/fs/cgroup".into()]);
+        let groups = trees.map(|tree| tree.join(group.trim_start_matches('/')));
         groups.filter(|group| group.exists()).collect()
     }
 
