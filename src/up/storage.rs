@@ -4,14 +4,15 @@
 //! becomes the mount point of an ext4 file system in a sparse file beside it.
 
 use std::ffi::CString;
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, bail};
+use osutil::fs::create_private_dir;
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, mount};
 
@@ -32,6 +33,8 @@ const SPARSE_PROBE: u64 = 16 << 20;
 pub(crate) fn prepare(data_dir: &Path) -> anyhow::Result<()> {
     attach(data_dir)?;
     let runtime = data_dir.join(RUNTIME);
+    // It holds the set-uid programs of images, which other users must not reach. The probe reports a failure.
+    let _ = create_private_dir(&runtime);
     // Other errors, such as a full disk, say nothing about the file system and must not prevent a start.
     match probe(&runtime)
         .err()
@@ -76,7 +79,7 @@ pub(crate) fn attach(data_dir: &Path) -> anyhow::Result<()> {
     if !image.exists() {
         return Ok(());
     }
-    fs::create_dir_all(&runtime)
+    create_private_dir(&runtime)
         .with_context(|| format!("failed to create {}", runtime.display()))?;
     if sys::fs::is_mount_point(&runtime)? {
         return Ok(());
@@ -85,7 +88,11 @@ pub(crate) fn attach(data_dir: &Path) -> anyhow::Result<()> {
     let mut command = Command::new("mount");
     command.args(["-t", "ext4", "-o", "loop,discard,noinit_itable"]);
     run(command.arg(&image).arg(&runtime))
-        .with_context(|| format!("failed to mount {}", image.display()))
+        .with_context(|| format!("failed to mount {}", image.display()))?;
+    Ok(fs::set_permissions(
+        &runtime,
+        Permissions::from_mode(0o700),
+    )?)
 }
 
 /// Unmounts the image, if the data directory has one.
@@ -135,7 +142,7 @@ fn create(image: &Path) -> anyhow::Result<()> {
     let staged = image.with_file_name(RUNTIME).join(IMAGE);
     let format = || {
         let file = File::create(&staged)?;
-        file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
+        file.set_permissions(Permissions::from_mode(0o600))?;
         file.set_len(SPARSE_PROBE)?;
         if file.metadata()?.blocks() * 512 >= SPARSE_PROBE {
             bail!("the file system has no sparse files");
