@@ -110,6 +110,23 @@ pub(crate) fn e2e(workspace: &Path) -> anyhow::Result<PathBuf> {
     Ok(out.join("bin"))
 }
 
+/// Builds the CSI driver of Kubernetes' storage tests with its registrar beside it, and returns the driver's path.
+pub(crate) fn csi_test_driver(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let registrar = "github.com/kubernetes-csi/node-driver-registrar/cmd/csi-node-driver-registrar";
+    let binaries = [
+        ("./csi-test-driver", "csi-test-driver"),
+        (registrar, "csi-node-driver-registrar"),
+    ];
+    let out = workspace.join("target/peers");
+    build(
+        &workspace.join("tests/peers/csi"),
+        &out,
+        &binaries,
+        &UNMEASURED,
+    )?;
+    Ok(out.join("bin/csi-test-driver"))
+}
+
 /// Builds Kubernetes' sample device plugin, and returns its path.
 pub(crate) fn sample_device_plugin(workspace: &Path) -> anyhow::Result<PathBuf> {
     // The module's stamp in `target/peers` stands for the e2e suite.

@@ -22,6 +22,8 @@ pub(crate) enum Suite {
     Kubectl,
     /// The CRI validation suite against our runtime, which must pass what containerd passes (as root)
     Critest,
+    /// The CSI driver of Kubernetes' storage tests and node-driver-registrar under `pintle up` (as root)
+    Csi,
     /// Kubernetes' sample device plugin under `pintle up` (as root)
     DevicePlugin,
     /// The store's load generator, in its shortest form
@@ -54,6 +56,10 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
         Suite::Critest => unreachable!("handled above"),
+        Suite::Csi => {
+            let driver = peers::csi_test_driver(workspace)?;
+            run_visibly(test("csi_driver")?.env("PINTLE_TEST_CSI_TEST_DRIVER", driver))
+        }
         Suite::DevicePlugin => {
             let plugin = peers::sample_device_plugin(workspace)?;
             run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
