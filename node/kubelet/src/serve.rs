@@ -268,7 +268,7 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
                         || known.all().iter().any(|(_, pod)| pod.uid() == uid)
                         || known.has_undecodable(uid)
                 };
-                clean::clean(&shared, &is_known).await;
+                clean::clean(&shared, is_known).await;
                 shared.devices.release(|uid| !is_known(uid));
             });
         }
