@@ -10,5 +10,7 @@ fn strangers_pods_and_nodes_get_no_further_than_they_should() {
     if !netns::alone(test).unwrap() {
         return;
     }
-    Up::start(&[]).run(include_str!("security.txt"));
+    let up = Up::start(&[]);
+    up.run(include_str!("isolation.txt"));
+    up.run(include_str!("security.txt"));
 }

@@ -76,9 +76,13 @@ impl Cri {
 
     /// Whether it and its network are ready.
     pub async fn status(&self) -> Result<cri::RuntimeStatus, Status> {
-        let request = cri::StatusRequest::default();
-        let answer = within(LIMIT, self.runtime().status(request)).await?;
-        Ok(answer.status.unwrap_or_default())
+        let response = self.status_with_features().await?;
+        Ok(response.status.unwrap_or_default())
+    }
+
+    /// The runtime's conditions, with its handlers and their features.
+    pub(crate) async fn status_with_features(&self) -> Result<cri::StatusResponse, Status> {
+        within(LIMIT, self.runtime().status(cri::StatusRequest::default())).await
     }
 
     /// Starts a pod without containers; its id.

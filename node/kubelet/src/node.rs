@@ -187,13 +187,10 @@ fn patch(status: &NodeStatus) -> Value {
 async fn status(shared: &Shared, told: &NodeStatus) -> NodeStatus {
     let machine = &shared.machine;
     let before: &[NodeCondition] = told.conditions.as_deref().unwrap_or_default();
-    let runtime = shared.cri.status().await;
-    let conditions = conditions::conditions(
-        &shared.pressures,
-        runtime.as_ref(),
-        before,
-        Timestamp::now(),
-    );
+    let runtime = shared.cri.status_with_features().await;
+    let ready = (runtime.clone()).map(|runtime| runtime.status.unwrap_or_default());
+    let conditions =
+        conditions::conditions(&shared.pressures, ready.as_ref(), before, Timestamp::now());
     let address = |kind: &str, address: &str| NodeAddress {
         type_: kind.to_owned(),
         address: address.to_owned(),
@@ -202,7 +199,7 @@ async fn status(shared: &Shared, told: &NodeStatus) -> NodeStatus {
     let name = address("Hostname", &shared.settings.node_name);
     let (mut capacity, mut allocatable) = (machine.capacity.clone(), machine.allocatable.clone());
     (shared.devices).add_resources(&mut capacity, &mut allocatable);
-    NodeStatus {
+    let mut status = NodeStatus {
         addresses: Some(ips.chain([name]).collect()),
         allocatable: Some(allocatable),
         capacity: Some(capacity),
@@ -215,7 +212,11 @@ async fn status(shared: &Shared, told: &NodeStatus) -> NodeStatus {
         images: images(shared).await.or_else(|| told.images.clone()),
         node_info: Some(machine.info.clone()),
         ..told.clone()
+    };
+    if let Ok(runtime) = &runtime {
+        crate::security::features::report(runtime, &mut status);
     }
+    status
 }
 
 /// The biggest images, as they help the scheduler most.

@@ -2,6 +2,10 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/securitycontext`, `pkg/kubelet/kuberuntime/security_context.go`.
 
+pub(crate) mod features;
+pub(crate) mod propagation;
+mod user_namespace;
+
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::core::v1::{
     AppArmorProfile, PodSecurityContext, SELinuxOptions, SeccompProfile, SecurityContext,
@@ -121,8 +125,10 @@ pub fn of_container(
         true => ProfileType::RuntimeDefault,
         false => ProfileType::Unconfined,
     };
-    let apparmor = own.app_armor_profile.as_ref();
-    let apparmor = apparmor.or(context.app_armor_profile.as_ref());
+    let apparmor = own.app_armor_profile.clone();
+    let apparmor = apparmor
+        .or_else(|| annotated_apparmor(pod, &member.container.name))
+        .or_else(|| context.app_armor_profile.clone());
     let capabilities = own.capabilities.clone().unwrap_or_default();
     cri::LinuxContainerSecurityContext {
         capabilities: Some(cri::Capability {
@@ -149,7 +155,7 @@ pub fn of_container(
         masked_paths: paths(&MASKED),
         readonly_paths: paths(&READ_ONLY),
         seccomp: Some(seccomp.map_or_else(|| profile(unsaid), secured)),
-        apparmor: apparmor.map(confined),
+        apparmor: apparmor.as_ref().map(confined),
         ..cri::LinuxContainerSecurityContext::default()
     }
 }
@@ -236,6 +242,20 @@ fn secured(own: &SeccompProfile) -> cri::SecurityProfile {
         }
         _ => profile(ProfileType::Unconfined),
     }
+}
+
+/// The profile in the deprecated annotation. The API server copies it to the field, but not for static pods.
+fn annotated_apparmor(pod: &Pod, container: &str) -> Option<AppArmorProfile> {
+    let key = format!("container.apparmor.security.beta.kubernetes.io/{container}");
+    let (kind, name) = match pod.metadata.annotations.as_ref()?.get(&key)?.as_str() {
+        "" | "runtime/default" => ("RuntimeDefault", None),
+        "unconfined" => ("Unconfined", None),
+        other => ("Localhost", Some(other.trim_start_matches("localhost/"))),
+    };
+    Some(AppArmorProfile {
+        type_: kind.to_owned(),
+        localhost_profile: name.map(str::to_owned),
+    })
 }
 
 fn confined(own: &AppArmorProfile) -> cri::SecurityProfile {

@@ -73,7 +73,7 @@ fn known(
             .and_then(|resources| resources.requests.clone()),
         resources: container.resources.clone(),
         user: status.user.as_ref().and_then(user),
-        volume_mounts: mounts(member),
+        volume_mounts: mounts(member, &status.mounts),
         ..ContainerStatus::default()
     }
 }
@@ -103,7 +103,7 @@ fn unknown(
         state: Some(wait(reason, "")),
         last_state: previous.and_then(|previous| previous.last_state.clone()),
         restart_count: previous.map_or(0, |previous| previous.restart_count),
-        volume_mounts: mounts(member),
+        volume_mounts: mounts(member, &[]),
         ..ContainerStatus::default()
     };
     let ran = previous.is_some_and(|previous| {
@@ -278,13 +278,23 @@ fn user(user: &cri::ContainerUser) -> Option<ContainerUser> {
     })
 }
 
-fn mounts(member: &Member<'_>) -> Option<Vec<VolumeMountStatus>> {
+/// `actual` are the container's mounts as the runtime reports them.
+fn mounts(member: &Member<'_>, actual: &[cri::Mount]) -> Option<Vec<VolumeMountStatus>> {
     let mounts = member.container.volume_mounts.as_deref()?;
+    let recursive = |path: &str| {
+        let is_same = |found: &&cri::Mount| {
+            found.container_path.trim_start_matches('/') == path.trim_start_matches('/')
+        };
+        match actual.iter().find(is_same) {
+            Some(found) if found.recursive_read_only => "Enabled".to_owned(),
+            _ => "Disabled".to_owned(),
+        }
+    };
     let told = mounts.iter().map(|mount| VolumeMountStatus {
         name: mount.name.clone(),
         mount_path: mount.mount_path.clone(),
         read_only: mount.read_only,
-        recursive_read_only: (mount.read_only == Some(true)).then(|| "Disabled".to_owned()),
+        recursive_read_only: (mount.read_only == Some(true)).then(|| recursive(&mount.mount_path)),
         volume_status: None,
     });
     Some(told.collect())

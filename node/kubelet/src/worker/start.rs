@@ -18,6 +18,7 @@ use crate::image::{ImageError, ImageRequest};
 use crate::observed::{RuntimePodStatus, attempt};
 use crate::plan::{Cause, back_off_key};
 use crate::pod::{Member, PodExt};
+use crate::security::{features, propagation};
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
 use crate::{dns, hook, hosts, sandbox, security};
@@ -54,7 +55,7 @@ impl Worker {
                 }
             }
         }
-        let config = self.sandbox(pod, attempt);
+        let mut config = self.sandbox(pod, attempt);
         let fail = |what: &str, error: &tonic::Status| {
             let message = format!("{what}: {}", error.message());
             events.pod(
@@ -71,8 +72,12 @@ impl Worker {
             let error = tonic::Status::internal(error.to_string());
             return Err(fail("Failed to create pod sandbox", &error));
         }
-        let handler = self.handler(pod).await;
-        let handler = handler.map_err(|error| {
+        let handler = async {
+            let handler = self.handler(pod).await?;
+            features::configure_sandbox(&self.shared, pod, &handler, &mut config).await?;
+            Ok::<_, String>(handler)
+        };
+        let handler = handler.await.map_err(|error| {
             fail(
                 "Failed to create pod sandbox",
                 &tonic::Status::internal(error),
@@ -189,7 +194,7 @@ impl Worker {
         let Some(sandbox) = observed.sandboxes.first() else {
             return Ok(());
         };
-        let sandbox_config = self.sandbox(pod, attempt(sandbox));
+        let mut sandbox_config = self.sandbox(pod, attempt(sandbox));
         let pulls = pod.spec().image_pull_secrets.iter().flatten();
         let secrets: Vec<_> = pulls
             .filter_map(|secret| setup.values.secrets.get(&secret.name)?.as_deref())
@@ -232,6 +237,16 @@ impl Worker {
         let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
         devices.add_variables(&mut variables);
         let hosts = self.hosts(pod, &ips);
+        let invalid = |message: String| fail(Failure::new("CreateContainerConfigError", message));
+        for warning in propagation::prepare(pod, member, &places).map_err(invalid)? {
+            self.container_event(
+                pod,
+                member,
+                EventType::Warning,
+                "MountPropagation",
+                &warning,
+            );
+        }
         let mounts = mounts::mounts(&setup.folder, pod, member, &places, &variables, &hosts);
         let target = member.target.and_then(|target| observed.active(target));
         let mut config = container::config(
@@ -251,6 +266,16 @@ impl Worker {
         devices.apply(&mut config);
         config.devices.extend(mounts::devices(pod, member, &places));
         config.linux.get_or_insert_default().resources = Some(self.resources(pod, member));
+        let (shared, handler) = (&self.shared, &sandbox.runtime_handler);
+        features::configure_container(
+            shared,
+            (pod, member),
+            handler,
+            &mut config,
+            &mut sandbox_config,
+        )
+        .await
+        .map_err(invalid)?;
         let logs = std::path::Path::new(&sandbox_config.log_directory);
         let logs = logs.join(&member.container.name);
         std::fs::create_dir_all(logs).map_err(|error| {
