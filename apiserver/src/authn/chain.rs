@@ -122,8 +122,16 @@ impl Authenticators {
         authorization: Option<&str>,
         audiences: &[String],
     ) -> Result<Option<Authenticated>, AuthnError> {
-        let ways: [&dyn Fn() -> Result<Option<Authenticated>, AuthnError>; 4] = [
-            &|| self.by_proxy(request, audiences),
+        // Without a user name header the front-proxy authenticator can only fail, at the cost of a signature check that
+        // is never cached. It then runs last, so that requests with a valid client certificate do not pay for it.
+        let proxy = self.front_proxy.as_ref();
+        let is_proxied = proxy.is_some_and(|proxy| proxy.has_user_header(request.headers));
+        let by_proxy = |is_due: bool| match is_due {
+            true => self.by_proxy(request, audiences),
+            false => Ok(None),
+        };
+        let ways: [&dyn Fn() -> Result<Option<Authenticated>, AuthnError>; 5] = [
+            &|| by_proxy(is_proxied),
             &|| self.by_certificate(request),
             &|| match authorization.and_then(bearer) {
                 Some(token) => self.by_token(token, audiences, request.now),
@@ -134,6 +142,7 @@ impl Authenticators {
                 Ok(None) => Ok(None),
                 Err(why) => Err(AuthnError::Rejected(why.into())),
             },
+            &|| by_proxy(!is_proxied),
         ];
         let mut errors = Vec::new();
         for way in ways {

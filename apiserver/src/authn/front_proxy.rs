@@ -87,6 +87,12 @@ impl FrontProxy {
         Ok(Some(user))
     }
 
+    /// Whether a request has one of the headers that may hold the user name.
+    pub(super) fn has_user_header(&self, headers: &HeaderMap) -> bool {
+        let mut names = self.names.iter();
+        names.any(|name| headers.contains_key(name.as_str()))
+    }
+
     /// Removes the front-proxy headers from a request, so that no backend trusts them.
     pub fn clear(&self, headers: &mut HeaderMap) {
         let plain = [&self.names, &self.uids, &self.groups];

@@ -159,6 +159,8 @@ fn proxies_are_believed_by_their_certificate() {
     let nobody = ask(&authenticators, &[], &sent).unwrap().unwrap();
     assert_eq!(nobody.name, "system:anonymous");
     assert!(ask(&authenticators, &der(&pki.admin), &sent).is_err());
+    // A certificate that no authenticator accepts is not anonymous, with or without the headers.
+    assert!(ask(&authenticators, &der(&pki.admin), &[]).is_err());
     authenticators.front_proxy.as_mut().unwrap().allowed = vec!["other".into()];
     let why = "x509: subject with cn=front-proxy-client is not in the allowed list";
     assert_eq!(
