@@ -47,7 +47,7 @@ struct Case {
 enum Ours {
     /// The last step brings this; the steps before it may differ as well.
     Brings(Expect),
-    /// Etcd is not asked, since it does not survive the last step; the expectation is ours.
+    /// The steps are not sent to etcd, which crashes on them or responds unpredictably; the expectation is ours.
     Alone,
 }
 
@@ -87,7 +87,7 @@ fn apart(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect, etcd: Ex
     }
 }
 
-/// A fact of our server alone, at what etcd ends with a crash.
+/// A fact of our server alone, where etcd crashes or responds unpredictably.
 fn alone(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect) -> Case {
     Case {
         ours: Some(Ours::Alone),
@@ -192,7 +192,7 @@ pub(crate) async fn check(group: Group) -> anyhow::Result<()> {
             failed += 1;
             let _ = writeln!(report, "=== {}\n{text}", case.name);
         }
-        if result.is_err() || matches!(case.ours, Some(Ours::Brings(_))) {
+        if result.is_err() || case.ours.is_some() {
             pair = Pair::start(&servers).await?;
         }
     }
@@ -227,7 +227,7 @@ async fn each(pair: &mut Pair, case: &Case, ours: &Expect) -> Result<(), String>
     judge(&case.expect, &last.1, revision).map_err(|shown| format!("on etcd's side: {shown}"))
 }
 
-/// Our side alone brings it, and changes nothing.
+/// Our side alone brings it.
 async fn ours_alone(pair: &mut Pair, case: &Case) -> Result<(), String> {
     let revision = clean(pair).await?;
     let mut last = Outcome::Blocked;

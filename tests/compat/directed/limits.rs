@@ -9,7 +9,7 @@ use tonic::Code::{InvalidArgument, ResourceExhausted};
 
 use super::Expect::{Holds, Refused};
 use super::build::{compact, delete, get, grant, keys, put, range, revision, txn, txn_of};
-use super::{Case, apart, holds, refused};
+use super::{Case, alone, apart, holds, refused};
 use crate::ids::THIS_MEMBER;
 use crate::reply::Reply;
 use crate::step::Step;
@@ -123,7 +123,8 @@ fn filled() -> Vec<Case> {
         apart("a delete is not", |_| full(vec![delete("a", "")]), through, through),
         apart("nor is a txn of deletes", |_| full(vec![txn_of(vec![delete("a", "")])]), through, through),
         apart("nor is a compaction", |r| full(vec![compact(r + 5)]), through, through),
-        apart("what still fits does so once the alarm is disarmed by hand", |_| full(vec![alarm(AlarmAction::Deactivate), put("b", "1")]), through, FULL),
+        // etcd's file grows in steps at its periodic commits, so whether a small put still fits there depends on timing.
+        alone("what still fits does so once the alarm is disarmed by hand", |_| full(vec![alarm(AlarmAction::Deactivate), put("b", "1")]), through),
         apart("what does not fit raises it again", |_| full(vec![alarm(AlarmAction::Deactivate), sized(40_000), await_alarms(true)]), Holds(came), Holds(came)),
     ]
 }
