@@ -15,7 +15,6 @@
 //! opened; the memory that one connection can pin is bounded by `CONNECTION_WINDOW_BYTES`; shutdown completes within
 //! its timeout.
 
-mod authority;
 mod coalesce;
 mod connection;
 mod executor;

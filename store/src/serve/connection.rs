@@ -1,6 +1,5 @@
 //! Serves one accepted connection: TLS handshake, protocol detection, and dispatch of its requests to gRPC or HTTP.
 
-use super::authority::Lenient;
 use super::coalesce::Coalesce;
 use super::executor::RequestExecutor;
 use super::godebug;
@@ -18,6 +17,7 @@ use crate::inline_executor::InlineExecutor;
 use crate::metrics::Grpc;
 use crate::peer;
 use crate::rpc::{CommonName, MemoryPermit};
+use authority::Lenient;
 use axum::body::Body;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Request, Response};
