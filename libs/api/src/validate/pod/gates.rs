@@ -46,11 +46,11 @@ pub(super) fn close(spec: &mut Value, old: &Value) {
 }
 
 /// The names that a step of a place stands for.
-fn names(step: &str) -> Vec<&str> {
-    match step {
-        "C" => vec!["containers", "initContainers", "ephemeralContainers"],
-        "P" => super::probe::ALL.to_vec(),
-        step => vec![step],
+fn names<'a>(step: &'a &'a str) -> &'a [&'a str] {
+    match *step {
+        "C" => &["containers", "initContainers", "ephemeralContainers"],
+        "P" => &super::probe::ALL,
+        _ => std::slice::from_ref(step),
     }
 }
 
@@ -59,8 +59,9 @@ fn has(of: &Value, place: &str) -> bool {
         return !of[place].is_null();
     };
     match of {
+        Value::Null => false,
         Value::Array(items) => items.iter().any(|item| has(item, rest)),
-        of => names(step).into_iter().any(|name| has(&of[name], rest)),
+        of => names(&step).iter().any(|&name| has(&of[name], rest)),
     }
 }
 
@@ -73,17 +74,14 @@ fn take(from: &mut Value, place: &str) {
             fields.remove(place);
         }
         (Value::Object(fields), Some((step, rest))) => {
-            for name in names(step) {
+            for &name in names(&step) {
                 let Some(inner) = fields.get_mut(name) else {
                     continue;
                 };
-                let had = has(inner, rest);
+                let had_signal = rest == "stopSignal" && has(inner, rest);
                 take(inner, rest);
                 // Upstream takes away what held nothing else.
-                if had
-                    && rest == "stopSignal"
-                    && inner.as_object().is_some_and(serde_json::Map::is_empty)
-                {
+                if had_signal && inner.as_object().is_some_and(serde_json::Map::is_empty) {
                     fields.remove(name);
                 }
             }
