@@ -11,7 +11,6 @@ use rustls_pki_types::CertificateDer;
 use crate::tokens;
 use crate::user::common;
 
-use super::x509::user_of;
 use super::{
     ANONYMOUS, AUTHENTICATED, Anonymous, AuthnError, ClientRoots, FrontProxy, TokenFile,
     UNAUTHENTICATED, User,
@@ -179,12 +178,11 @@ impl Authenticators {
         &self,
         request: &Credentials<'_>,
     ) -> Result<Option<Authenticated>, AuthnError> {
-        let (Some(roots), Some(leaf)) = (&self.client_roots, request.chain.first()) else {
+        let (Some(roots), false) = (&self.client_roots, request.chain.is_empty()) else {
             return Ok(None);
         };
-        roots.verify(request.chain, request.now)?;
         let audiences = Vec::new();
-        let user = user_of(leaf)?;
+        let user = roots.authenticate(request.chain, request.now)?;
         Ok(user.map(|user| Authenticated { user, audiences }))
     }
 

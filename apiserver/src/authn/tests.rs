@@ -127,6 +127,9 @@ fn what_was_verified_once_still_ends() {
             .verify(&chain, now() - Duration::from_secs(24 * 3600))
             .is_err()
     );
+    let admin = super::x509::user_of(&chain[0]);
+    assert_eq!(roots.authenticate(&chain, later(1)), admin);
+    assert!(roots.authenticate(&chain, later(400)).is_err());
     // Others' authorities do not profit.
     let others = ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap();
     assert!(others.verify(&chain, now()).is_err());

@@ -2,11 +2,14 @@
 //! connection.
 
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 
 use parking_lot::RwLock;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+use super::User;
 
 /// The capacity of the cache. When it is full it is cleared, and chains are verified again on use.
 const MAX_ENTRIES: usize = 1024;
@@ -17,33 +20,45 @@ type Fingerprint = [u8; 32];
 /// A cache of verified certificate chains. An entry is valid from the time of verification until the chain's first
 /// certificate expires.
 #[derive(Debug, Default)]
-pub(super) struct Verified(RwLock<HashMap<Fingerprint, Span>>);
+pub(super) struct Verified(RwLock<HashMap<Fingerprint, Entry>>);
 
-/// Seconds since 1970, both ends included.
-#[derive(Clone, Copy, Debug)]
-struct Span {
-    from: u64,
-    to: u64,
+#[derive(Debug)]
+struct Entry {
+    /// In seconds since 1970.
+    valid: RangeInclusive<u64>,
+    /// The user that the leaf certificate names, if it names a valid one.
+    user: Option<User>,
 }
 
 impl Verified {
     /// Whether a chain is known to hold at a moment.
     pub(super) fn holds(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> bool {
-        let known = self.0.read().get(&print(chain)).copied();
-        known.is_some_and(|span| (span.from..=span.to).contains(&now.as_secs()))
+        let known = self.0.read();
+        let entry = known.get(&print(chain));
+        entry.is_some_and(|entry| entry.valid.contains(&now.as_secs()))
+    }
+
+    /// The user of a chain that is known to be valid at `now`.
+    pub(super) fn user(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Option<User> {
+        let known = self.0.read();
+        let entry = known.get(&print(chain))?;
+        entry
+            .valid
+            .contains(&now.as_secs())
+            .then(|| entry.user.clone())?
     }
 
     /// Remembers that a chain held at a moment.
-    pub(super) fn remember(&self, chain: &[CertificateDer<'_>], now: UnixTime) {
+    pub(super) fn remember(&self, chain: &[CertificateDer<'_>], now: UnixTime, user: Option<User>) {
         let Some(to) = end(chain) else {
             return;
         };
-        let from = now.as_secs();
+        let valid = now.as_secs()..=to;
         let mut known = self.0.write();
         if known.len() >= MAX_ENTRIES {
             known.clear();
         }
-        known.insert(print(chain), Span { from, to });
+        known.insert(print(chain), Entry { valid, user });
     }
 }
 

@@ -58,8 +58,7 @@ impl ClientRoots {
                 "no client certificate presented".into(),
             ));
         };
-        let since = now.duration_since(SystemTime::UNIX_EPOCH);
-        let now = UnixTime::since_unix_epoch(since.unwrap_or_default());
+        let now = unix_time(now);
         if self.verified.holds(chain, now) {
             return Ok(());
         }
@@ -82,8 +81,22 @@ impl ClientRoots {
                 reason(&why)
             ))
         })?;
-        self.verified.remember(chain, now);
+        self.verified
+            .remember(chain, now, user_of(leaf).ok().flatten());
         Ok(())
+    }
+
+    /// Verifies a chain and returns the user of its leaf, as [`user_of`] does.
+    pub(super) fn authenticate(
+        &self,
+        chain: &[CertificateDer<'_>],
+        now: SystemTime,
+    ) -> Result<Option<User>, AuthnError> {
+        if let Some(user) = self.verified.user(chain, unix_time(now)) {
+            return Ok(Some(user));
+        }
+        self.verify(chain, now)?;
+        chain.first().map_or(Ok(None), user_of)
     }
 }
 
@@ -140,6 +153,11 @@ pub(super) fn common_name(certificate: &CertificateDer<'_>) -> String {
     let name =
         parsed.and_then(|(_, parsed)| parsed.subject().iter_common_name().last().and_then(text));
     name.unwrap_or_default()
+}
+
+fn unix_time(time: SystemTime) -> UnixTime {
+    let since = time.duration_since(SystemTime::UNIX_EPOCH);
+    UnixTime::since_unix_epoch(since.unwrap_or_default())
 }
 
 fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
