@@ -111,7 +111,7 @@ leaderElection: {resourceName: second, resourceLock: leases, typo: 1}
 profiles:
 - plugins:
     multiPoint:
-      enabled: [{name: NodeVolumeLimits}]
+      enabled: [{name: NodeDeclaredFeatures}]
       disabled: [{name: SchedulingGates}, {name: Typo}, {name: ImageLocality}]
   pluginConfig:
   - name: NodeResourcesFit
@@ -127,7 +127,7 @@ profiles:
             "enableProfiling",
             "clientConnection.qps",
             "leaderElection.typo",
-            "profiles[0].plugins.multiPoint.enabled[NodeVolumeLimits]",
+            "profiles[0].plugins.multiPoint.enabled[NodeDeclaredFeatures]",
             "profiles[0].plugins.multiPoint.disabled[SchedulingGates]",
             "profiles[0].plugins.multiPoint.disabled[Typo]",
             "profiles[0].pluginConfig[0].args.scoringStrategy.typo",
@@ -175,7 +175,7 @@ fn the_runtime_warns() {
     // Its root is a file, so it ends before it touches the machine.
     expect(
         "runtime --registry-config-dir=certs --root=certs/a/hosts.toml --state=state --listen=socket",
-        ("certs/a/hosts.toml", "client = 'a.pem'"),
+        ("certs/a/hosts.toml", "client = 7"),
         "runtime: ",
         &["certs/a/hosts.toml: client"],
     );

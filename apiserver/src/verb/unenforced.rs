@@ -5,7 +5,7 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::{map, text};
+use api::validate::tree::map;
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};
@@ -31,10 +31,7 @@ const RESOURCE: &str = "resource.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
 const NO_DRA: &str = "the built-in scheduler and kubelet do not allocate devices";
-const NO_CSI: &str = "the built-in controllers, scheduler and kubelet do not support CSI";
-const NO_APPARMOR: &str = "the built-in container runtime applies no AppArmor profile";
 const NO_SELINUX: &str = "the built-in container runtime applies no SELinux label";
-const NO_DISK_LIMIT: &str = "the built-in kubelet does not evict a pod that exceeds this limit";
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
@@ -46,23 +43,12 @@ const TABLE: &[Row] = &[
     (Kind(RESOURCE, "ResourceClaim"), "", any, NO_DRA),
     (Kind(RESOURCE, "ResourceClaimTemplate"), "", any, NO_DRA),
     (Kind(RESOURCE, "ResourceSlice"), "", any, NO_DRA),
-    (Kind(STORAGE, "CSIDriver"), "", any, NO_CSI),
-    (Kind(STORAGE, "CSINode"), "spec.drivers", any, NO_CSI),
-    (Kind(STORAGE, "CSIStorageCapacity"), "", any, NO_CSI),
-    (Kind(STORAGE, "VolumeAttachment"), "", any, NO_CSI),
-    (Kind(STORAGE, "VolumeAttributesClass"), "", any, NO_CSI),
+    (Kind(STORAGE, "CSIDriver"), "spec.nodeAllocatableUpdatePeriodSeconds", any,
+        "the built-in kubelet reads a driver's volume limit only when the driver registers"),
+    (Kind(STORAGE, "CSIDriver"), "spec.seLinuxMount", |it| it == true, NO_SELINUX),
     (Kind("storagemigration.k8s.io", "StorageVersionMigration"), "", any, "no controller migrates stored objects"),
-    (Pod, "spec.hostUsers", |it| it == false, "the built-in kubelet runs the pod in the host's user namespace"),
-    (Pod, "spec.securityContext.appArmorProfile", is_confined, NO_APPARMOR),
-    (Container, "securityContext.appArmorProfile", is_confined, NO_APPARMOR),
-    (Pod, "metadata.annotations", has_apparmor_annotation, NO_APPARMOR),
     (Pod, "spec.securityContext.seLinuxOptions", has_fields, NO_SELINUX),
     (Container, "securityContext.seLinuxOptions", has_fields, NO_SELINUX),
-    (Container, "volumeMounts.recursiveReadOnly", |it| it == "Enabled", "the built-in kubelet leaves submounts writable"),
-    (Container, "volumeDevices", any, "the built-in kubelet does not map block volumes"),
-    (Container, "resources.limits.ephemeral-storage", any, NO_DISK_LIMIT),
-    (Pod, "spec.volumes.emptyDir", is_limited_on_disk, "the built-in kubelet applies sizeLimit only to the medium Memory"),
-    (Container, "resources.limits", has_huge_pages, "the built-in kubelet does not limit huge pages"),
     (Pod, "metadata.annotations", has_bandwidth_annotation, "the built-in pod network does not limit bandwidth"),
     (Pod, "spec.volumes.projected.sources.podCertificate.keyType", |it| it == "RSA3072" || it == "RSA4096" || it == "ECDSAP521",
         "the built-in kubelet cannot generate this key, so the pod does not start; use ED25519, ECDSAP256 or ECDSAP384"),
@@ -77,30 +63,12 @@ fn has_fields(value: &Value) -> bool {
     map(value).next().is_some()
 }
 
-fn is_confined(profile: &Value) -> bool {
-    profile["type"] != "Unconfined"
-}
-
-fn has_apparmor_annotation(annotations: &Value) -> bool {
-    map(annotations).any(|(key, value)| {
-        key.starts_with("container.apparmor.security.beta.kubernetes.io/") && value != "unconfined"
-    })
-}
-
 fn has_bandwidth_annotation(annotations: &Value) -> bool {
     let keys = [
         "kubernetes.io/ingress-bandwidth",
         "kubernetes.io/egress-bandwidth",
     ];
     keys.iter().any(|key| annotations.get(key).is_some())
-}
-
-fn is_limited_on_disk(empty_dir: &Value) -> bool {
-    empty_dir["sizeLimit"].is_string() && text(&empty_dir["medium"]).is_empty()
-}
-
-fn has_huge_pages(limits: &Value) -> bool {
-    map(limits).any(|(name, _)| name.starts_with("hugepages-"))
 }
 
 /// Warns of what is not enforced in an object that is about to be written.

@@ -5,22 +5,15 @@ use crate::cluster::Cluster;
 use crate::wire::Reply;
 
 /// The kinds whose sample gets a warning.
-const UNENFORCED: [&str; 14] = [
-    "CSIDriver",
-    "CSINode",
-    "CSIStorageCapacity",
+const UNENFORCED: [&str; 8] = [
     "DeviceClass",
     "DeviceTaintRule",
     "NetworkPolicy",
-    // For the size limit of its emptyDir.
-    "Pod",
     "ResourceClaim",
     "ResourceClaimTemplate",
     "ResourceSlice",
     "ServiceCIDR",
     "StorageVersionMigration",
-    "VolumeAttachment",
-    "VolumeAttributesClass",
 ];
 
 fn is_warned(reply: &Reply) -> bool {

@@ -49,20 +49,16 @@ fn fields_of_pods_and_templates_are_named() {
     let pod = json!({
         "metadata": {"annotations": {"kubernetes.io/egress-bandwidth": "1M"}},
         "spec": {
-            "hostUsers": false,
             "securityContext": {"seLinuxOptions": {"level": "s0"}},
-            "containers": [{}, {"volumeMounts": [{}, {"recursiveReadOnly": "Enabled"}]}],
-            "initContainers": [{"securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}}],
-            "volumes": [{"emptyDir": {"sizeLimit": "1Gi"}}],
+            "initContainers": [{}, {"securityContext": {"seLinuxOptions": {"type": "spc_t"}}}],
+            "volumes": [{}, {"projected": {"sources": [{"podCertificate": {"keyType": "RSA4096"}}]}}],
         },
     });
     let fields = [
-        "spec.hostUsers",
-        "spec.initContainers[0].securityContext.appArmorProfile",
         "spec.securityContext.seLinuxOptions",
-        "spec.containers[1].volumeMounts[1].recursiveReadOnly",
-        "spec.volumes[0].emptyDir",
+        "spec.initContainers[1].securityContext.seLinuxOptions",
         "metadata.annotations",
+        "spec.volumes[1].projected.sources[0].podCertificate.keyType",
     ];
     assert_eq!(subjects("", "Pod", &pod), fields);
     let cron_job = json!({"spec": {"jobTemplate": {"spec": {"template": pod}}}});
@@ -75,12 +71,11 @@ fn fields_of_pods_and_templates_are_named() {
 #[test]
 fn values_that_ask_for_nothing_get_no_warning() {
     let pod = json!({
-        "metadata": {"annotations": {"container.apparmor.security.beta.kubernetes.io/c": "unconfined"}},
+        "metadata": {"annotations": {"example.test/bandwidth": "1M"}},
         "spec": {
-            "hostUsers": true,
-            "securityContext": {"seLinuxOptions": {}, "appArmorProfile": {"type": "Unconfined"}},
-            "containers": [{"volumeMounts": [{"recursiveReadOnly": "IfPossible"}], "resources": {"limits": {"cpu": "1"}}}],
-            "volumes": [{"emptyDir": {"sizeLimit": "1Gi", "medium": "Memory"}}, {"emptyDir": {}}],
+            "securityContext": {"seLinuxOptions": {}},
+            "containers": [{"securityContext": {"seLinuxOptions": {}}}],
+            "volumes": [{"projected": {"sources": [{"podCertificate": {"keyType": "ED25519"}}]}}],
         },
     });
     assert_eq!(subjects("", "Pod", &pod), [""; 0]);
