@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{Method, Request, Response, Version};
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -149,7 +149,15 @@ where
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer.clone());
         let answer = answer.clone();
-        async move { Ok::<_, Infallible>(answer.answer(request).await) }
+        async move {
+            // hyper drops the body of a response to HEAD only in HTTP/1.
+            let is_head = request.method() == Method::HEAD && request.version() == Version::HTTP_2;
+            let mut response = answer.answer(request).await;
+            if is_head {
+                *response.body_mut() = Body::default();
+            }
+            Ok::<_, Infallible>(response)
+        }
     });
     let serving = builder.serve_connection_with_upgrades(io, service);
     tokio::pin!(serving);

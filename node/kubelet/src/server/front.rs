@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode, Version};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -16,6 +16,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
 use super::Server;
+use super::reply::Body;
 
 /// How long an accept that failed (no files left) waits for better times.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -73,7 +74,16 @@ pub(super) async fn serve(
             let shown = Arc::new(tls::Server::shown(&stream));
             let service = service_fn(move |request: Request<Incoming>| {
                 let (server, shown) = (server.clone(), shown.clone());
-                async move { Ok::<_, Infallible>(server.answer(request, &shown).await) }
+                async move {
+                    // hyper drops the body of a response to HEAD only in HTTP/1.
+                    let is_head =
+                        request.method() == Method::HEAD && request.version() == Version::HTTP_2;
+                    let mut response = server.answer(request, &shown).await;
+                    if is_head {
+                        *response.body_mut() = Body::default();
+                    }
+                    Ok::<_, Infallible>(response)
+                }
             });
             let mut builder = auto::Builder::new(TokioExecutor::new());
             builder

@@ -13,6 +13,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Empty};
+use hyper::client::conn::http2;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use k8s_openapi::api::core::v1::Pod;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
@@ -388,4 +392,20 @@ async fn pages_are_shown_to_those_who_may_see_them() {
             .await
             .starts_with("HTTP/1.1 403 ")
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_response_to_head_has_no_body_in_http2() {
+    let cluster = start().await;
+    let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody).unwrap();
+    let socket = TcpStream::connect(&cluster.kubelet).await.unwrap();
+    let stream = TokioIo::new(client.connect_http1("127.0.0.1", socket).await.unwrap());
+    let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream)
+        .await
+        .unwrap();
+    tokio::spawn(connection);
+    let request = http::Request::head("https://127.0.0.1/metrics").body(Empty::<Bytes>::new());
+    let response = sender.send_request(request.unwrap()).await.unwrap();
+    assert_eq!(response.status(), 401);
+    assert_eq!(response.collect().await.unwrap().to_bytes(), "");
 }
