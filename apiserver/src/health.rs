@@ -1,6 +1,6 @@
 //! The paths of the health endpoints, and the bootstrap state that they report. The checks are in `server::health`.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_health::*;
@@ -12,6 +12,33 @@ pub struct Made {
     pub namespaces: AtomicBool,
     /// The roles, where there are such.
     pub roles: AtomicBool,
+}
+
+/// A step of the server's startup that has a health check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// The system PriorityClasses exist.
+    PriorityClasses,
+    /// The APIService controller has finished its first pass.
+    ApiServices,
+    /// The controller of the extension-apiserver-authentication ConfigMap runs.
+    AuthenticationInfo,
+    /// The controllers of the `kubernetes` Service and of leaked allocations run.
+    Services,
+}
+
+/// The startup steps that are done.
+#[derive(Debug, Default)]
+pub(crate) struct Startup(AtomicU8);
+
+impl Startup {
+    pub(crate) fn finish(&self, step: Step) {
+        self.0.fetch_or(1 << step as u8, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_done(&self, step: Step) -> bool {
+        self.0.load(Ordering::Relaxed) & (1 << step as u8) != 0
+    }
 }
 
 /// Whether a path is one of health, and which.

@@ -12,7 +12,7 @@ use crate::chain::limit::Limits;
 use crate::components::Components;
 use crate::connect::Kubelets;
 use crate::extension_api::{Aggregation, Route};
-use crate::health::Made;
+use crate::health::{Made, Startup};
 use crate::metrics::Metrics;
 use crate::registry::Served;
 use crate::runtime_config::RuntimeConfig;
@@ -39,6 +39,7 @@ pub struct Shared {
     pub made: Made,
     /// The control plane components that run in this process.
     pub components: Components,
+    pub(crate) startup: Startup,
     /// The memory budget of list responses.
     pub(crate) lists: Budget,
     /// What the calls of admission and conversion webhooks share.
@@ -78,6 +79,7 @@ impl Shared {
             limits,
             metrics,
             made: Made::default(),
+            startup: Startup::default(),
             components: Components::default(),
             lists: Budget::default(),
             runtime_config: RuntimeConfig::default(),

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use crate::authz::rbac::{Change, GROUP, bootstrap, reconcile};
 use crate::fault::Status;
+use crate::health::Step;
 use crate::object;
 use crate::server::{Gvr, Server};
 
@@ -51,6 +52,7 @@ pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
+        server.shared().startup.finish(Step::PriorityClasses);
         if server.shared().gate.has_rbac() {
             for wanted in bootstrap::objects() {
                 while let Err(error) = role(&server, &wanted).await {

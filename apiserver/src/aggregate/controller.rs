@@ -20,6 +20,7 @@ use super::registration::Registration;
 use super::remote::Remote;
 use super::{APISERVICES, Inner, Route, STORAGE_PREFIX, To};
 use crate::fault::Result;
+use crate::health;
 use crate::object;
 use crate::object::time;
 use crate::server::Server;
@@ -80,6 +81,7 @@ pub(super) async fn follow(server: &Arc<Server>) {
         });
         let known = found.borrow_and_update().clone();
         shared.route(routes(&objects, &watched, &inner_now, &known));
+        shared.startup.finish(health::Step::ApiServices);
         // The senders live as long as the server does.
         tokio::select! {
             () = cursor.more() => {}

@@ -18,6 +18,7 @@ use crate::authn::FrontProxy;
 use crate::cache::Entry;
 use crate::fault::Result;
 use crate::flags::Flags;
+use crate::health::Step;
 use crate::retry::Retry;
 use crate::server::{Gvr, Server};
 
@@ -124,6 +125,7 @@ fn blocks(text: &str) -> impl Iterator<Item = &str> {
 pub(super) async fn keep(server: &Server, trust: &Trust) {
     let cache = &server.cache;
     cache.filled().await;
+    server.shared().startup.finish(Step::AuthenticationInfo);
     let mut retry = Retry::new("publish the extension-apiserver-authentication ConfigMap");
     loop {
         let snapshot = cache.snapshot("configmaps");

@@ -24,6 +24,7 @@ use super::service_repair;
 use crate::cache::Entry;
 use crate::fault::Result;
 use crate::flags::Reconciler;
+use crate::health::Step;
 use crate::retry::Retry;
 use crate::server::Server;
 use lease::Lease;
@@ -80,6 +81,7 @@ pub async fn run_with(
             server.cache.filled().await;
             sleep(STARTUP_POLL).await;
         }
+        server.shared().startup.finish(Step::Services);
         let renewing = async {
             if let Some(lease) = &mut lease {
                 lease.keep_alive().await;

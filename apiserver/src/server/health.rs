@@ -12,6 +12,7 @@ use super::Server;
 use crate::chain::query::Query;
 use crate::chain::reply::{self, error_text as text};
 use crate::fault::Result;
+use crate::health::Step;
 use crate::serve::Body;
 
 /// The timeout of the etcd health check.
@@ -36,6 +37,8 @@ enum Check {
     Roles,
     /// The bootstrap FlowSchemas and priority levels have been written.
     FlowControl,
+    /// A step of the startup is done.
+    Done(Step),
     /// The KMS plugins are healthy. It exists only with encryption at rest, and not for liveness.
     Kms,
     /// It is not about to end.
@@ -43,34 +46,33 @@ enum Check {
 }
 
 /// A check's name, what it checks, and whether it is one of readiness alone.
-const CHECKS: [(&str, Check, bool); 13] = [
+#[rustfmt::skip]
+const CHECKS: &[(&str, Check, bool)] = &[
     ("ping", Check::Alive, false),
     ("log", Check::Alive, false),
     ("etcd", Check::Store, false),
     ("etcd-readiness", Check::Store, true),
     ("informer-sync", Check::Filled, true),
-    (
-        "poststarthook/generic-apiserver-start-informers",
-        Check::Filled,
-        false,
-    ),
-    (
-        "poststarthook/start-apiextensions-controllers",
-        Check::Whole,
-        false,
-    ),
+    ("poststarthook/start-apiserver-admission-initializer", Check::Filled, false),
+    ("poststarthook/generic-apiserver-start-informers", Check::Filled, false),
+    ("poststarthook/start-apiextensions-informers", Check::Filled, false),
+    ("poststarthook/start-apiextensions-controllers", Check::Whole, false),
     ("poststarthook/crd-informer-synced", Check::Whole, false),
-    (
-        "poststarthook/start-system-namespaces-controller",
-        Check::Namespaces,
-        false,
-    ),
+    ("poststarthook/start-system-namespaces-controller", Check::Namespaces, false),
+    ("poststarthook/start-cluster-authentication-info-controller", Check::Done(Step::AuthenticationInfo), false),
+    ("poststarthook/storage-readiness", Check::Filled, false),
+    ("poststarthook/start-service-ip-repair-controllers", Check::Done(Step::Services), false),
     ("poststarthook/rbac/bootstrap-roles", Check::Roles, false),
-    (
-        "poststarthook/priority-and-fairness-config-producer",
-        Check::FlowControl,
-        false,
-    ),
+    ("poststarthook/scheduling/bootstrap-system-priority-classes", Check::Done(Step::PriorityClasses), false),
+    ("poststarthook/priority-and-fairness-config-producer", Check::FlowControl, false),
+    ("poststarthook/bootstrap-controller", Check::Done(Step::Services), false),
+    ("poststarthook/start-kube-aggregator-informers", Check::Filled, false),
+    ("poststarthook/apiservice-status-local-available-controller", Check::Done(Step::ApiServices), false),
+    ("poststarthook/apiservice-status-remote-available-controller", Check::Done(Step::ApiServices), false),
+    ("poststarthook/apiservice-registration-controller", Check::Done(Step::ApiServices), false),
+    ("poststarthook/kube-apiserver-autoregistration", Check::Done(Step::ApiServices), false),
+    ("autoregister-completion", Check::Done(Step::ApiServices), false),
+    ("poststarthook/apiservice-openapi-controller", Check::Done(Step::ApiServices), false),
     ("kms-providers", Check::Kms, false),
     ("shutdown", Check::Stays, true),
 ];
@@ -172,6 +174,7 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
             let is_pending = server.filters.is_bootstrapping.load(Ordering::Relaxed);
             is(!is_pending, "not finished")
         }
+        Check::Done(step) => is(server.shared().startup.is_done(step), "not finished"),
         Check::Kms => server
             .cache
             .store()
