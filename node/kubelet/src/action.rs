@@ -16,6 +16,7 @@ use crate::pod::Member;
 
 pub use grpc::check as grpc;
 pub use http::get as http;
+pub(crate) use http::probe as http_probe;
 
 /// The result of a probe or hook: success or failure, with its output.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -189,7 +189,7 @@ impl Round {
         let mut tally = ResultCounter::default();
         loop {
             ticks.tick().await;
-            let outcome = self.run_probe(member, probe).await;
+            let outcome = self.run_probe(member, probe, probe_kind).await;
             if !outcome.good {
                 let text = format!("{probe_kind:?} probe failed: {}", outcome.text);
                 let events = &self.events;
@@ -229,17 +229,25 @@ impl Round {
         }
     }
 
-    async fn run_probe(&self, member: &Member<'_>, probe: &Probe) -> Outcome {
+    async fn run_probe(&self, member: &Member<'_>, probe: &Probe, kind: ProbeKind) -> Outcome {
         let limit = probe.timeout_seconds.and_then(|it| u64::try_from(it).ok());
         let limit = Duration::from_secs(limit.unwrap_or(1).max(1));
         if let Some(exec) = &probe.exec {
             return action::exec(&self.cri, &self.id, exec, limit).await;
         }
         if let Some(get) = &probe.http_get {
-            return match action::port(&get.port, member) {
-                Some(port) => action::http(get, action::host(get, &self.ip), port, limit).await,
-                None => Outcome::bad("couldn't find port"),
+            let Some(port) = action::port(&get.port, member) else {
+                return Outcome::bad("couldn't find port");
             };
+            let host = action::host(get, &self.ip);
+            let (outcome, warning) = action::http_probe(get, host, port, limit).await;
+            if let Some(warning) = warning {
+                let text = format!("{kind:?} probe warning: {warning}");
+                let (pod, level) = (&self.pod, EventType::Warning);
+                self.events
+                    .pod(pod, Some(member), level, "ProbeWarning", text);
+            }
+            return outcome;
         }
         if let Some(tcp) = &probe.tcp_socket {
             let host = tcp.host.as_deref().filter(|host| !host.is_empty());

@@ -1,5 +1,8 @@
 //! The HTTP GET handler of probes and lifecycle hooks.
 
+#[cfg(test)]
+mod tests;
+
 use std::time::Duration;
 
 use http::{Request, StatusCode, Uri};
@@ -19,6 +22,16 @@ const REDIRECTS: usize = 10;
 
 /// Sends the request. A status from 200 to 399 is a success.
 pub async fn get(action: &HTTPGetAction, host: &str, port: u16, limit: Duration) -> Outcome {
+    probe(action, host, port, limit).await.0
+}
+
+/// Like [`get`], and also returns a warning if the success is a redirect that was not followed.
+pub(crate) async fn probe(
+    action: &HTTPGetAction,
+    host: &str,
+    port: u16,
+    limit: Duration,
+) -> (Outcome, Option<String>) {
     let scheme = action.scheme.as_deref().unwrap_or("HTTP").to_lowercase();
     let path = action.path.as_deref().unwrap_or("/");
     let path = if path.starts_with('/') {
@@ -27,13 +40,18 @@ pub async fn get(action: &HTTPGetAction, host: &str, port: u16, limit: Duration)
         format!("/{path}")
     };
     let url = format!("{scheme}://{}{path}", address(host, port));
-    match tokio::time::timeout(limit, follow(action, &url)).await {
+    let outcome = match tokio::time::timeout(limit, follow(action, &url)).await {
+        Ok(Ok((status, body))) if status.is_redirection() => {
+            let warning = format!("Probe terminated redirects, Response body: {body}");
+            return (Outcome::good(body), Some(warning));
+        }
         Ok(Ok((status, body))) => judge(status, body),
         Ok(Err(error)) => Outcome::bad(format!("Get {url:?}: {error}")),
         Err(_) => Outcome::bad(format!(
             "Get {url:?}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
         )),
-    }
+    };
+    (outcome, None)
 }
 
 fn judge(status: StatusCode, body: String) -> Outcome {
@@ -55,8 +73,8 @@ async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String
         let place = place.and_then(|place| place.to_str().ok());
         let next = place.and_then(|place| relative(&uri, place));
         match next {
-            // Elsewhere is not the container's concern; upstream only warns.
-            Some(next) if next.authority() == uri.authority() => uri = next,
+            // The port and the scheme may change. Another host's health says nothing about the container.
+            Some(next) if next.host() == uri.host() => uri = next,
             _ => {
                 let status = answer.status();
                 let body = Limited::new(answer.into_body(), LONGEST).collect().await;
@@ -68,14 +86,12 @@ async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String
     Err("stopped after 10 redirects".to_owned())
 }
 
-fn relative(from: &Uri, place: &str) -> Option<Uri> {
-    if place.starts_with('/') {
-        let authority = from.authority()?;
-        return format!("{}://{authority}{place}", from.scheme_str()?)
-            .parse()
-            .ok();
-    }
-    place.parse().ok()
+/// Resolves a `Location` header against the request's URL.
+fn relative(from: &Uri, location: &str) -> Option<Uri> {
+    let base = url::Url::parse(&from.to_string()).ok()?;
+    let mut next = base.join(location).ok()?;
+    next.set_fragment(None);
+    next.as_str().parse().ok()
 }
 
 async fn fetch(action: &HTTPGetAction, uri: &Uri) -> Result<http::Response<Incoming>, String> {
