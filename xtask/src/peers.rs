@@ -52,7 +52,7 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 21] = [
+const PACKAGES: [(&str, &str); 22] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -70,6 +70,7 @@ const PACKAGES: [(&str, &str); 21] = [
     ("/usr/bin/shellcheck", "shellcheck"),
     ("/usr/bin/dpkg-shlibdeps", "dpkg-dev"),
     ("/usr/bin/pgrep", "procps"),
+    ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
     // Other packages have a busybox that needs libraries.
     ("/usr/share/doc/busybox-static", "busybox-static"),
     ("/usr/bin/containerd", "containerd"),
