@@ -4,6 +4,7 @@
 //! only state: a range survives restarts, and is free again once the pod's directory is removed.
 
 use std::fs;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{self, Write as _};
 use std::ops::Range;
 use std::path::Path;
@@ -73,7 +74,7 @@ pub(crate) fn allocate(
             mappings.map(|it| u64::from(it.host_id)..u64::from(it.host_id) + u64::from(it.length)),
         );
     }
-    let host_id = first_free(pool, &taken);
+    let host_id = find_free(pool, &taken, uid);
     let host_id = host_id.ok_or_else(|| io::Error::other("no range of host IDs is free"))?;
     let mapping = Mapping {
         host_id,
@@ -128,13 +129,20 @@ fn parse_subordinate(line: &str) -> Option<(&str, Range<u64>)> {
     Some((user, first..first + number()?))
 }
 
-fn first_free(pool: Range<u64>, taken: &[Range<u64>]) -> Option<u32> {
+/// The search starts at a place that depends on the pod, so a range is rarely reused right after it was freed.
+fn find_free(pool: Range<u64>, taken: &[Range<u64>], uid: &str) -> Option<u32> {
     let length = u64::from(IDS_PER_POD);
     let is_free = |start: &u64| {
         let overlaps = |other: &Range<u64>| other.start < start + length && *start < other.end;
-        start + length <= pool.end && !taken.iter().any(overlaps)
+        !taken.iter().any(overlaps)
     };
-    let mut starts = pool.clone().step_by(IDS_PER_POD as usize);
+    let count = pool.end.saturating_sub(pool.start) / length;
+    let mut hasher = DefaultHasher::new();
+    uid.hash(&mut hasher);
+    let first = hasher.finish().checked_rem(count)?;
+    let mut starts = (first..count)
+        .chain(0..first)
+        .map(|index| pool.start + index * length);
     starts.find(is_free)?.try_into().ok()
 }
 
