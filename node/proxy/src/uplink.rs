@@ -55,7 +55,7 @@ impl Uplink {
         state_dir: &Path,
     ) -> io::Result<Self> {
         if fs::read_to_string(IP_FORWARD).is_ok_and(|value| value.trim() == "0") {
-            fs::create_dir_all(state_dir)?;
+            osutil::fs::create_private_dir(state_dir)?;
             let names: Vec<String> = interfaces()?.into_iter().collect();
             fs::write(state_dir.join(RECORD), names.join("\n"))?;
         }

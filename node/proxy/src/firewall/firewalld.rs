@@ -40,7 +40,7 @@ async fn set(wanted: &BTreeSet<Binding>, state_dir: &Path) -> io::Result<()> {
     if ours.is_empty() && wanted.is_empty() {
         return Ok(());
     }
-    fs::create_dir_all(state_dir)?;
+    osutil::fs::create_private_dir(state_dir)?;
     let trusted = call("getInterfaces", &[ZONE]).await? + &call("getSources", &[ZONE]).await?;
     let is_trusted = |name: &str| trusted.contains(&format!("\"{name}\""));
     for binding @ (kind, name) in wanted {
