@@ -176,8 +176,12 @@ async fn service_cidr(admin: &Client) -> anyhow::Result<Option<ServiceCidr>> {
     let all: Api<ServiceCIDR> = Api::all(admin.clone());
     let found = all.get_opt("kubernetes").await;
     let found = found.context("failed to get the cluster's ServiceCIDR")?;
-    let cidrs = found.and_then(|found| found.spec?.cidrs).unwrap_or_default();
-    let mut cidrs = cidrs.iter().filter_map(|cidr| cidr.parse().ok().map(ServiceCidr));
+    let cidrs = found
+        .and_then(|found| found.spec?.cidrs)
+        .unwrap_or_default();
+    let mut cidrs = cidrs
+        .iter()
+        .filter_map(|cidr| cidr.parse().ok().map(ServiceCidr));
     Ok(cidrs.find(|cidr| !cidr.0.is_ipv6()))
 }
 

@@ -64,7 +64,10 @@ async fn show(cri: &Cri, reference: &str, bar: &ProgressBar) -> std::convert::In
             verbose: true,
         };
         let status = cri.images().image_status(request).await;
-        if let Some(progress) = status.ok().and_then(|it| Progress::from_info(&it.get_ref().info)) {
+        if let Some(progress) = status
+            .ok()
+            .and_then(|it| Progress::from_info(&it.get_ref().info))
+        {
             if bar.length().is_none() {
                 bar.set_style(style(BAR));
             }

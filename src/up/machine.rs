@@ -34,7 +34,10 @@ pub(crate) fn address() -> anyhow::Result<IpAddr> {
         choices.dedup();
         let advice = match choices.is_empty() {
             true => "give an interface an address, and pass that as --node-ip".to_owned(),
-            false => format!("pass --node-ip with one of its addresses: {}", choices.join(", ")),
+            false => format!(
+                "pass --node-ip with one of its addresses: {}",
+                choices.join(", ")
+            ),
         };
         anyhow!("failed to detect the node IP: this machine has no default route; {advice}")
     })

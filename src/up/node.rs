@@ -146,7 +146,12 @@ pub(crate) fn start(
 }
 
 /// Starts the DNS server, which one node of a cluster has.
-pub(crate) fn start_dns(server: &Arc<Server>, node_config: &NodeConfig, services: ServiceCidr, stop: &CancellationToken) {
+pub(crate) fn start_dns(
+    server: &Arc<Server>,
+    node_config: &NodeConfig,
+    services: ServiceCidr,
+    stop: &CancellationToken,
+) {
     let dns = Dns {
         // Any port: pods ask the Service.
         listen: SocketAddr::new(node_config.address, 0),

@@ -76,7 +76,10 @@ impl ResolvesClientCert for Identities {
             X509Certificate::from_der(der)
                 .is_ok_and(|(_, cert)| issuers.contains(&cert.issuer().as_raw()))
         };
-        let named = self.0.iter().find(|key| key.cert.iter().any(has_named_issuer));
+        let named = self
+            .0
+            .iter()
+            .find(|key| key.cert.iter().any(has_named_issuer));
         named.or(self.0.first()).cloned()
     }
 

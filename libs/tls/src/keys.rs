@@ -86,7 +86,11 @@ fn stamps(cert: &Path, key: &Path) -> Result<[Stamp; 2], Error> {
 }
 
 /// Loads a certificate chain and its key.
-pub(crate) fn read(cert: &Path, key: &Path, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, Error> {
+pub(crate) fn read(
+    cert: &Path,
+    key: &Path,
+    provider: &CryptoProvider,
+) -> Result<Arc<CertifiedKey>, Error> {
     certified(files::chain(cert)?, files::key(key)?, provider).map(Arc::new)
 }
 

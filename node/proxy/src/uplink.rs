@@ -194,7 +194,10 @@ fn table() -> Table {
 fn guard_batch(interface: &str, pods: &Prefix) -> Batch {
     let (table, mut batch) = (table(), Batch::default());
     batch.replace_table(&table);
-    batch.add_chain(&table, &Chain::filter("forward", Hook::Forward, priority::FILTER));
+    batch.add_chain(
+        &table,
+        &Chain::filter("forward", Hook::Forward, priority::FILTER),
+    );
     let rule = Rule::new()
         .is(Field::InputInterface, Value::interface(interface))
         .is_not(Field::OutputInterface, Value::interface(interface))
@@ -223,6 +226,11 @@ fn connect() -> io::Result<Handle> {
 /// The names of the interfaces, without the veth ends that come and go with containers.
 fn interfaces() -> io::Result<BTreeSet<String>> {
     let text = fs::read_to_string("/proc/thread-self/net/dev")?;
-    let names = text.lines().filter_map(|line| Some(line.split_once(':')?.0.trim()));
-    Ok(names.filter(|name| !name.starts_with("veth")).map(str::to_owned).collect())
+    let names = text
+        .lines()
+        .filter_map(|line| Some(line.split_once(':')?.0.trim()));
+    Ok(names
+        .filter(|name| !name.starts_with("veth"))
+        .map(str::to_owned)
+        .collect())
 }

@@ -44,7 +44,9 @@ async fn a_resize_waits_for_room_and_spares_memory_in_use() {
     let is_deferred = |pod: &Value| conditions(pod) == ["PodResizePending Deferred"];
     let pod = cluster.until(POD, is_deferred).await;
     assert_eq!(actuated(&pod)["requests"]["cpu"], "100m");
-    cluster.until_event("ResizeDeferred", "requested: 500").await;
+    cluster
+        .until_event("ResizeDeferred", "requested: 500")
+        .await;
 
     // A restarted kubelet still knows the allocation.
     cluster.restart().await;
@@ -52,11 +54,21 @@ async fn a_resize_waits_for_room_and_spares_memory_in_use() {
     let restarted = |pod: &Value| pod["status"]["containerStatuses"][0]["restartCount"] == 1;
     let pod = cluster.until(POD, restarted).await;
     assert!(is_deferred(&pod));
-    let resources = |cluster: &Cluster| cluster.runtime.config("a").linux.unwrap().resources.unwrap();
+    let resources = |cluster: &Cluster| {
+        cluster
+            .runtime
+            .config("a")
+            .linux
+            .unwrap()
+            .resources
+            .unwrap()
+    };
     assert_eq!(resources(&cluster).cpu_shares, 102);
 
     let failed = json!({"status": {"phase": "Failed"}});
-    cluster.patch(&format!("{pods}/other/status"), &failed).await;
+    cluster
+        .patch(&format!("{pods}/other/status"), &failed)
+        .await;
     let pod = cluster.until(POD, |pod| conditions(pod).is_empty()).await;
     assert_eq!(actuated(&pod)["requests"]["cpu"], "500m");
     assert_eq!(resources(&cluster).cpu_shares, 512);
@@ -65,6 +77,8 @@ async fn a_resize_waits_for_room_and_spares_memory_in_use() {
     let has_failed = |pod: &Value| conditions(pod) == ["PodResizeInProgress Error"];
     let pod = cluster.until(POD, has_failed).await;
     assert_eq!(actuated(&pod)["limits"]["memory"], "20Mi");
-    cluster.until_event("ResizeError", "below current usage").await;
+    cluster
+        .until_event("ResizeError", "below current usage")
+        .await;
     assert_eq!(resources(&cluster).memory_limit_in_bytes, 20 << 20);
 }

@@ -89,7 +89,12 @@ impl Images {
 
         let remote = Arc::new(remote);
         let pull = self.inner.pulls.start(reference, digests.len(), total);
-        let wanted: Vec<_> = manifest.layers.into_iter().zip(digests).enumerate().collect();
+        let wanted: Vec<_> = manifest
+            .layers
+            .into_iter()
+            .zip(digests)
+            .enumerate()
+            .collect();
         let layers: Vec<Arc<Layer>> = stream::iter(wanted)
             .map(|(index, (descriptor, digest))| {
                 let (this, remote, pull) = (self.clone(), Arc::clone(&remote), Arc::clone(&pull));

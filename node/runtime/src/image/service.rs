@@ -72,7 +72,9 @@ impl Service {
             .filter_map(|name| Reference::parse(name).ok())
             .any(|name| listed.names.contains(&name.to_string()));
         let table = self.images.inner.store.table();
-        let record = table.resolve(&listed.id).and_then(|id| table.images.get(id));
+        let record = table
+            .resolve(&listed.id)
+            .and_then(|id| table.images.get(id));
         let pinned = pinned || record.is_some_and(ImageRecord::is_pinned);
         let (repo_digests, repo_tags) = listed.names.into_iter().partition(|n| is_digest(n));
         Image {

@@ -91,14 +91,18 @@ pub(super) fn entries(directory: &Path) -> Vec<PathBuf> {
 
 /// Parses `client`: a file, or a list of files and of `[certificate, key]` pairs. `None` if it is neither.
 pub(super) fn client_pairs(value: &Value) -> Option<Vec<(&str, &str)>> {
-    let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-    let pairs = items.iter().map(|item| match item.as_array().map(Vec::as_slice) {
-        None => item.as_str().map(|both| (both, both)),
-        Some([both]) => both.as_str().map(|both| (both, both)),
-        Some([cert, key]) if key.as_str() == Some("") => cert.as_str().map(|both| (both, both)),
-        Some([cert, key]) => cert.as_str().zip(key.as_str()),
-        Some(_) => None,
-    });
+    let items = value
+        .as_array()
+        .map_or(std::slice::from_ref(value), Vec::as_slice);
+    let pairs = items
+        .iter()
+        .map(|item| match item.as_array().map(Vec::as_slice) {
+            None => item.as_str().map(|both| (both, both)),
+            Some([both]) => both.as_str().map(|both| (both, both)),
+            Some([cert, key]) if key.as_str() == Some("") => cert.as_str().map(|both| (both, both)),
+            Some([cert, key]) => cert.as_str().zip(key.as_str()),
+            Some(_) => None,
+        });
     pairs.collect()
 }
 

@@ -35,7 +35,10 @@ pub(super) async fn resolve(
     let mut paused = None;
     loop {
         for (endpoint, last) in endpoints.iter().zip(&mut failures) {
-            if last.as_ref().is_some_and(|last| last.retry.is_none() || last.retry > paused) {
+            if last
+                .as_ref()
+                .is_some_and(|last| last.retry.is_none() || last.retry > paused)
+            {
                 continue;
             }
             match attempt(store, reference, endpoint, auth).await {

@@ -44,7 +44,9 @@ async fn pull(server: &str, requires_client: bool, files: &[(&str, &str)]) -> Re
     }
     let registry = Registry::default();
     registry.push("1", &Built::new("x", &[(layer(&[("a", "1")]), Pack::Gzip)]));
-    let address = registry.start_tls(tls::Server::new(&settings).unwrap()).await;
+    let address = registry
+        .start_tls(tls::Server::new(&settings).unwrap())
+        .await;
     let directory = root.join(format!("certs.d/{address}"));
     fs::create_dir_all(&directory).unwrap();
     for (name, source) in files {
@@ -56,7 +58,9 @@ async fn pull(server: &str, requires_client: bool, files: &[(&str, &str)]) -> Re
         ..Settings::default()
     };
     let images = Images::open(&root.join("images"), settings).await.unwrap();
-    let pulled = images.pull(&format!("{address}/x:1"), &AuthConfig::default()).await;
+    let pulled = images
+        .pull(&format!("{address}/x:1"), &AuthConfig::default())
+        .await;
     pulled.map(drop).map_err(|error| error.to_string())
 }
 
@@ -73,7 +77,11 @@ async fn a_self_signed_certificate_is_trusted_where_it_is_configured() {
 #[tokio::test]
 async fn other_certificates_are_refused() {
     for (server, ca, expected) in [
-        ("server", "stranger.pem", "UnknownIssuer; put the registry's CA"),
+        (
+            "server",
+            "stranger.pem",
+            "UnknownIssuer; put the registry's CA",
+        ),
         ("misnamed", "misnamed.pem", "not valid for name"),
         ("server", "garbage", "ca.crt: tls: "),
     ] {
@@ -92,6 +100,9 @@ async fn the_client_certificate_that_the_registry_accepts_is_sent() {
         ("b.key", "client.key"),
     ];
     assert_eq!(pull("server", true, &files).await, Ok(()));
-    files.push(("hosts.toml", "ca = 'ca.crt'\nclient = [['b.cert', 'b.key']]"));
+    files.push((
+        "hosts.toml",
+        "ca = 'ca.crt'\nclient = [['b.cert', 'b.key']]",
+    ));
     assert_eq!(pull("server", true, &files).await, Ok(()));
 }

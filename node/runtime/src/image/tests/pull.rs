@@ -301,14 +301,20 @@ async fn an_unchanged_image_costs_one_head_request() {
     let images = open(root.path()).await;
     let pull = async |name: &str| {
         let (name, auth) = (format!("{address}/{name}"), AuthConfig::default());
-        (images.pull(&name, &auth).await.unwrap(), registry.take_requests())
+        (
+            images.pull(&name, &auth).await.unwrap(),
+            registry.take_requests(),
+        )
     };
     let head = |version: &str| vec![format!("HEAD /v2/x/manifests/{version}")];
     registry.push("1", &old);
     pull("x:1").await;
     assert_eq!(pull("x:1").await, (old.id(), head("1")));
     let digest = old.manifest.clone().unwrap();
-    assert_eq!(pull(&format!("x@{digest}")).await, (old.id(), head(digest.as_str())));
+    assert_eq!(
+        pull(&format!("x@{digest}")).await,
+        (old.id(), head(digest.as_str()))
+    );
 
     // A second tag, a tag that moves, and one that moves back.
     registry.push("2", &old);
@@ -323,7 +329,9 @@ async fn an_unchanged_image_costs_one_head_request() {
     assert_eq!(pull("y:1").await.1[1..], ["GET /v2/y/manifests/1"]);
     // Having the image is no substitute for access to it.
     registry.let_in("Basic other");
-    let denied = images.pull(&format!("{address}/x:1"), &AuthConfig::default()).await;
+    let denied = images
+        .pull(&format!("{address}/x:1"), &AuthConfig::default())
+        .await;
     assert!(denied.unwrap_err().to_string().contains("access denied"));
 }
 
@@ -343,7 +351,9 @@ async fn an_imported_image_is_pinned_and_removable() {
         listed.await.unwrap().into_inner().images
     };
     assert!(list().await[0].pinned);
-    let remove = RemoveImageRequest { image: spec("own:1") };
+    let remove = RemoveImageRequest {
+        image: spec("own:1"),
+    };
     service.remove_image(Request::new(remove)).await.unwrap();
     assert!(list().await.is_empty());
 }

@@ -63,7 +63,9 @@ impl Registry {
                 tokio::spawn(async move {
                     let mut outer = server.accept(socket).await.ok()?;
                     let mut inner = tokio::net::TcpStream::connect(plain).await.ok()?;
-                    tokio::io::copy_bidirectional(&mut outer, &mut inner).await.ok()
+                    tokio::io::copy_bidirectional(&mut outer, &mut inner)
+                        .await
+                        .ok()
                 });
             }
         });
