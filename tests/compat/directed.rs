@@ -47,7 +47,7 @@ struct Case {
 enum Ours {
     /// The last step brings this; the steps before it may differ as well.
     Brings(Expect),
-    /// The steps are not sent to etcd, which crashes on them or responds unpredictably; the expectation is ours.
+    /// Etcd is not asked, since it does not survive the last step; the expectation is ours.
     Alone,
 }
 
@@ -58,6 +58,8 @@ enum Expect {
     Refused(Code, &'static str),
     /// A reply for which this is true; the number is the revision at the start of the case.
     Holds(fn(&Reply, i64) -> bool),
+    /// One of the two, depending on timing.
+    Either(&'static Expect, &'static Expect),
     /// Nothing, for as long as one waits.
     Blocks,
     /// The connection is lost, because the server ends.
@@ -87,7 +89,7 @@ fn apart(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect, etcd: Ex
     }
 }
 
-/// A fact of our server alone, where etcd crashes or responds unpredictably.
+/// A fact of our server alone, at what etcd ends with a crash.
 fn alone(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect) -> Case {
     Case {
         ours: Some(Ours::Alone),
@@ -192,7 +194,7 @@ pub(crate) async fn check(group: Group) -> anyhow::Result<()> {
             failed += 1;
             let _ = writeln!(report, "=== {}\n{text}", case.name);
         }
-        if result.is_err() || case.ours.is_some() {
+        if result.is_err() || matches!(case.ours, Some(Ours::Brings(_))) {
             pair = Pair::start(&servers).await?;
         }
     }
@@ -227,7 +229,7 @@ async fn each(pair: &mut Pair, case: &Case, ours: &Expect) -> Result<(), String>
     judge(&case.expect, &last.1, revision).map_err(|shown| format!("on etcd's side: {shown}"))
 }
 
-/// Our side alone brings it.
+/// Our side alone brings it, and changes nothing.
 async fn ours_alone(pair: &mut Pair, case: &Case) -> Result<(), String> {
     let revision = clean(pair).await?;
     let mut last = Outcome::Blocked;
@@ -251,6 +253,9 @@ fn judge(expect: &Expect, last: &Outcome, revision: i64) -> Result<(), String> {
             code == c && text == message
         }
         (Expect::Holds(check), Outcome::Reply(reply)) => check(reply, revision),
+        (Expect::Either(one, other), _) => {
+            judge(one, last, revision).is_ok() || judge(other, last, revision).is_ok()
+        }
         (Expect::Blocks, Outcome::Blocked) => true,
         // As in `Side::is_gone`.
         (Expect::Ends, Outcome::Error { message, .. }) => message.contains("error"),

@@ -7,9 +7,9 @@ use proto::etcdserverpb::alarm_request::AlarmAction;
 use proto::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType};
 use tonic::Code::{InvalidArgument, ResourceExhausted};
 
-use super::Expect::{Holds, Refused};
+use super::Expect::{Either, Holds, Refused};
 use super::build::{compact, delete, get, grant, keys, put, range, revision, txn, txn_of};
-use super::{Case, alone, apart, holds, refused};
+use super::{Case, apart, holds, refused};
 use crate::ids::THIS_MEMBER;
 use crate::reply::Reply;
 use crate::step::Step;
@@ -75,6 +75,7 @@ fn is_off(reply: &Reply, _: i64) -> bool {
 
 const NO_SPACE: &str = "etcdserver: mvcc: database space exceeded";
 const FULL: super::Expect = Refused(ResourceExhausted, NO_SPACE);
+const THROUGH: super::Expect = Holds(|reply, r| revision(reply) > r);
 
 pub(super) fn cases() -> Vec<Case> {
     let mut cases = sizes();
@@ -113,18 +114,17 @@ fn oversized() -> Vec<Case> {
 /// A store in which hardly anything fits.
 #[rustfmt::skip]
 fn filled() -> Vec<Case> {
-    let through = Holds(|reply, r| revision(reply) > r);
     vec![
         apart("a full store raises the alarm", |_| full(vec![alarm(AlarmAction::Get)]), Holds(is_raised), Holds(is_raised)),
         apart("then a small put is refused", |_| full(vec![put("b", "1")]), FULL, FULL),
         apart("so is a txn with a put", |_| full(vec![txn_of(vec![get("a"), put("b", "1")])]), FULL, FULL),
         apart("so is a lease", |_| full(vec![grant(7, 1000)]), FULL, FULL),
         apart("a read is not", |_| full(vec![range("\0", "\0")]), Holds(|reply, _| keys(reply) == ["a", "big"]), Holds(|reply, _| keys(reply) == ["a", "big"])),
-        apart("a delete is not", |_| full(vec![delete("a", "")]), through, through),
-        apart("nor is a txn of deletes", |_| full(vec![txn_of(vec![delete("a", "")])]), through, through),
-        apart("nor is a compaction", |r| full(vec![compact(r + 5)]), through, through),
+        apart("a delete is not", |_| full(vec![delete("a", "")]), THROUGH, THROUGH),
+        apart("nor is a txn of deletes", |_| full(vec![txn_of(vec![delete("a", "")])]), THROUGH, THROUGH),
+        apart("nor is a compaction", |r| full(vec![compact(r + 5)]), THROUGH, THROUGH),
         // etcd's file grows in steps at its periodic commits, so whether a small put still fits there depends on timing.
-        alone("what still fits does so once the alarm is disarmed by hand", |_| full(vec![alarm(AlarmAction::Deactivate), put("b", "1")]), through),
+        apart("what still fits does so once the alarm is disarmed by hand", |_| full(vec![alarm(AlarmAction::Deactivate), put("b", "1")]), THROUGH, Either(&FULL, &THROUGH)),
         apart("what does not fit raises it again", |_| full(vec![alarm(AlarmAction::Deactivate), sized(40_000), await_alarms(true)]), Holds(came), Holds(came)),
     ]
 }
