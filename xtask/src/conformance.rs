@@ -62,7 +62,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     ensure!(peers::is_root()?, "the nodes need root");
     let pintle = pintle(workspace, options)?;
     programs(workspace, options)?;
-    peers::directory(workspace)?;
+    peers::versioned_kubectl(workspace)?;
     peers::install(&PACKAGES)?;
     peers::install(match options.real_images {
         true => &upstream::PACKAGES,
@@ -74,7 +74,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
 /// The run itself. Everything is built and installed by now.
 fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::Result<()> {
     let programs = programs(workspace, options)?;
-    let kubectl = existing(&peers::directory(workspace)?.join("kubectl"))?;
+    let kubectl = peers::versioned_kubectl(workspace)?;
     let output = options.output.clone();
     let output = std::path::absolute(output.unwrap_or(workspace.join("target/conformance")))?;
     let directory = create_run_directory(&output)?;

@@ -111,6 +111,19 @@ pub(crate) fn e2e(workspace: &Path) -> anyhow::Result<PathBuf> {
     Ok(out.join("bin"))
 }
 
+/// Builds a kubectl that reports its version, as the e2e suite requires, and returns its path.
+pub(crate) fn versioned_kubectl(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let out = workspace.join("target/peers/versioned");
+    let flags = [UNMEASURED[0], VERSION_LDFLAGS];
+    build(
+        &workspace.join("tests/peers/kube"),
+        &out,
+        &KUBERNETES,
+        &flags,
+    )?;
+    Ok(out.join("bin/kubectl"))
+}
+
 /// Builds the CSI driver of Kubernetes' storage tests with its registrar beside it, and returns the driver's path.
 pub(crate) fn csi_test_driver(workspace: &Path) -> anyhow::Result<PathBuf> {
     let registrar = "github.com/kubernetes-csi/node-driver-registrar/cmd/csi-node-driver-registrar";

@@ -91,7 +91,7 @@ impl StandIns {
             |layers: &[&Blob], command: &[&str]| Image::new(layers, json!({"Entrypoint": command}));
         Ok(Self(HashMap::from([
             ("agnhost", with_agnhost(&[], "pause")),
-            ("busybox", running(&[base, shell], &["sh"])),
+            ("busybox", running(&[base, &shell_on_path()?], &["sh"])),
             ("etcd", running(&[base, etcd], &[])),
             ("glibc-dns-testing", running(&[base, shell, tools], &["sh"])),
             ("ipc-utils", running(&[base, shell, tools], &["sh"])),
@@ -158,6 +158,12 @@ pub(crate) fn base() -> anyhow::Result<Blob> {
 pub(crate) fn shell() -> anyhow::Result<Blob> {
     let layer = Layer::default().program("bin/bash", 0o755, "/bin/bash");
     layer.symlink("bin/sh", "bash").build()
+}
+
+/// bash as the `sh` that `PATH` finds. `/bin/sh` stays busybox's, whose error messages tests expect.
+fn shell_on_path() -> anyhow::Result<Blob> {
+    let layer = Layer::default().program("bin/bash", 0o755, "/bin/bash");
+    layer.symlink("usr/bin/sh", "/bin/bash").build()
 }
 
 /// The programs of [`TOOLS`], in /usr/bin.
