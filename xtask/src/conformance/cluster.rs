@@ -17,7 +17,7 @@ use crate::{run_quietly, say};
 
 /// The nodes' addresses, from a range that is reserved for documentation.
 const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(192, 0, 2, 1), Ipv4Addr::new(192, 0, 2, 2)];
-/// Nothing has this address. The route through it only tells a node its own address.
+/// An unassigned address. A node uses the route through it only to detect its own address.
 const GATEWAY: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 254);
 const REGISTRY: SocketAddr = SocketAddr::new(IpAddr::V4(ADDRESSES[0]), 5000);
 /// For a node to start, and to remove its pods.

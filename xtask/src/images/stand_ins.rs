@@ -222,7 +222,7 @@ fn agnhost(programs: &Path, scratch: &Path) -> anyhow::Result<Blob> {
         .build()
 }
 
-/// What tells the two images of the rolling update demo apart. The image volume tests read the release file.
+/// The layer that distinguishes the rolling update demo images. The image volume tests read the release file.
 fn pet(name: &str) -> anyhow::Result<Blob> {
     Layer::default()
         .file(

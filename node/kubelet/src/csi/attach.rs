@@ -58,7 +58,7 @@ pub(super) async fn wait(
     let (name, deadline) = (&record.attachment, Instant::now() + TIMEOUT);
     while !shared.node().is_some_and(|node| is_usable(&node, &volume)) {
         if Instant::now() >= deadline {
-            // Somebody may have overwritten the status.
+            // Another client may have overwritten the status.
             shared.csi.in_use.send_modify(|_| {});
             return Err(format!(
                 "timed out waiting for VolumeAttachment {name}: is the driver's external-attacher running, or should \

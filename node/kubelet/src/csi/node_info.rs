@@ -55,7 +55,7 @@ pub(crate) async fn deregister(shared: &Shared, driver: &Arc<Driver>) {
     let (drivers, name) = (&shared.csi.drivers, &driver.name);
     drivers.send_if_modified(|all| {
         all.retain(|other| !Arc::ptr_eq(other, driver));
-        // Nobody waits for a driver to go.
+        // No task waits for a driver to be deregistered.
         false
     });
     loop {

@@ -14,7 +14,7 @@ use crate::pod::PodExt;
 use crate::status::seconds;
 
 const TYPE: &str = "DisruptionTarget";
-/// The condition's reason, by which the kubelet tells its own from those of controllers.
+/// The condition's reason, which distinguishes the kubelet's condition from those of controllers.
 pub(crate) const DISRUPTION_REASON: &str = "TerminationByKubelet";
 
 /// Adds the condition to a status that reports such an eviction.
