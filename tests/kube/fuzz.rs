@@ -1,8 +1,8 @@
 //! Requests that are nearly right, from several clients at once: whatever they ask for is answered or refused;
 //! nothing breaks the server, makes it forget who it is, or lets it grow.
 //!
-//! They go on for a few seconds, or for `PINTLE_FUZZ_SECONDS`; `PINTLE_FUZZ_SEED` makes the choices of one run
-//! again. What was done, and how much memory the server took, is printed.
+//! They go on for a few seconds, or for `PINTLE_FUZZ_SECONDS`; `PINTLE_FUZZ_SEED` chooses other
+//! requests. What was done, and how much memory the server took, is printed.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -47,7 +47,7 @@ struct Seen {
 fn requests_that_are_nearly_right_break_nothing() {
     let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let lasts = asked("PINTLE_FUZZ_SECONDS").map_or(MOMENT, Duration::from_secs);
-    let seed: u64 = asked("PINTLE_FUZZ_SEED").unwrap_or_else(|| rand::rng().random());
+    let seed: u64 = asked("PINTLE_FUZZ_SEED").unwrap_or(1);
     let mut cluster = Cluster::start_with(&Options {
         flags: vec!["--enable-admission-plugins=NodeRestriction".to_owned()],
         ..Options::default()

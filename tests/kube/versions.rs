@@ -63,9 +63,8 @@ fn one_event_in_both_groups() {
         admin.json("PATCH", &format!("{CORE}/old"), &patch).code,
         200
     );
-    let watch = admin.get(&format!(
-        "{EVENTS}?watch=1&resourceVersion=0&timeoutSeconds=1"
-    ));
+    // Without a resource version the watch starts from the latest state; with 0 the cache may lag behind the patch.
+    let watch = admin.get(&format!("{EVENTS}?watch=1&timeoutSeconds=1"));
     let events = String::from_utf8(watch.body).unwrap();
     let notes: Vec<Value> = events
         .lines()

@@ -42,6 +42,7 @@ impl Verdict {
         let is_known = match request.is_watch() || request.method == "HEAD" {
             true => {
                 reply.code == 504
+                    || (reply.code == 503 && is_proxied(request))
                     || (reply.code == 500
                         && (request.query.contains("resourceVersion")
                             || names_no_resource(request)))
@@ -73,10 +74,17 @@ fn is_told(request: &Request, reply: &Reply) -> bool {
         500 if request.is_strategic() || names_no_resource(request) => true,
         500 if text.contains("strconv.ParseUint") || text.contains("content is not a list") => true,
         500 => text.contains("resourceVersion should not be set on objects to be created"),
+        503 => is_proxied(request),
         504 => text.contains("Too large resource version"),
         501 => true,
         _ => false,
     }
+}
+
+/// Whether the request goes on to a Service, pod or kubelet. None of them has a backend here.
+fn is_proxied(request: &Request) -> bool {
+    let mut segments = request.path.split('/');
+    segments.any(|segment| matches!(segment, "proxy" | "log" | "exec" | "attach" | "portforward"))
 }
 
 /// Whether the path may end in a verb, as `/api/v1/watch` does.
