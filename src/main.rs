@@ -3,6 +3,7 @@
 //! The role is chosen by the first argument (`pintle etcd …`) or by `argv[0]` (`etcd …`, through a symlink that
 //! `pintle install` creates), so that test harnesses that expect the etcd and Kubernetes binaries find them.
 
+mod admin;
 mod control_plane;
 mod down;
 mod image;

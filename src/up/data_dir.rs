@@ -12,14 +12,14 @@ use std::{fs, io};
 use anyhow::Context;
 use osutil::fs::{create_private_dir, write_private};
 
-use super::{container_runtime, identity, lock, storage};
+use super::{container_runtime, identity, lock, membership, storage};
 
 /// Lists the entries that were there first, one on each line.
 const PREEXISTING: &str = "pintle.preexisting";
 
 /// What Pintle creates, in the order of removal: what may hold a mount point first, so that a purge that fails on one
 /// has removed no cluster state, and the markers last, so that it can be repeated.
-const ENTRIES: [&str; 11] = [
+const ENTRIES: &[&str] = &[
     "kubelet",
     "runtime",
     storage::IMAGE,
@@ -29,6 +29,7 @@ const ENTRIES: [&str; 11] = [
     "pki",
     container_runtime::NAME,
     identity::NAME,
+    membership::NAME,
     PREEXISTING,
     lock::NAME,
 ];
@@ -44,8 +45,8 @@ pub(crate) fn exists(path: &Path) -> bool {
 pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
     let create = || {
         create_private_dir(path)?;
-        let found = ENTRIES.map(|name| path.join(name).symlink_metadata().is_ok().then_some(name));
-        let mut found: Vec<&str> = found.into_iter().flatten().collect();
+        let mut found = ENTRIES.to_vec();
+        found.retain(|name| path.join(name).symlink_metadata().is_ok());
         // A restored store is the cluster's.
         found.retain(|name| *name != "store" || !path.join("store/member").exists());
         if exists(path) || found.is_empty() || found.contains(&PREEXISTING) {
@@ -65,7 +66,7 @@ pub(crate) fn purge(path: &Path) -> io::Result<Vec<String>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         read => read?,
     };
-    for name in ENTRIES {
+    for &name in ENTRIES {
         if !preexisting.lines().any(|line| line == name) {
             sys::fs::remove_tree(&path.join(name))?;
         }

@@ -1,0 +1,78 @@
+//! Administrative access for commands that run beside a server: clients of its API server and store, with the
+//! credentials in its data directory.
+
+use std::future::Future;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use apiserver::storage::{Route, route};
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
+
+use crate::up::membership::Membership;
+
+/// The flag that selects the server on this machine.
+#[derive(clap::Args)]
+pub(crate) struct Admin {
+    /// Data directory of the server on this machine
+    #[arg(long, default_value = "pintle-data")]
+    pub(crate) data_dir: PathBuf,
+}
+
+impl Admin {
+    /// Checks that the directory is a server's.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.data_dir.join("store/member").exists(),
+            "{} is not the data directory of a server: run this on a server, with its --data-dir",
+            self.data_dir.display()
+        );
+        Ok(())
+    }
+
+    /// The administrator's connection settings for the local API server.
+    pub(crate) async fn config(&self) -> anyhow::Result<Config> {
+        self.check()?;
+        let path = self.data_dir.join("admin.kubeconfig");
+        let failed = || format!("failed to read {}", path.display());
+        let file = Kubeconfig::read_from(&path).with_context(failed)?;
+        let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
+        config.with_context(failed)
+    }
+
+    /// A client of the local API server.
+    pub(crate) async fn api(&self) -> anyhow::Result<Client> {
+        Ok(reconcile::client::connect(self.config().await?)?)
+    }
+
+    /// A gRPC transport to the local store, for the clients in `proto::etcdserverpb`. It connects on first use.
+    pub(crate) fn store(&self) -> anyhow::Result<Route> {
+        self.check()?;
+        let port = Membership::read(&self.data_dir)?.store_port;
+        store_at(&self.data_dir, &[format!("https://127.0.0.1:{port}")])
+    }
+}
+
+/// A gRPC transport to the first reachable of a cluster's store members.
+pub(crate) fn store_at(data_dir: &Path, urls: &[String]) -> anyhow::Result<Route> {
+    let pki = data_dir.join("pki");
+    let settings = tls::Settings {
+        cert: pki.join("apiserver-etcd-client.crt"),
+        key: pki.join("apiserver-etcd-client.key"),
+        trusted_ca: pki.join("etcd/ca.crt"),
+        ..tls::Settings::default()
+    };
+    let tls = tls::Client::new(&settings, tls::Trust::Checked)
+        .context("failed to load the store's client certificate")?;
+    Ok(route::to_servers(urls, Some(tls))?)
+}
+
+/// Runs the asynchronous part of a command.
+pub(crate) fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    runtime
+        .context("failed to start the async runtime")?
+        .block_on(work)
+}

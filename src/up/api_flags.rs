@@ -1,0 +1,63 @@
+//! The kube-apiserver flags of a server.
+
+use std::path::Path;
+
+use anyhow::Context;
+use apiserver::flags::Options;
+use clap::Parser as _;
+
+use super::Up;
+use super::node_config::NodeConfig;
+use super::service_cidr::ServiceCidr;
+
+impl Up {
+    pub(super) fn api_flags(
+        &self,
+        pki: &pki::Pki,
+        node_config: Option<&NodeConfig>,
+    ) -> anyhow::Result<Options> {
+        let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
+        let key = &pki.service_account;
+        // Without a node of our own, kubelets are others', who may show certificates of their own making.
+        let of_node = node_config.map(|node_config| {
+            let checked = file("kubelet-certificate-authority", &pki.ca.cert);
+            [
+                format!("--advertise-address={}", node_config.address),
+                checked,
+            ]
+        });
+        let services = ServiceCidr::read(&self.data_dir)?;
+        let tolerated = self.server.default_toleration_seconds;
+        let arguments = [
+            "kube-apiserver".to_owned(),
+            format!("--default-not-ready-toleration-seconds={tolerated}"),
+            format!("--default-unreachable-toleration-seconds={tolerated}"),
+            format!("--bind-address={}", self.server.listens_at()),
+            format!("--secure-port={}", self.server.api_port),
+            // The only server: the address of an earlier run is replaced at once, without waiting for a lease.
+            "--endpoint-reconciler-type=master-count".to_owned(),
+            "--apiserver-count=1".to_owned(),
+            "--type-check-admission-policies".to_owned(),
+            "--authorization-mode=Node,RBAC".to_owned(),
+            "--enable-admission-plugins=NodeRestriction".to_owned(),
+            "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),
+            format!("--service-cluster-ip-range={services}"),
+            file("client-ca-file", &pki.ca.cert),
+            file("tls-cert-file", &pki.api_server.cert),
+            file("tls-private-key-file", &pki.api_server.key),
+            file("service-account-key-file", &key.public),
+            file("service-account-signing-key-file", &key.private),
+            file("kubelet-client-certificate", &pki.kubelet_client.cert),
+            file("kubelet-client-key", &pki.kubelet_client.key),
+            "--kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname".to_owned(),
+            file("requestheader-client-ca-file", &pki.front_proxy_ca.cert),
+            "--requestheader-allowed-names=front-proxy-client".to_owned(),
+            file("proxy-client-cert-file", &pki.front_proxy_client.cert),
+            file("proxy-client-key-file", &pki.front_proxy_client.key),
+            // Without a node there are no rules here by which the addresses of services lead anywhere.
+            format!("--enable-aggregator-routing={}", node_config.is_none()),
+        ];
+        Options::try_parse_from(arguments.into_iter().chain(of_node.into_iter().flatten()))
+            .context("failed to start the API server")
+    }
+}

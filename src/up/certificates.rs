@@ -1,0 +1,37 @@
+//! The certificates of a server, which it issues itself with the cluster's CAs.
+
+use std::net::IpAddr;
+use std::time::SystemTime;
+
+use super::node_config::NodeConfig;
+use super::service_cidr::ServiceCidr;
+use super::{Up, machine};
+
+impl Up {
+    pub(super) fn certificates(
+        &self,
+        node_config: Option<&NodeConfig>,
+    ) -> anyhow::Result<pki::Pki> {
+        let host = machine::host_name();
+        let listens = self.server.listens_at();
+        let mut addresses: Vec<IpAddr> = node_config
+            .iter()
+            .map(|node_config| node_config.address)
+            .collect();
+        if !listens.is_unspecified() {
+            addresses.push(listens);
+        }
+        let names = pki::Names {
+            node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),
+            host,
+            addresses,
+            service: ServiceCidr::read(&self.data_dir)?.api_server(),
+            ..pki::Names::default()
+        };
+        Ok(pki::ensure(
+            &self.data_dir.join("pki"),
+            &names,
+            SystemTime::now(),
+        )?)
+    }
+}

@@ -1,0 +1,114 @@
+//! The components that start once the API server is ready: controllers, scheduler, add-ons and this machine's node.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
+use apiserver::run::Ready;
+use k8s_openapi::api::core::v1::Node;
+use kube::Api;
+use reconcile::informer::wait_for;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::node::{self, KubeletTlsConfig};
+use super::node_config::NodeConfig;
+use super::service_cidr::ServiceCidr;
+use super::{Up, rbac, say, usage};
+use crate::control_plane;
+
+/// How often the start checks whether the embedded runtime listens.
+const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Handles of the components that start after the store and the API server.
+pub(super) struct Running {
+    pub(super) stop: CancellationToken,
+    /// The node's components; one that exits has failed.
+    pub(super) components: JoinSet<anyhow::Error>,
+}
+
+impl Up {
+    /// Once the API server is ready, starts the other components, writes the admin kubeconfig and prints the next steps.
+    pub(super) async fn start_components(
+        &self,
+        pki: &pki::Pki,
+        node_config: Option<&NodeConfig>,
+        api_ready: oneshot::Receiver<Ready>,
+    ) -> anyhow::Result<Running> {
+        let began = Instant::now();
+        // If it never becomes ready, `serve` returns the error.
+        let Ok(Ready { address, server }) = api_ready.await else {
+            return std::future::pending().await;
+        };
+        let stop = control_plane::start(&server, pki, self.server.node_monitor_grace_period)?;
+        usage::start(&server, &stop);
+        let host = match address.ip() {
+            ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+            ip => ip,
+        };
+        let url = format!("https://{}", SocketAddr::new(host, address.port()));
+        let (ca, admin) = (&pki.ca.cert_pem, &pki.admin);
+        let text = pki::kubeconfig(
+            &url,
+            ca,
+            &admin.cert_pem,
+            &admin.key_pem,
+            "kubernetes-admin",
+        );
+        let path = self.data_dir.join("admin.kubeconfig");
+        osutil::fs::write_private(&path, text.as_bytes())
+            .with_context(|| format!("failed to write {}", path.display()))?;
+        let greeting = format!(
+            "Kubernetes is ready at {url}\n\n    export KUBECONFIG={}\n",
+            path.display()
+        );
+        let Some(node_config) = node_config else {
+            say(&format!("{greeting}    kubectl get namespaces"));
+            return Ok(Running {
+                stop,
+                components: JoinSet::new(),
+            });
+        };
+        let tls = KubeletTlsConfig {
+            cert_file: pki.kubelet_server.cert.clone(),
+            key_file: pki.kubelet_server.key.clone(),
+            client_ca_file: pki.ca.cert.clone(),
+        };
+        let user = format!("system:node:{}", node_config.name);
+        let kubelet = rbac::client(&server, &user, &["system:nodes"]);
+        let proxy = rbac::client(&server, "system:kube-proxy", &[]);
+        let services = ServiceCidr::read(&self.data_dir)?;
+        let components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
+        node::start_dns(&server, node_config, services, &stop);
+        let client = rbac::client(&server, "system:apiserver", &["system:masters"]);
+        let name = node_config.name.clone();
+        let socket = node_config
+            .runtime
+            .is_none()
+            .then(|| node_config.id.socket());
+        tokio::spawn(async move {
+            // After a restart the Node is still Ready from before, while the runtime may not listen yet.
+            while let Some(socket) = &socket
+                && tokio::net::UnixStream::connect(socket).await.is_err()
+            {
+                tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
+            }
+            let nodes: Api<Node> = Api::all(client);
+            wait_for(nodes, &name, |node| is_ready(node).then_some(())).await;
+            let took = began.elapsed().as_secs_f64();
+            say(&format!(
+                "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
+            ));
+        });
+        Ok(Running { stop, components })
+    }
+}
+
+fn is_ready(node: Option<&Node>) -> bool {
+    let conditions = node
+        .and_then(|node| node.status.as_ref())
+        .and_then(|status| status.conditions.as_ref());
+    let mut conditions = conditions.into_iter().flatten();
+    conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
+}

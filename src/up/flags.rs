@@ -1,0 +1,43 @@
+//! The flags of `pintle up` and `pintle join` that configure a server: its store, API server and controllers.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+
+use super::service_cidr::ServiceCidr;
+
+/// The flags that configure this machine's server.
+#[derive(clap::Args)]
+pub(crate) struct ServerFlags {
+    /// HTTPS port of the API server
+    #[arg(long, default_value_t = 6443)]
+    pub(crate) api_port: u16,
+    /// Client port of the store (etcd API), on 127.0.0.1
+    #[arg(long, default_value_t = 2379)]
+    pub(crate) store_port: u16,
+    /// IP address the API server listens on [default: 0.0.0.0, so that pods can reach it; 127.0.0.1 with --no-node]
+    #[arg(long)]
+    pub(crate) bind_address: Option<IpAddr>,
+    /// Run only the control plane (store, API server, controllers, scheduler); does not require root
+    #[arg(long)]
+    pub(crate) no_node: bool,
+    /// IPv4 range for the cluster IPs of Services; only a new cluster can choose it [default: 10.96.0.0/12]
+    #[arg(long)]
+    pub(crate) service_cidr: Option<ServiceCidr>,
+    /// Time without a heartbeat after which a node is marked unreachable
+    #[arg(long, default_value = "40s", value_parser = gocompat::duration::parse_non_negative)]
+    pub(crate) node_monitor_grace_period: Duration,
+    /// Seconds before pods are evicted from an unreachable or NotReady node, unless they set their own toleration
+    #[arg(long, default_value_t = 300)]
+    pub(crate) default_toleration_seconds: i64,
+}
+
+impl ServerFlags {
+    /// Where the API server listens.
+    pub(crate) fn listens_at(&self) -> IpAddr {
+        let own = match self.no_node {
+            true => Ipv4Addr::LOCALHOST,
+            false => Ipv4Addr::UNSPECIFIED,
+        };
+        self.bind_address.unwrap_or(own.into())
+    }
+}
