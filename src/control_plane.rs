@@ -1,6 +1,7 @@
-//! The in-process controller manager and scheduler of `pintle up`. Each controller runs under the same identity as in
-//! Kubernetes, so RBAC applies to it.
+//! The in-process controller manager and scheduler of a server. Each controller runs under the same identity as in
+//! Kubernetes, so RBAC applies to it. With several servers, both run only where they hold their Lease.
 
+use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,24 +14,34 @@ use controllers::certificates::Signer;
 use controllers::node_ipam::Range;
 use controllers::node_lifecycle;
 use controllers::service_account_token::ServiceAccountTokens;
+use kube::Client;
+use reconcile::election::Election;
 use reconcile::{Controller, supervise};
 use scheduler::Scheduler;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::up::membership::Peer;
 use crate::up::node::CLUSTER_CIDR;
 use crate::up::rbac;
 
+/// The Lease of the controllers, in `kube-system`.
+pub(crate) const CONTROLLER_MANAGER: &str = "kube-controller-manager";
+/// The Lease of the scheduler.
+pub(crate) const SCHEDULER: &str = "kube-scheduler";
 /// Maximum lifetime of certificates signed for CSRs; the default of `--cluster-signing-duration`.
 const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// Starts all controllers and the scheduler, and returns the token that stops them. `grace` is the node monitor grace
-/// period.
-pub(crate) fn start(
+/// Returns a future that runs all controllers and the scheduler until `stop`, and then releases their Leases. `grace`
+/// is the node monitor grace period.
+pub(crate) fn run(
     server: &Arc<Server>,
     pki: &pki::Pki,
     grace: Duration,
-) -> anyhow::Result<CancellationToken> {
-    let (stop, authority) = (CancellationToken::new(), &pki.ca);
+    peer: Option<&Peer>,
+    stop: &CancellationToken,
+) -> anyhow::Result<impl Future<Output = ()> + use<>> {
+    let authority = &pki.ca;
     for name in ["controller-manager", "scheduler"] {
         let stop = stop.clone();
         let components = &server.shared().components;
@@ -38,14 +49,8 @@ pub(crate) fn start(
     }
     let tokens = ServiceAccountTokens::new(&pki.service_account.private, &authority.cert_pem);
     let tokens: Arc<dyn Controller> = Arc::new(tokens.map_err(anyhow::Error::msg)?);
-    let client = rbac::client(server, "system:kube-controller-manager", &[]);
-    tokio::spawn(supervise(vec![tokens], client, stop.clone()));
-    // Upstream's controllers read as their manager, who may list and watch everything there is.
-    let manager = Shared::own_user();
     let range: Result<Range, _> = CLUSTER_CIDR.parse();
-    let settings = Settings {
-        // One server decides alone: there is no other that could still create.
-        namespace_grace: Duration::ZERO,
+    let mut settings = Settings {
         root_ca: authority.cert_pem.clone(),
         signer: Some(Signer {
             certificate: authority.cert.clone(),
@@ -59,15 +64,64 @@ pub(crate) fn start(
         cluster_cidrs: range.into_iter().collect(),
         ..Settings::default()
     };
-    let client = rbac::client(server, "system:kube-scheduler", &[]);
-    let scheduler: Arc<dyn Controller> = Arc::new(Scheduler::default());
-    tokio::spawn(supervise(vec![scheduler], client, stop.clone()));
+    if peer.is_none() {
+        // There is no other API server that could still create objects in a terminating namespace.
+        settings.namespace_grace = Duration::ZERO;
+    }
+    // The data directory's lock makes the name unique, and a restarted server takes its Leases back at once.
+    let identity = peer.map(|peer| peer.name.clone());
+    let (server, stop) = (server.clone(), stop.clone());
+    Ok(async move {
+        let identity = identity.as_deref();
+        let client = rbac::client(&server, "system:kube-controller-manager", &[]);
+        let controlling = lead(CONTROLLER_MANAGER, identity, &client, &stop, |term| {
+            let tokens = supervise(vec![tokens.clone()], client.clone(), term.clone());
+            let mut tasks = start_controllers(&server, settings.clone(), &term);
+            tasks.spawn(tokens);
+            async move { while tasks.join_next().await.is_some() {} }
+        });
+        let client = rbac::client(&server, "system:kube-scheduler", &[]);
+        let scheduling = lead(SCHEDULER, identity, &client, &stop, |term| {
+            let scheduler: Arc<dyn Controller> = Arc::new(Scheduler::default());
+            supervise(vec![scheduler], client.clone(), term)
+        });
+        tokio::join!(controlling, scheduling);
+    })
+}
+
+/// Runs `work` whenever this server holds the Lease. The only server, which has no `identity`, needs none.
+async fn lead<F: Future<Output = ()>>(
+    lease: &str,
+    identity: Option<&str>,
+    client: &Client,
+    stop: &CancellationToken,
+    work: impl Fn(CancellationToken) -> F,
+) {
+    let Some(identity) = identity else {
+        return work(stop.clone()).await;
+    };
+    let election = Election::new("kube-system", lease, identity);
+    while election.run(client, stop, &work).await {}
+}
+
+/// Starts the controllers with empty caches. Dropping the set aborts them.
+fn start_controllers(
+    server: &Arc<Server>,
+    settings: Settings,
+    stop: &CancellationToken,
+) -> JoinSet<()> {
+    // Upstream's controllers read as their manager, who may list and watch everything there is.
+    let manager = Shared::own_user();
+    let mut tasks = JoinSet::new();
     for (account, one) in controllers::all(settings) {
         let mut user = User::of_service_account("kube-system", account, "");
         user.groups.push("system:authenticated".to_owned());
         let local = Local::new(server.clone(), user).with_reader(manager.clone());
-        let client = kube::Client::new(local, "default");
-        tokio::spawn(supervise(vec![one], client, stop.clone()));
+        tasks.spawn(supervise(
+            vec![one],
+            Client::new(local, "default"),
+            stop.clone(),
+        ));
     }
-    Ok(stop)
+    tasks
 }

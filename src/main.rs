@@ -10,6 +10,8 @@ mod image;
 mod install;
 mod join;
 mod roles;
+mod server;
+mod table;
 mod up;
 
 use std::ffi::OsString;
@@ -42,6 +44,8 @@ enum Command {
     Up(up::Up),
     /// Join this machine to a cluster as a worker node
     Join(join::Join),
+    /// List and remove the servers of a cluster, or recover it after losing most of them
+    Server(server::Server),
     /// Stop a running `up` or `join` and all of its pods
     Down(down::Down),
     /// List, import, pull and remove container images on this machine's node
@@ -66,6 +70,7 @@ fn main() -> ExitCode {
         Command::Up(up) => up.run(),
         Command::Install(install) => end("install", install.run(&mut std::io::stdout())),
         Command::Join(join) => end("join", join.run(&mut std::io::stdout())),
+        Command::Server(server) => end("server", server.run(&mut std::io::stdout())),
         Command::Down(down) => end("down", down.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
     }

@@ -15,6 +15,7 @@ mod components;
 pub(crate) mod container_runtime;
 pub(crate) mod data_dir;
 pub(crate) mod flags;
+mod growth;
 pub(crate) mod identity;
 pub(crate) mod lock;
 pub(crate) mod machine;
@@ -25,6 +26,7 @@ pub(crate) mod rbac;
 mod serve;
 pub(crate) mod service_cidr;
 pub(crate) mod storage;
+pub(crate) mod store;
 pub(crate) mod teardown;
 mod usage;
 
@@ -34,6 +36,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context;
+use futures::{FutureExt as _, future};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
@@ -42,7 +45,6 @@ use tokio_util::sync::CancellationToken;
 use address::Exit;
 use flags::ServerFlags;
 use lock::Lock;
-use membership::Membership;
 use node_config::{NodeConfig, NodeFlags};
 use service_cidr::ServiceCidr;
 
@@ -83,7 +85,6 @@ impl Up {
         let _lock = Lock::take(&self.data_dir)?;
         apiserver::run::log(0);
         ServiceCidr::settle(&self.data_dir, self.server.service_cidr)?;
-        Membership::note_store_port(&self.data_dir, self.server.store_port)?;
         let node_config = match self.server.no_node {
             true => None,
             false => Some(self.node.resolve(&self.data_dir)?),
@@ -109,15 +110,18 @@ impl Up {
         };
         let moved = address::changed(node_config);
         tokio::pin!(moved);
+        let peer = self.refresh_membership()?;
+        let peer = peer.as_ref();
         let pki = self.certificates(node_config)?;
         let (stop, stopped) = watch::channel(false);
         let (ready, api_ready) = oneshot::channel();
-        let serving = self.serve(&pki, node_config, stopped, ready);
+        let serving = self.serve(&pki, node_config, peer, stopped, ready);
         tokio::pin!(serving);
-        let starting = self.start_components(&pki, node_config, api_ready);
+        let starting = self.start_components(&pki, node_config, peer, api_ready);
         tokio::pin!(starting);
         let mut running: Option<CancellationToken> = None;
         let mut components = JoinSet::new();
+        let mut growing = future::pending().boxed_local();
         let mut renewing = tokio::time::interval(CERT_RENEWAL_INTERVAL);
         let ended = loop {
             tokio::select! {
@@ -125,8 +129,10 @@ impl Up {
                 () = &mut moved => break Ok(Exit::Restart),
                 started = &mut starting, if running.is_none() => {
                     let started = started?;
+                    growing = self.admit_servers(started.admin, peer).boxed_local();
                     (running, components) = (Some(started.stop), started.components);
                 }
+                () = &mut growing => break Ok(Exit::Restart),
                 Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
                 _ = renewing.tick() => drop(self.certificates(node_config)?),

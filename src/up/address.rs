@@ -38,7 +38,7 @@ impl Exit {
             .args(arguments)
             .env(CHILDREN, children())
             .exec();
-        Err(error).context("failed to restart with the new address")
+        Err(error).context("failed to restart")
     }
 }
 

@@ -7,6 +7,7 @@ use apiserver::flags::Options;
 use clap::Parser as _;
 
 use super::Up;
+use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 
@@ -15,6 +16,7 @@ impl Up {
         &self,
         pki: &pki::Pki,
         node_config: Option<&NodeConfig>,
+        peer: Option<&Peer>,
     ) -> anyhow::Result<Options> {
         let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
         let key = &pki.service_account;
@@ -26,16 +28,20 @@ impl Up {
                 checked,
             ]
         });
+        // The only server replaces the address of an earlier run at once, without waiting for a lease.
+        let reconciler = peer.map_or("master-count", |_| "lease");
+        let of_peer = peer.map(|peer| peer.address.ip());
+        let of_peer = of_peer.filter(|ip| node_config.is_none() && !ip.is_loopback());
+        let of_peer = of_peer.map(|ip| format!("--advertise-address={ip}"));
         let services = ServiceCidr::read(&self.data_dir)?;
         let tolerated = self.server.default_toleration_seconds;
         let arguments = [
             "kube-apiserver".to_owned(),
             format!("--default-not-ready-toleration-seconds={tolerated}"),
             format!("--default-unreachable-toleration-seconds={tolerated}"),
-            format!("--bind-address={}", self.server.listens_at()),
+            format!("--bind-address={}", self.server.listens_at(peer)),
             format!("--secure-port={}", self.server.api_port),
-            // The only server: the address of an earlier run is replaced at once, without waiting for a lease.
-            "--endpoint-reconciler-type=master-count".to_owned(),
+            format!("--endpoint-reconciler-type={reconciler}"),
             "--apiserver-count=1".to_owned(),
             "--type-check-admission-policies".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
@@ -57,7 +63,12 @@ impl Up {
             // Without a node there are no rules here by which the addresses of services lead anywhere.
             format!("--enable-aggregator-routing={}", node_config.is_none()),
         ];
-        Options::try_parse_from(arguments.into_iter().chain(of_node.into_iter().flatten()))
-            .context("failed to start the API server")
+        Options::try_parse_from(
+            arguments
+                .into_iter()
+                .chain(of_node.into_iter().flatten())
+                .chain(of_peer),
+        )
+        .context("failed to start the API server")
     }
 }

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::SystemTime;
 
+use super::membership::Membership;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, machine};
@@ -13,11 +14,14 @@ impl Up {
         node_config: Option<&NodeConfig>,
     ) -> anyhow::Result<pki::Pki> {
         let host = machine::host_name();
-        let listens = self.server.listens_at();
+        let peer = Membership::read(&self.data_dir)?.peer;
+        let listens = self.server.listens_at(peer.as_ref());
         let mut addresses: Vec<IpAddr> = node_config
             .iter()
             .map(|node_config| node_config.address)
             .collect();
+        addresses.extend(peer.map(|peer| peer.address.ip()));
+        addresses.extend(self.node.ip());
         if !listens.is_unspecified() {
             addresses.push(listens);
         }

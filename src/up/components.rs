@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::membership::Peer;
 use super::node::{self, KubeletTlsConfig};
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
@@ -24,8 +25,10 @@ const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Handles of the components that start after the store and the API server.
 pub(super) struct Running {
     pub(super) stop: CancellationToken,
-    /// The node's components; one that exits has failed.
+    /// One that exits has failed.
     pub(super) components: JoinSet<anyhow::Error>,
+    /// An in-process client with all permissions.
+    pub(super) admin: kube::Client,
 }
 
 impl Up {
@@ -34,6 +37,7 @@ impl Up {
         &self,
         pki: &pki::Pki,
         node_config: Option<&NodeConfig>,
+        peer: Option<&Peer>,
         api_ready: oneshot::Receiver<Ready>,
     ) -> anyhow::Result<Running> {
         let began = Instant::now();
@@ -41,21 +45,24 @@ impl Up {
         let Ok(Ready { address, server }) = api_ready.await else {
             return std::future::pending().await;
         };
-        let stop = control_plane::start(&server, pki, self.server.node_monitor_grace_period)?;
+        let stop = CancellationToken::new();
+        let grace = self.server.node_monitor_grace_period;
+        let controlling = control_plane::run(&server, pki, grace, peer, &stop)?;
+        let controlling = tokio::spawn(controlling);
+        // A shutdown waits for the components, and so for the Leases to be released.
+        let released = async move {
+            let _ = controlling.await;
+            anyhow::anyhow!("controller manager and scheduler exited")
+        };
+        let admin = rbac::client(&server, "system:apiserver", &["system:masters"]);
         usage::start(&server, &stop);
         let host = match address.ip() {
             ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
             ip => ip,
         };
         let url = format!("https://{}", SocketAddr::new(host, address.port()));
-        let (ca, admin) = (&pki.ca.cert_pem, &pki.admin);
-        let text = pki::kubeconfig(
-            &url,
-            ca,
-            &admin.cert_pem,
-            &admin.key_pem,
-            "kubernetes-admin",
-        );
+        let (ca, pair) = (&pki.ca.cert_pem, &pki.admin);
+        let text = pki::kubeconfig(&url, ca, &pair.cert_pem, &pair.key_pem, "kubernetes-admin");
         let path = self.data_dir.join("admin.kubeconfig");
         osutil::fs::write_private(&path, text.as_bytes())
             .with_context(|| format!("failed to write {}", path.display()))?;
@@ -65,9 +72,12 @@ impl Up {
         );
         let Some(node_config) = node_config else {
             say(&format!("{greeting}    kubectl get namespaces"));
+            let mut components = JoinSet::new();
+            components.spawn(released);
             return Ok(Running {
                 stop,
-                components: JoinSet::new(),
+                components,
+                admin,
             });
         };
         let tls = KubeletTlsConfig {
@@ -79,9 +89,10 @@ impl Up {
         let kubelet = rbac::client(&server, &user, &["system:nodes"]);
         let proxy = rbac::client(&server, "system:kube-proxy", &[]);
         let services = ServiceCidr::read(&self.data_dir)?;
-        let components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
+        let mut components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
+        components.spawn(released);
         node::start_dns(&server, node_config, services, &stop);
-        let client = rbac::client(&server, "system:apiserver", &["system:masters"]);
+        let client = admin.clone();
         let name = node_config.name.clone();
         let socket = node_config
             .runtime
@@ -101,7 +112,11 @@ impl Up {
                 "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
             ));
         });
-        Ok(Running { stop, components })
+        Ok(Running {
+            stop,
+            components,
+            admin,
+        })
     }
 }
 

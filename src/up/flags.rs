@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
+use super::membership::{DEFAULT_STORE_PORT, Peer};
 use super::service_cidr::ServiceCidr;
 
 /// The flags that configure this machine's server.
@@ -11,10 +12,13 @@ pub(crate) struct ServerFlags {
     /// HTTPS port of the API server
     #[arg(long, default_value_t = 6443)]
     pub(crate) api_port: u16,
-    /// Client port of the store (etcd API), on 127.0.0.1
-    #[arg(long, default_value_t = 2379)]
+    /// Client port of the store (etcd API), on 127.0.0.1; with several servers also on the node IP
+    #[arg(long, default_value_t = DEFAULT_STORE_PORT)]
     pub(crate) store_port: u16,
-    /// IP address the API server listens on [default: 0.0.0.0, so that pods can reach it; 127.0.0.1 with --no-node]
+    /// Raft port of the store, opened once a second server joins [default: the store port plus one]
+    #[arg(long)]
+    pub(crate) peer_port: Option<u16>,
+    /// IP address the API server listens on [default: 0.0.0.0, so that pods can reach it; 127.0.0.1 for a single server with --no-node]
     #[arg(long)]
     pub(crate) bind_address: Option<IpAddr>,
     /// Run only the control plane (store, API server, controllers, scheduler); does not require root
@@ -33,8 +37,9 @@ pub(crate) struct ServerFlags {
 
 impl ServerFlags {
     /// Where the API server listens.
-    pub(crate) fn listens_at(&self) -> IpAddr {
-        let own = match self.no_node {
+    pub(crate) fn listens_at(&self, peer: Option<&Peer>) -> IpAddr {
+        let is_alone = peer.is_none_or(|peer| peer.address.ip().is_loopback());
+        let own = match self.no_node && is_alone {
             true => Ipv4Addr::LOCALHOST,
             false => Ipv4Addr::UNSPECIFIED,
         };

@@ -21,7 +21,7 @@ pub(crate) const DEFAULT_STORE_PORT: u16 = 2379;
 pub(crate) struct Membership {
     /// The store's client port at the last start.
     pub(crate) store_port: u16,
-    /// `None` while this is the cluster's only server and no other has asked to join.
+    /// `None` while this is the cluster's only server and no other has joined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peer: Option<Peer>,
 }
@@ -34,9 +34,22 @@ pub(crate) struct Peer {
     pub(crate) name: String,
     /// Where the other members reach it.
     pub(crate) address: SocketAddr,
+    /// The member's ID, once it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) id: Option<u64>,
+    /// The store URLs of the other servers, as last seen.
+    #[serde(default)]
+    pub(crate) others: Vec<String>,
     /// For a server that joined: the store's `--initial-cluster` at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) initial_cluster: Option<String>,
+}
+
+impl Peer {
+    /// The URL of the peer address.
+    pub(crate) fn url(&self) -> String {
+        format!("https://{}", self.address)
+    }
 }
 
 impl Membership {
@@ -53,20 +66,16 @@ impl Membership {
         }
     }
 
-    /// Replaces the record.
-    pub(crate) fn write(&self, data_dir: &Path) -> anyhow::Result<()> {
-        let path = data_dir.join(NAME);
-        osutil::fs::write_private(&path, &serde_json::to_vec(self)?)
-            .with_context(|| format!("failed to write {}", path.display()))
-    }
-
-    /// Records the store's port, by which commands such as `pintle status` find it.
-    pub(crate) fn note_store_port(data_dir: &Path, store_port: u16) -> anyhow::Result<()> {
+    /// Edits the record, and writes it if it has changed.
+    pub(crate) fn update(data_dir: &Path, edit: impl FnOnce(&mut Self)) -> anyhow::Result<()> {
         let recorded = Self::read(data_dir)?;
-        if recorded.store_port == store_port {
+        let mut edited = recorded.clone();
+        edit(&mut edited);
+        if edited == recorded {
             return Ok(());
         }
-        let peer = recorded.peer;
-        Self { store_port, peer }.write(data_dir)
+        let path = data_dir.join(NAME);
+        osutil::fs::write_private(&path, &serde_json::to_vec(&edited)?)
+            .with_context(|| format!("failed to write {}", path.display()))
     }
 }

@@ -60,14 +60,22 @@ pub(crate) struct NodeFlags {
 }
 
 impl NodeFlags {
+    /// The name of this machine, as a node and as a server.
+    pub(crate) fn name(&self, _data_dir: &Path) -> anyhow::Result<String> {
+        Ok(self.node_name.clone().unwrap_or_else(machine::host_name))
+    }
+
+    /// The value of `--node-ip`.
+    pub(crate) fn ip(&self) -> Option<IpAddr> {
+        self.node_ip
+    }
+
     /// Logs a warning for each flag that is set and has no effect.
     pub(crate) fn warn_unused(&self, no_node: bool) {
         let external = self.container_runtime_endpoint.is_some();
         let registries = self.registry_config_dir != Path::new(REGISTRY_CONFIG_DIR);
         let mut warnings = unenforced::Warnings::default();
         for (flag, is_set) in [
-            ("--node-name", self.node_name.is_some()),
-            ("--node-ip", self.node_ip.is_some()),
             ("--container-runtime-endpoint", external),
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
@@ -112,7 +120,7 @@ impl NodeFlags {
             }
         }
         Ok(NodeConfig {
-            name: self.node_name.clone().unwrap_or_else(machine::host_name),
+            name: self.name(&data_dir)?,
             address,
             address_detected: self.node_ip.is_none(),
             id,

@@ -1,14 +1,16 @@
-//! The store and the API server of a server. The API server calls the store in-process.
+//! Runs the store and the API server of a server. The API server calls the store in-process.
 
-use std::path::Path;
-
-use anyhow::{Context, bail};
+use anyhow::{anyhow, bail};
 use apiserver::run::Ready;
 use apiserver::storage::route;
 use tokio::sync::{oneshot, watch};
+use tonic::service::Routes;
 
 use super::Up;
+use super::membership::Peer;
 use super::node_config::NodeConfig;
+use super::store::Store;
+use crate::server::register;
 
 impl Up {
     /// Runs the store and the API server; both stop when `stop` turns true.
@@ -16,64 +18,60 @@ impl Up {
         &self,
         pki: &pki::Pki,
         node_config: Option<&NodeConfig>,
-        stop: watch::Receiver<bool>,
+        peer: Option<&Peer>,
+        mut stop: watch::Receiver<bool>,
         ready: oneshot::Sender<Ready>,
     ) -> anyhow::Result<()> {
-        let flags = self.store_flags(pki);
-        let config = store::config::parse(&flags, &[])
-            .result
-            .map_err(|error| anyhow::anyhow!("{error}"))?;
-        // The API server goes first, so that the store is there to the end.
+        // The API server stops first, so that the store is there to the end.
         let (stop_store, store_stopped) = watch::channel(false);
-        let mut start = store::etcd::prepare(config, store_stopped)
-            .map_err(|error| anyhow::anyhow!("{error}"))?;
-        let (routes, handed) = oneshot::channel();
-        start.routes = Some(routes);
-        let storing = store::member::serve(start);
-        tokio::pin!(storing);
-        let routes = tokio::select! {
-            ended = &mut storing => {
-                ended.map_err(|error| anyhow::anyhow!("{error}"))?;
-                bail!("store exited during startup");
+        let Store {
+            mut serving,
+            routes,
+        } = Store::start(&self.store_flags(peer), store_stopped)?;
+        let api = async {
+            let route = tokio::select! {
+                route = self.wait_for_store(routes, peer) => route,
+                _ = stop.wait_for(|stop| *stop) => return Ok(()),
+            };
+            let flags = self.api_flags(pki, node_config, peer)?;
+            let api = apiserver::run::serve_on(flags, route.clone(), stop, ready);
+            tokio::select! {
+                ended = api => ended.map_err(|error| anyhow!("API server failed: {error}")),
+                never = register::record_members(&self.data_dir, route), if peer.is_some() => match never {},
             }
-            routes = handed => routes.context("store failed to start")?,
         };
-        let flags = self.api_flags(pki, node_config)?;
-        let api = apiserver::run::serve_on(flags, route::to_own(routes), stop, ready);
         tokio::select! {
-            ended = &mut storing => ended.map_err(|error| anyhow::anyhow!("store failed: {error}"))?,
+            ended = &mut serving => {
+                ended?;
+                bail!("this server was removed from its cluster: delete its data with `pintle down --purge`")
+            }
             ended = api => {
                 let _ = stop_store.send(true);
-                storing.await.map_err(|error| anyhow::anyhow!("store failed: {error}"))?;
-                ended.map_err(|error| anyhow::anyhow!("API server failed: {error}"))?;
+                serving.await.and(ended)
             }
         }
-        Ok(())
     }
 
-    fn store_flags(&self, pki: &pki::Pki) -> Vec<String> {
-        let url = |port: u16| format!("https://127.0.0.1:{port}");
-        // Nobody joins this store, so that any port will do for other members.
-        let (client, peer) = (url(self.server.store_port), url(0));
-        let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
-        vec![
-            "--name=pintle".to_owned(),
-            file("data-dir", &self.data_dir.join("store")),
-            // The v2 API costs nothing until it is used, and requires a client certificate like v3.
-            "--enable-v2=true".to_owned(),
-            format!("--listen-client-urls={client}"),
-            format!("--advertise-client-urls={client}"),
-            format!("--listen-peer-urls={peer}"),
-            format!("--initial-advertise-peer-urls={peer}"),
-            format!("--initial-cluster=pintle={peer}"),
-            file("cert-file", &pki.store_server.cert),
-            file("key-file", &pki.store_server.key),
-            file("trusted-ca-file", &pki.store_ca.cert),
-            "--client-cert-auth=true".to_owned(),
-            file("peer-cert-file", &pki.store_peer.cert),
-            file("peer-key-file", &pki.store_peer.key),
-            file("peer-trusted-ca-file", &pki.store_ca.cert),
-            "--peer-client-cert-auth=true".to_owned(),
-        ]
+    /// Waits until the store member is a voter that knows a leader. Never returns if the store fails.
+    async fn wait_for_store(
+        &self,
+        routes: oneshot::Receiver<Routes>,
+        peer: Option<&Peer>,
+    ) -> apiserver::storage::Route {
+        let routes = match peer {
+            None => routes.await,
+            Some(peer) => tokio::select! {
+                routes = routes => routes,
+                never = register::while_leaderless(&self.data_dir, peer) => match never {},
+            },
+        };
+        let Ok(routes) = routes else {
+            return std::future::pending().await;
+        };
+        let route = route::to_own(routes);
+        if let Some(peer) = peer {
+            register::ensure(&self.data_dir, peer, route.clone()).await;
+        }
+        route
     }
 }

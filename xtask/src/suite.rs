@@ -26,6 +26,8 @@ pub(crate) enum Suite {
     Csi,
     /// Kubernetes' sample device plugin under `pintle up` (as root)
     DevicePlugin,
+    /// The operating drills of the manual: failed servers, restores, upgrades, expiring certificates (as root)
+    Drills,
     /// The store's load generator, in its shortest form
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
@@ -63,6 +65,10 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
         Suite::DevicePlugin => {
             let plugin = peers::sample_device_plugin(workspace)?;
             run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
+        }
+        Suite::Drills => {
+            peers::api_server(workspace)?;
+            run_visibly(&mut test("drills")?)
         }
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),

@@ -27,7 +27,12 @@ const PROGRAMS: [&str; 6] = [
 ];
 
 /// Binaries that run containers. They share the host's cgroups, so one runs at a time.
-const WITH_CONTAINERS: [&str; 3] = ["pintle node", "runtime cri", "kubelet containers"];
+const WITH_CONTAINERS: [&str; 4] = [
+    "pintle node",
+    "pintle operate",
+    "runtime cri",
+    "kubelet containers",
+];
 
 /// The longest of the others. They start first, so that both workers finish at about the same time.
 const LONGEST: [&str; 5] = [

@@ -1,0 +1,175 @@
+//! Turns this machine into a further server: writes the cluster's files and adds a learner to the store. The start that
+//! follows catches up and has the learner promoted.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, bail, ensure};
+use apiserver::storage::Route;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
+use proto::etcdserverpb::cluster_client::ClusterClient;
+use proto::etcdserverpb::{self as pb};
+use tokio::time::{Instant, sleep};
+
+use super::{members, register, store_url};
+use crate::admin;
+use crate::up::cluster_files::ClusterFiles;
+use crate::up::lock::Lock;
+use crate::up::membership::{Membership, Peer};
+use crate::up::service_cidr::ServiceCidr;
+use crate::up::{Up, data_dir, machine};
+
+/// How long to wait for another server to finish joining, and for all members to be connected.
+const ADD_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Joins the cluster of the API server at `api_url`. A failure leaves neither files nor a member behind.
+pub(crate) async fn join(up: &Up, api_url: &str, files: &ClusterFiles) -> anyhow::Result<()> {
+    let shown = up.data_dir.display();
+    // An interrupted join leaves the CA's key; a worker node never has it.
+    let key = std::fs::read_to_string(up.data_dir.join("pki/ca.key")).ok();
+    ensure!(
+        !up.data_dir.join("pki").exists() || key.as_deref() == files.get("ca.key"),
+        "{shown} already has a node or a pki directory: run `pintle down --purge`, or pass another --data-dir"
+    );
+    files.check()?;
+    if !up.server.no_node {
+        machine::check()?;
+    }
+    let peer = up.new_peer(is_loopback(api_url))?;
+    check_ports(up, &peer)?;
+    data_dir::create(&up.data_dir)?;
+    let _lock = Lock::take(&up.data_dir)?;
+    let joined = add(up, api_url, files, peer).await;
+    if joined.is_err() {
+        data_dir::purge(&up.data_dir).with_context(|| format!("failed to clean up {shown}"))?;
+    }
+    joined
+}
+
+async fn add(up: &Up, api_url: &str, files: &ClusterFiles, mut peer: Peer) -> anyhow::Result<()> {
+    files.write(&up.data_dir)?;
+    let services = ServiceCidr::read(&up.data_dir)?;
+    if up.server.service_cidr.is_some_and(|flag| flag != services) {
+        bail!("the cluster's Service CIDR is {services}: omit --service-cidr");
+    }
+    let names = pki::Names {
+        node: peer.name.clone(),
+        ..pki::Names::default()
+    };
+    let pki = pki::ensure(&up.data_dir.join("pki"), &names, SystemTime::now())?;
+    let url = store_url::request(&admin_client(api_url, &pki).await?).await?;
+    let route = admin::store_at(&up.data_dir, std::slice::from_ref(&url))?;
+    let added = add_learner(&route, &url, &peer).await?;
+    let id = added
+        .member
+        .context("the store's response has no member")?
+        .id;
+    let entries = added.members.iter().flat_map(|member| {
+        let name = match member.id == id {
+            true => peer.name.clone(),
+            false => members::label(member),
+        };
+        let urls = member.peer_ur_ls.iter();
+        urls.map(move |url| format!("{name}={url}"))
+    });
+    peer.initial_cluster = Some(entries.collect::<Vec<String>>().join(","));
+    (peer.id, peer.others) = (Some(id), register::others(&added.members, id));
+    let recorded = Membership::update(&up.data_dir, |membership| membership.peer = Some(peer));
+    if recorded.is_err() {
+        // The error to report is the first one; the next join from this address removes the learner, too.
+        let _ = members::remove(route, id).await;
+    }
+    recorded
+}
+
+/// Adds the learner, and retries while the cluster is busy with another join or has just changed.
+async fn add_learner(
+    route: &Route,
+    url: &str,
+    peer: &Peer,
+) -> anyhow::Result<pb::MemberAddResponse> {
+    let deadline = Instant::now() + ADD_TIMEOUT;
+    loop {
+        let list = members::read(route.clone()).await.map_err(|status| {
+            anyhow::anyhow!(
+                "failed to reach the store at {url} ({}): allow that port and the peer port between the servers",
+                status.message()
+            )
+        })?;
+        let is_same = |member: &&pb::Member| {
+            member.name == peer.name || member.peer_ur_ls.contains(&peer.url())
+        };
+        let attempt = match list.members.iter().find(is_same) {
+            // Left by an interrupted join of this machine.
+            Some(old) if old.is_learner && old.peer_ur_ls.contains(&peer.url()) => {
+                members::remove(route.clone(), old.id).await.map(|()| None)
+            }
+            Some(old) => bail!(
+                "the server {label} at {} has this machine's name or address: if it is gone, run \
+                 `pintle server remove {label}` on another server; otherwise pass --node-name or --node-ip",
+                old.peer_ur_ls.join(","),
+                label = members::label(old)
+            ),
+            None => {
+                let request = pb::MemberAddRequest {
+                    peer_ur_ls: vec![peer.url()],
+                    is_learner: true,
+                };
+                let mut client = ClusterClient::new(route.clone());
+                members::change(client.member_add(request)).await.map(Some)
+            }
+        };
+        match attempt {
+            Ok(Some(added)) => return Ok(added),
+            Err(status) if Instant::now() >= deadline => bail!(
+                "the cluster does not accept another server ({}): check `pintle server list` on a server, and \
+                 remove those that are unreachable or stuck as learners",
+                status.message()
+            ),
+            Ok(None) | Err(_) => sleep(RETRY_INTERVAL).await,
+        }
+    }
+}
+
+/// A member that cannot listen would block further joins as a learner.
+fn check_ports(up: &Up, peer: &Peer) -> anyhow::Result<()> {
+    let (ip, server) = (peer.address.ip(), &up.server);
+    let api = server.bind_address.unwrap_or(ip);
+    for (flag, address) in [
+        ("--peer-port", peer.address),
+        ("--store-port", SocketAddr::new(ip, server.store_port)),
+        (
+            "--store-port",
+            (Ipv4Addr::LOCALHOST, server.store_port).into(),
+        ),
+        ("--api-port", SocketAddr::new(api, server.api_port)),
+    ] {
+        super::check_port(flag, address)?;
+    }
+    Ok(())
+}
+
+async fn admin_client(api_url: &str, pki: &pki::Pki) -> anyhow::Result<Client> {
+    let (ca, admin) = (&pki.ca.cert_pem, &pki.admin);
+    let text = pki::kubeconfig(
+        api_url,
+        ca,
+        &admin.cert_pem,
+        &admin.key_pem,
+        "kubernetes-admin",
+    );
+    let file = Kubeconfig::from_yaml(&text)?;
+    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
+    Ok(reconcile::client::connect(config)?)
+}
+
+fn is_loopback(api_url: &str) -> bool {
+    let url = url::Url::parse(api_url).ok();
+    let host = url
+        .as_ref()
+        .and_then(url::Url::host_str)
+        .unwrap_or_default();
+    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}

@@ -1,0 +1,81 @@
+//! The handshake by which a joining server learns where the store listens: it creates an empty ConfigMap, and a server
+//! writes its store's URL into it.
+//!
+//! A cluster's only server keeps its store on loopback, and opens its ports when it sees the first request.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{Api, Client};
+use reconcile::informer::wait_for;
+use reconcile::{Error, FailureLog, call};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+const COLLECTION: &str = "/api/v1/namespaces/kube-system/configmaps";
+const NAME: &str = "pintle-store-url";
+/// Long enough for a server with much data to restart.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Requests the URL of a store member, and waits for it.
+pub(super) async fn request(client: &Client) -> anyhow::Result<String> {
+    let deadline = Instant::now() + TIMEOUT;
+    // An interrupted join may have left an outdated response.
+    withdraw(client).await;
+    let url = loop {
+        // The server restarts meanwhile, so errors are expected.
+        let polled = poll(client).await;
+        match polled {
+            Ok(Some(url)) => break Ok(url),
+            _ if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+            Ok(None) => break Err(anyhow::anyhow!("no response; see the server's log")),
+            Err(error) => break Err(error.into()),
+        }
+    };
+    withdraw(client).await;
+    url.context("failed to get the store's address from the server")
+}
+
+/// Completes when a request is waiting for its response.
+pub(crate) async fn requested(client: &Client) {
+    let maps: Api<ConfigMap> = Api::namespaced(client.clone(), "kube-system");
+    wait_for(maps, NAME, |map| map?.data.is_none().then_some(())).await;
+}
+
+/// Responds to every request with `url`. Never returns.
+pub(crate) async fn respond(client: &Client, url: &str) {
+    let failures = FailureLog::default();
+    loop {
+        requested(client).await;
+        let edited = call::edit(client, &path(), |map| {
+            let is_open = map["data"]["url"].is_null();
+            map["data"] = json!({"url": url});
+            Ok(is_open)
+        })
+        .await;
+        if let Some(error) = edited.err().filter(|error| !error.is_not_found()) {
+            failures.warn("respond to a joining server in ConfigMap", NAME, &error);
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// Deletes the request. If that fails, the next join does it.
+pub(crate) async fn withdraw(client: &Client) {
+    let _ = call::delete(client, &path(), &json!({})).await;
+}
+
+async fn poll(client: &Client) -> Result<Option<String>, Error> {
+    let Some(map) = call::find(client, COLLECTION, NAME).await? else {
+        let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": NAME}});
+        return call::create(client, COLLECTION, &map).await.map(|_| None);
+    };
+    Ok(map["data"]["url"].as_str().map(str::to_owned))
+}
+
+fn path() -> String {
+    format!("{COLLECTION}/{NAME}")
+}

@@ -1,0 +1,6 @@
+//! The manual's operating drills, each from start to end. `cargo xtask test drills` runs them, as root.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+
+#[path = "../operate/rig.rs"]
+mod rig;

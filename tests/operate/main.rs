@@ -1,0 +1,7 @@
+//! Operating a cluster with `pintle`'s own commands, on machines in network namespaces. Needs root, and the packages of
+//! the `node` suite.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+
+mod rig;
+mod servers;
