@@ -35,7 +35,7 @@ pub(crate) fn ensure(
         (Some(cert_pem), Some(key_pem)) => {
             let facts =
                 CertificateInfo::of(&cert_pem).map_err(|why| PkiError::malformed(&cert, why))?;
-            let pair = KeyPair::from_pem(&key_pem).map_err(|why| PkiError::malformed(&key, why))?;
+            let pair = crate::key::parse(&key_pem).map_err(|why| PkiError::malformed(&key, why))?;
             if !facts.is_authority {
                 return Err(PkiError::malformed(&cert, "not a CA certificate"));
             }
@@ -59,7 +59,7 @@ pub(crate) fn ensure(
         (None, key_pem) => {
             let pair = match &key_pem {
                 Some(pem) => {
-                    KeyPair::from_pem(pem).map_err(|why| PkiError::malformed(&key, why))?
+                    crate::key::parse(pem).map_err(|why| PkiError::malformed(&key, why))?
                 }
                 None => KeyPair::generate().map_err(PkiError::make(name))?,
             };
@@ -77,7 +77,8 @@ pub(crate) fn ensure(
             });
         }
     };
-    let signer = KeyPair::from_pem(&key_pem).map_err(|why| PkiError::malformed(&key, why))?;
+    let signer = crate::key::parse(&key_pem).map_err(|why| PkiError::malformed(&key, why))?;
+    let key_pem = signer.serialize_pem();
     let issuer = Issuer::from_ca_cert_pem(&cert_pem, signer)
         .map_err(|why| PkiError::malformed(&cert, why))?;
     Ok(Authority {

@@ -28,7 +28,7 @@ pub struct SigningKey {
     pub private: PathBuf,
     /// The public key's path.
     pub public: PathBuf,
-    /// The private key (ECDSA P-256, PKCS #8), PEM.
+    /// The private key in PKCS #8, PEM. A generated one is ECDSA on P-256.
     pub private_pem: String,
     /// The public key (SubjectPublicKeyInfo), PEM.
     pub public_pem: String,
@@ -158,7 +158,7 @@ pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiE
 fn signing_key(folder: &Path) -> Result<SigningKey, PkiError> {
     let (private, public) = (folder.join("sa.key"), folder.join("sa.pub"));
     let pair = match files::read(&private)? {
-        Some(pem) => KeyPair::from_pem(&pem).map_err(|why| PkiError::malformed(&private, why))?,
+        Some(pem) => crate::key::parse(&pem).map_err(|why| PkiError::malformed(&private, why))?,
         None => {
             let pair = KeyPair::generate().map_err(PkiError::make("sa.key"))?;
             files::write(&private, &pair.serialize_pem())?;

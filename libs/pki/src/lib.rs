@@ -17,6 +17,7 @@ mod ensure;
 mod error;
 mod files;
 mod inspect;
+mod key;
 mod kubeconfig;
 mod leaf;
 mod names;
@@ -25,6 +26,7 @@ mod stub;
 
 pub use ensure::{Pair, Pki, SigningKey, ensure};
 pub use error::PkiError;
+pub use key::to_pkcs8;
 pub use kubeconfig::kubeconfig;
 pub use names::Names;
 pub use request::Request;

@@ -1,0 +1,61 @@
+//! Private keys in the encodings of other tools. kubeadm writes RSA keys in PKCS #1 and ECDSA keys in SEC 1, while the
+//! signer takes only PKCS #8, which wraps either with the name of its algorithm.
+
+#[cfg(test)]
+mod tests;
+
+use rcgen::KeyPair;
+use x509_parser::pem::Pem;
+use yasna::models::ObjectIdentifier;
+
+const RSA: &[u64] = &[1, 2, 840, 113_549, 1, 1, 1];
+const ECDSA: &[u64] = &[1, 2, 840, 10_045, 2, 1];
+/// P-256 and P-384.
+const CURVES: [&[u64]; 2] = [&[1, 2, 840, 10_045, 3, 1, 7], &[1, 3, 132, 0, 34]];
+
+/// Converts the first private key of a PEM text from PKCS #1, SEC 1 or PKCS #8 to PKCS #8.
+///
+/// # Errors
+/// There is no supported key. The message holds nothing of the text.
+pub fn to_pkcs8(pem: &str) -> Result<String, String> {
+    parse(pem).map(|key| key.serialize_pem())
+}
+
+/// Loads the first private key of a PEM text.
+pub(crate) fn parse(pem: &str) -> Result<KeyPair, String> {
+    let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);
+    let block = blocks.find(|block| block.label.ends_with("PRIVATE KEY"));
+    let key = block.and_then(|block| {
+        let der = block.contents;
+        let candidates = match &*block.label {
+            "RSA PRIVATE KEY" => vec![wrap(RSA, None, &der)],
+            "EC PRIVATE KEY" => CURVES.map(|curve| wrap(ECDSA, Some(curve), &der)).into(),
+            _ => vec![der],
+        };
+        let load = |der: &Vec<u8>| KeyPair::try_from(der.as_slice()).ok();
+        candidates.iter().find_map(load)
+    });
+    key.ok_or_else(|| {
+        "no supported private key: expected an unencrypted RSA key of 2048 to 4096 bits, an ECDSA key on P-256 or \
+         P-384, or an Ed25519 key, in PEM"
+            .to_owned()
+    })
+}
+
+/// Builds a `PrivateKeyInfo` (RFC 5208).
+fn wrap(algorithm: &[u64], curve: Option<&[u64]>, key: &[u8]) -> Vec<u8> {
+    yasna::construct_der(|writer| {
+        writer.write_sequence(|info| {
+            info.next().write_u8(0);
+            info.next().write_sequence(|names| {
+                let oid = ObjectIdentifier::from_slice;
+                names.next().write_oid(&oid(algorithm));
+                match curve {
+                    Some(curve) => names.next().write_oid(&oid(curve)),
+                    None => names.next().write_null(),
+                }
+            });
+            info.next().write_bytes(key);
+        });
+    })
+}

@@ -1,0 +1,67 @@
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::SystemTime;
+
+use super::to_pkcs8;
+use crate::{Names, ensure};
+
+fn openssl(folder: &Path, arguments: &str) -> String {
+    let mut command = Command::new("openssl");
+    let command = command.current_dir(folder).args(arguments.split(' '));
+    let output = command.output().expect("openssl is installed");
+    assert!(output.status.success(), "{arguments}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn cas_and_service_account_keys_load_from_pkcs1_and_sec1() {
+    for (generate, label) in [
+        ("genrsa -traditional 2048", "BEGIN RSA PRIVATE KEY"),
+        ("ecparam -genkey -name prime256v1", "BEGIN EC PRIVATE KEY"),
+        ("ecparam -genkey -name secp384r1", "BEGIN EC PRIVATE KEY"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let key = openssl(folder, generate);
+        assert!(key.contains(label), "{generate}");
+        for name in ["ca.key", "sa.key"] {
+            fs::write(folder.join(name), &key).unwrap();
+        }
+        openssl(
+            folder,
+            "req -x509 -key ca.key -subj /CN=kubernetes -days 3650 -out ca.crt",
+        );
+        let ca = fs::read_to_string(folder.join("ca.crt")).unwrap();
+        let names = Names {
+            node: "node".into(),
+            ..Names::default()
+        };
+        let pki = ensure(folder, &names, SystemTime::now()).unwrap();
+        assert_eq!(pki.ca.cert_pem, ca);
+        assert_eq!(pki.ca.key_pem, to_pkcs8(&key).unwrap());
+        assert_eq!(fs::read_to_string(folder.join("ca.key")).unwrap(), key);
+        openssl(folder, "verify -CAfile ca.crt apiserver.crt admin.crt");
+        let public = openssl(folder, "pkey -in sa.key -pubout");
+        assert_eq!(pki.service_account.public_pem, public);
+        fs::write(folder.join("converted.key"), &pki.ca.key_pem).unwrap();
+        assert_eq!(openssl(folder, "pkey -in converted.key -pubout"), public);
+        // What an RSA CA has signed is recognized, and not issued again.
+        assert_eq!(ensure(folder, &names, SystemTime::now()).unwrap(), pki);
+    }
+}
+
+#[test]
+fn other_keys_are_rejected() {
+    let folder = tempfile::tempdir().unwrap();
+    let make = |arguments| openssl(folder.path(), arguments);
+    for text in [
+        make("genrsa -traditional 1024"),
+        make("ecparam -genkey -name secp256k1"),
+        make("genpkey -algorithm ed25519 -aes128 -pass pass:word"),
+        "no key".to_owned(),
+    ] {
+        let error = to_pkcs8(&text).unwrap_err();
+        assert!(error.starts_with("no supported private key"), "{error}");
+    }
+}
