@@ -21,8 +21,8 @@ use scheduler::Scheduler;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::up::cluster_cidr::ClusterCidr;
 use crate::up::membership::Peer;
-use crate::up::node::CLUSTER_CIDR;
 use crate::up::rbac;
 
 /// The Lease of the controllers, in `kube-system`.
@@ -37,7 +37,7 @@ const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 pub(crate) fn run(
     server: &Arc<Server>,
     pki: &pki::Pki,
-    grace: Duration,
+    (grace, pods): (Duration, ClusterCidr),
     peer: Option<&Peer>,
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
@@ -49,7 +49,8 @@ pub(crate) fn run(
     }
     let tokens = ServiceAccountTokens::new(&pki.service_account.private, &authority.cert_pem);
     let tokens: Arc<dyn Controller> = Arc::new(tokens.map_err(anyhow::Error::msg)?);
-    let range: Result<Range, _> = CLUSTER_CIDR.parse();
+    let range: Result<Range, String> = pods.to_string().parse();
+    let range = range.and_then(|range| range.with_part(pods.mask_size));
     let mut settings = Settings {
         root_ca: authority.cert_pem.clone(),
         signer: Some(Signer {
@@ -61,7 +62,7 @@ pub(crate) fn run(
             grace,
             ..node_lifecycle::Settings::default()
         },
-        cluster_cidrs: range.into_iter().collect(),
+        cluster_cidrs: vec![range.map_err(anyhow::Error::msg)?],
         ..Settings::default()
     };
     if peer.is_none() {

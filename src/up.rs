@@ -9,6 +9,7 @@ pub(crate) mod address;
 mod api_flags;
 mod certificates;
 pub(crate) mod claim;
+pub(crate) mod cluster_cidr;
 pub(crate) mod cluster_files;
 mod cni;
 mod components;
@@ -18,10 +19,12 @@ pub(crate) mod flags;
 mod growth;
 pub(crate) mod identity;
 pub(crate) mod lock;
+mod log;
 pub(crate) mod machine;
 pub(crate) mod membership;
 pub(crate) mod node;
 pub(crate) mod node_config;
+mod node_name;
 pub(crate) mod rbac;
 mod serve;
 pub(crate) mod service_cidr;
@@ -45,8 +48,8 @@ use tokio_util::sync::CancellationToken;
 use address::Exit;
 use flags::ServerFlags;
 use lock::Lock;
+use log::LogFlags;
 use node_config::{NodeConfig, NodeFlags};
-use service_cidr::ServiceCidr;
 
 /// How often certificates are checked; those close to expiry are renewed.
 const CERT_RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -63,6 +66,8 @@ pub(crate) struct Up {
     pub(crate) server: ServerFlags,
     #[command(flatten)]
     pub(crate) node: NodeFlags,
+    #[command(flatten)]
+    pub(crate) log: LogFlags,
 }
 
 impl Up {
@@ -81,10 +86,12 @@ impl Up {
     /// Runs the server until SIGTERM or SIGINT.
     pub(crate) fn start(&self) -> anyhow::Result<()> {
         allocator::give_back();
+        self.log.init();
+        let (services, pods) = self.cidrs()?;
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
-        apiserver::run::log(0);
-        ServiceCidr::settle(&self.data_dir, self.server.service_cidr)?;
+        services.settle(&self.data_dir)?;
+        self.server.pods.settle(&self.data_dir, pods)?;
         let node_config = match self.server.no_node {
             true => None,
             false => Some(self.node.resolve(&self.data_dir)?),

@@ -54,6 +54,7 @@ async fn add(up: &Up, api_url: &str, files: &ClusterFiles, mut peer: Peer) -> an
     if up.server.service_cidr.is_some_and(|flag| flag != services) {
         bail!("the cluster's Service CIDR is {services}: omit --service-cidr");
     }
+    up.server.pods.check_matches(&up.data_dir)?;
     let names = pki::Names {
         node: peer.name.clone(),
         ..pki::Names::default()

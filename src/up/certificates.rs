@@ -29,6 +29,7 @@ impl Up {
             node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),
             host,
             addresses,
+            hosts: self.server.tls_san.clone(),
             service: ServiceCidr::read(&self.data_dir)?.api_server(),
             ..pki::Names::default()
         };

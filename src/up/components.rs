@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::cluster_cidr::ClusterCidr;
 use super::membership::Peer;
 use super::node::{self, KubeletTlsConfig};
 use super::node_config::NodeConfig;
@@ -47,7 +48,8 @@ impl Up {
         };
         let stop = CancellationToken::new();
         let grace = self.server.node_monitor_grace_period;
-        let controlling = control_plane::run(&server, pki, grace, peer, &stop)?;
+        let pods = ClusterCidr::read(&self.data_dir)?;
+        let controlling = control_plane::run(&server, pki, (grace, pods), peer, &stop)?;
         let controlling = tokio::spawn(controlling);
         // A shutdown waits for the components, and so for the Leases to be released.
         let released = async move {

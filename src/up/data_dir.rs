@@ -12,7 +12,7 @@ use std::{fs, io};
 use anyhow::Context;
 use osutil::fs::{create_private_dir, write_private};
 
-use super::{container_runtime, identity, lock, membership, storage};
+use super::{container_runtime, identity, lock, membership, node_name, storage};
 
 /// Lists the entries that were there first, one on each line.
 const PREEXISTING: &str = "pintle.preexisting";
@@ -30,6 +30,7 @@ const ENTRIES: &[&str] = &[
     container_runtime::NAME,
     identity::NAME,
     membership::NAME,
+    node_name::NAME,
     PREEXISTING,
     lock::NAME,
 ];

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
+use super::cluster_cidr::ClusterCidrFlags;
 use super::membership::{DEFAULT_STORE_PORT, Peer};
 use super::service_cidr::ServiceCidr;
 
@@ -27,6 +28,11 @@ pub(crate) struct ServerFlags {
     /// IPv4 range for the cluster IPs of Services; only a new cluster can choose it [default: 10.96.0.0/12]
     #[arg(long)]
     pub(crate) service_cidr: Option<ServiceCidr>,
+    #[command(flatten)]
+    pub(crate) pods: ClusterCidrFlags,
+    /// Further DNS names and IP addresses for the API server's certificate, such as a load balancer's; comma-separated or repeated
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = parse_san)]
+    pub(crate) tls_san: Vec<String>,
     /// Time without a heartbeat after which a node is marked unreachable
     #[arg(long, default_value = "40s", value_parser = gocompat::duration::parse_non_negative)]
     pub(crate) node_monitor_grace_period: Duration,
@@ -44,5 +50,22 @@ impl ServerFlags {
             false => Ipv4Addr::UNSPECIFIED,
         };
         self.bind_address.unwrap_or(own.into())
+    }
+}
+
+/// An IP address, or a DNS name whose first label may be `*`.
+fn parse_san(text: &str) -> Result<String, &'static str> {
+    let text = text.trim().to_lowercase();
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        (1..=63).contains(&label.len()) && label.bytes().all(is_allowed)
+    };
+    let name = text.strip_prefix("*.").unwrap_or(&text);
+    let is_numeric = name
+        .bytes()
+        .all(|byte| byte.is_ascii_digit() || byte == b'.');
+    match text.parse::<IpAddr>().is_ok() || (name.split('.').all(is_label) && !is_numeric) {
+        true => Ok(text),
+        false => Err("expected a DNS name or an IP address, without a scheme or a port"),
     }
 }

@@ -9,11 +9,45 @@ use nftables::Prefix;
 /// An address of the documentation's range (RFC 5737): nothing is sent there, only the route is looked up.
 const ROUTE_PROBE: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 1);
 
+/// Routes shorter than this stand in for a default route, as those of a VPN do.
+const SHORTEST_NETWORK: u8 = 8;
+/// How the names of interfaces to pods begin; `*` is that of a blackhole route.
+const POD_INTERFACES: [&str; 8] = [
+    "pintle",
+    "cni",
+    "flannel",
+    "cali",
+    "cilium",
+    "vxlan.calico",
+    "tunl",
+    "*",
+];
+
 /// An IPv4 route of the main table.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Route {
     pub(crate) network: Prefix,
     pub(crate) interface: String,
+    /// Whether the network is behind a router.
+    pub(crate) has_gateway: bool,
+}
+
+impl Route {
+    /// Whether it leads to a network that shares addresses with `range`.
+    pub(crate) fn overlaps(&self, range: Prefix) -> bool {
+        self.network.length() >= SHORTEST_NETWORK && overlap(self.network, range)
+    }
+
+    /// Whether it is on an interface of Pintle's, or on one of the usual CNI plugins'.
+    pub(crate) fn is_for_pods(&self) -> bool {
+        let mut prefixes = POD_INTERFACES.iter();
+        prefixes.any(|prefix| self.interface.starts_with(prefix))
+    }
+}
+
+/// Whether two ranges share an address.
+pub(crate) fn overlap(one: Prefix, other: Prefix) -> bool {
+    one.contains(other.address()) || other.contains(one.address())
 }
 
 /// The host name, in lower case.
@@ -54,6 +88,7 @@ pub(crate) fn routes() -> Vec<Route> {
         Some(Route {
             network: Prefix::new(address.into(), number(7)?.count_ones() as u8).ok()?,
             interface: (*fields.first()?).to_owned(),
+            has_gateway: number(2)? != 0,
         })
     };
     table.lines().filter_map(parse).collect()
@@ -64,11 +99,21 @@ pub(crate) fn routes() -> Vec<Route> {
 /// # Errors
 /// Describes the first unmet requirement.
 pub(crate) fn check() -> anyhow::Result<()> {
+    check_root().and_then(|()| check_cgroups())
+}
+
+/// Checks that this process is root's.
+pub(crate) fn check_root() -> anyhow::Result<()> {
     if !rustix::process::geteuid().is_root() {
         bail!(
             "running pods requires root: run as root, or pass --no-node to run only the control plane"
         );
     }
+    Ok(())
+}
+
+/// Checks that cgroups are mounted.
+pub(crate) fn check_cgroups() -> anyhow::Result<()> {
     let groups = Path::new("/sys/fs/cgroup");
     if !groups.join("memory").is_dir() && !groups.join("cgroup.controllers").is_file() {
         bail!("no cgroup file system at {}: mount one", groups.display());
@@ -89,6 +134,5 @@ fn choice(route: &Route) -> Option<String> {
         return None;
     };
     let source = source_for(Ipv4Addr::from(u32::from(network) | 1).into())?;
-    let pods: Prefix = super::node::CLUSTER_CIDR.parse().ok()?;
-    (!pods.contains(network.into())).then(|| format!("{source} ({})", route.interface))
+    (!route.is_for_pods()).then(|| format!("{source} ({})", route.interface))
 }

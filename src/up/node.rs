@@ -24,13 +24,12 @@ use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::cluster_cidr::ClusterCidr;
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
-use super::rbac;
 use super::service_cidr::ServiceCidr;
+use super::{node_name, rbac};
 
-/// The cluster CIDR, from which each node gets its pod CIDR.
-pub(crate) const CLUSTER_CIDR: &str = "10.244.0.0/16";
 const ZONE: &str = "cluster.local";
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
@@ -60,6 +59,7 @@ impl NodeConfig {
             cgroup_root: self.id.cgroup_root(),
             eviction_hard: DEFAULT_EVICTION_HARD,
             seccomp_default: true,
+            pod_manifest_path: self.manifests.clone(),
             certificate: Some((tls.cert_file.clone(), tls.key_file.clone())),
             client_ca_file: Some(tls.client_ca_file.clone()),
             ..kubelet::Settings::new(self.name.clone(), self.endpoint())
@@ -82,19 +82,20 @@ pub(crate) struct KubeletTlsConfig {
 pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
     let mut settings =
         runtime::Settings::new(id.socket(), data_dir.join("runtime"), id.state_dir());
-    settings.network.cluster_cidr = Some(CLUSTER_CIDR.to_owned());
+    let pods = ClusterCidr::read(data_dir).unwrap_or_default();
+    settings.network.cluster_cidr = Some(pods.to_string());
     settings.network.cni_conf_dir = PathBuf::new();
     settings
 }
 
-/// The exceptions that a node needs in the host's firewall.
+/// The exceptions that a node needs in the host's firewall, with the default cluster CIDR.
 pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
     Firewall {
         interface: match embedded {
             true => runtime::network::Settings::new("").bridge,
             false => CNI_BRIDGE.to_owned(),
         },
-        cluster_cidr: CLUSTER_CIDR.parse().expect("it is a CIDR"),
+        cluster_cidr: ClusterCidr::default().network,
         state_dir: id.firewall_dir(),
     }
 }
@@ -110,9 +111,10 @@ pub(crate) fn start(
     stop: &CancellationToken,
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
     services.warn_of_clashes();
-    let pods = CLUSTER_CIDR
-        .parse()
-        .map_err(|error| anyhow!("{CLUSTER_CIDR}: {error}"))?;
+    node_name::record(&node_config.data_dir, &node_config.name)?;
+    let cluster_cidr = ClusterCidr::read(&node_config.data_dir)?;
+    let pods = cluster_cidr.network;
+    tokio::spawn(cluster_cidr.report_exhaustion(client.clone(), node_config.name.clone()));
     // CNI plugins may route pod addresses that are not known here.
     let has_own_bridge = node_config.runtime.is_none() && node_config.cni_conf_dir.is_none();
     let forwarded = (has_own_bridge && node_config.firewall_rules).then_some(pods);
@@ -131,7 +133,9 @@ pub(crate) fn start(
     let serving = kubelet::serve(node_config.kubelet(tls, services), client, stop.clone());
     spawn_component(&mut components, "kubelet", serving);
     if node_config.firewall_rules {
-        tokio::spawn(firewall(node_config.id, node_config.runtime.is_none()).run(stop.clone()));
+        let mut firewall = firewall(node_config.id, node_config.runtime.is_none());
+        firewall.cluster_cidr = pods;
+        tokio::spawn(firewall.run(stop.clone()));
     }
     let node = node_config.name.clone();
     let routes = PodRoutes { node: node.clone() };

@@ -7,7 +7,7 @@ use anyhow::Context;
 
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::{cni, machine, storage};
+use super::{cni, machine, node_name, storage};
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 
@@ -32,12 +32,14 @@ pub(crate) struct NodeConfig {
     pub(crate) registries: PathBuf,
     /// The embedded runtime's CNI configuration directory; `None` for the built-in bridge.
     pub(crate) cni_conf_dir: Option<PathBuf>,
+    /// The directory of static pod manifests.
+    pub(crate) manifests: Option<PathBuf>,
 }
 
 /// The flags that configure this machine's node.
 #[derive(clap::Args)]
 pub(crate) struct NodeFlags {
-    /// Name of this machine's Node [default: the host name]
+    /// Name of this machine's Node [default: the host name at the first start]
     #[arg(long)]
     node_name: Option<String>,
     /// IP address of this node [default: the source address of the default route]
@@ -57,12 +59,29 @@ pub(crate) struct NodeFlags {
     /// Do not add rules for cluster traffic to the host's firewall (Docker's iptables policy, ufw, firewalld, nftables)
     #[arg(long)]
     no_firewall_rules: bool,
+    /// Directory of static pod manifests, which this node runs whether or not the API server is reachable
+    #[arg(long, value_name = "DIR")]
+    pod_manifest_path: Option<PathBuf>,
 }
 
 impl NodeFlags {
     /// The name of this machine, as a node and as a server.
-    pub(crate) fn name(&self, _data_dir: &Path) -> anyhow::Result<String> {
-        Ok(self.node_name.clone().unwrap_or_else(machine::host_name))
+    pub(crate) fn name(&self, data_dir: &Path) -> anyhow::Result<String> {
+        let known = self
+            .node_name
+            .clone()
+            .or_else(|| node_name::recorded(data_dir));
+        Ok(known.unwrap_or_else(machine::host_name))
+    }
+
+    /// The node's address: the flag's, or that of the default route.
+    pub(crate) fn address(&self) -> anyhow::Result<IpAddr> {
+        self.node_ip.map_or_else(machine::address, Ok)
+    }
+
+    /// Whether the flags leave the pods' network to Pintle.
+    pub(crate) fn has_own_bridge(&self) -> bool {
+        self.container_runtime_endpoint.is_none() && self.cni_conf_dir.is_none()
     }
 
     /// The value of `--node-ip`.
@@ -79,6 +98,7 @@ impl NodeFlags {
             ("--container-runtime-endpoint", external),
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
+            ("--pod-manifest-path", self.pod_manifest_path.is_some()),
         ] {
             if no_node && is_set {
                 warnings.add(flag, "no node runs with --no-node");
@@ -92,6 +112,16 @@ impl NodeFlags {
                 warnings.add(flag, "an external runtime has its own configuration");
             }
         }
+        if let Some(path) = self
+            .pod_manifest_path
+            .as_ref()
+            .filter(|path| !no_node && !path.is_dir())
+        {
+            let path = path.display();
+            tracing::warn!(
+                "--pod-manifest-path {path} is not a directory: no static pods run until it is one"
+            );
+        }
         warnings.log();
     }
 
@@ -104,7 +134,7 @@ impl NodeFlags {
         let absolute = |path: &Path| {
             std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))
         };
-        let address = self.node_ip.map_or_else(machine::address, Ok)?;
+        let address = self.address()?;
         let data_dir = std::fs::canonicalize(data_dir)
             .with_context(|| format!("failed to find {}", data_dir.display()))?;
         // In this order: a runtime record without an ID marks a directory of release 565fbf1.
@@ -129,6 +159,11 @@ impl NodeFlags {
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
             cni_conf_dir,
+            manifests: self
+                .pod_manifest_path
+                .as_deref()
+                .map(absolute)
+                .transpose()?,
         })
     }
 }

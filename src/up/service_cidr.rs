@@ -14,27 +14,24 @@ use anyhow::{Context, bail};
 use nftables::Prefix;
 
 use super::machine::{self, Route};
-use super::node::CLUSTER_CIDR;
 
 const DEFAULT: &str = "10.96.0.0/12";
 /// Beside the certificates, so that a backup of those has it. Without it the default applies.
 const RECORD: &str = "pki/service-cidr";
-/// Routes shorter than this stand in for a default route, as those of a VPN do.
-const SHORTEST_NETWORK: u8 = 8;
 
 /// An IPv4 range for cluster IPs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ServiceCidr(pub(crate) Prefix);
 
 impl ServiceCidr {
-    /// Records the flag's CIDR for a new cluster in `data_dir`.
+    /// The CIDR that the cluster in `data_dir` is to have. Nothing is written.
     ///
     /// # Errors
     /// The flag differs from the CIDR of an existing cluster.
-    pub(crate) fn settle(data_dir: &Path, flag: Option<Self>) -> anyhow::Result<()> {
+    pub(crate) fn choose(data_dir: &Path, flag: Option<Self>) -> anyhow::Result<Self> {
         let recorded = Self::read(data_dir)?;
         let Some(wanted) = flag.filter(|wanted| *wanted != recorded) else {
-            return Ok(());
+            return Ok(recorded);
         };
         if crate::server::is_server(data_dir) && data_dir.join("pki/ca.crt").exists() {
             bail!(
@@ -42,7 +39,15 @@ impl ServiceCidr {
                  or delete the cluster with `pintle down --purge` first"
             );
         }
-        wanted.record(data_dir)
+        Ok(wanted)
+    }
+
+    /// Records the result of [`Self::choose`].
+    pub(crate) fn settle(self, data_dir: &Path) -> anyhow::Result<()> {
+        match self == Self::read(data_dir)? {
+            true => Ok(()),
+            false => self.record(data_dir),
+        }
     }
 
     /// The recorded CIDR, or the default.
@@ -76,7 +81,10 @@ impl ServiceCidr {
 
     /// Warns of each network of the host that overlaps.
     pub(crate) fn warn_of_clashes(self) {
-        for Route { network, interface } in self.clashes(machine::routes()) {
+        for Route {
+            network, interface, ..
+        } in self.clashes(&machine::routes())
+        {
             tracing::warn!(
                 "the Service CIDR {self} overlaps the network {network} on {interface}: a Service hides the \
                  machine there that has its cluster IP; to avoid that, create the cluster with another \
@@ -85,9 +93,12 @@ impl ServiceCidr {
         }
     }
 
-    fn clashes(self, mut routes: Vec<Route>) -> Vec<Route> {
-        routes.retain(|it| it.network.length() >= SHORTEST_NETWORK && overlap(it.network, self.0));
+    /// The host's networks that overlap.
+    pub(crate) fn clashes(self, routes: &[Route]) -> Vec<&Route> {
         routes
+            .iter()
+            .filter(|route| route.overlaps(self.0))
+            .collect()
     }
 
     fn at(self, offset: u32) -> IpAddr {
@@ -106,9 +117,6 @@ impl FromStr for ServiceCidr {
         if prefix.is_ipv6() || !(12..=28).contains(&prefix.length()) {
             return Err("expected an IPv4 CIDR from /12 to /28".to_owned());
         }
-        if CLUSTER_CIDR.parse().is_ok_and(|pods| overlap(pods, prefix)) {
-            return Err(format!("it overlaps the pod CIDR {CLUSTER_CIDR}"));
-        }
         Ok(Self(prefix))
     }
 }
@@ -117,8 +125,4 @@ impl fmt::Display for ServiceCidr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
-}
-
-fn overlap(one: Prefix, other: Prefix) -> bool {
-    one.contains(other.address()) || other.contains(one.address())
 }

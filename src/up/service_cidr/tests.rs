@@ -6,7 +6,8 @@ use super::{Route, ServiceCidr};
 fn a_cluster_keeps_the_cidr_of_its_first_start() {
     let directory = tempfile::tempdir().unwrap();
     let resolve = |flag: Option<&str>| {
-        ServiceCidr::settle(directory.path(), flag.map(|it| it.parse().unwrap()))?;
+        ServiceCidr::choose(directory.path(), flag.map(|it| it.parse().unwrap()))?
+            .settle(directory.path())?;
         ServiceCidr::read(directory.path())
             .map(|it| format!("{it} {} {}", it.api_server(), it.dns()))
     };
@@ -26,14 +27,7 @@ fn a_cluster_keeps_the_cidr_of_its_first_start() {
 
 #[test]
 fn unusable_cidrs_are_refused() {
-    for text in [
-        "10.0.0.0/8",
-        "10.96.0.0/29",
-        "fd00::/16",
-        "10.244.8.0/24",
-        "10.240.0.0/12",
-        "x",
-    ] {
+    for text in ["10.0.0.0/8", "10.96.0.0/29", "fd00::/16", "x"] {
         assert!(text.parse::<ServiceCidr>().is_err(), "{text}");
     }
 }
@@ -43,6 +37,7 @@ fn networks_clash_and_default_routes_do_not() {
     let route = |network: &str| Route {
         network: network.parse().unwrap(),
         interface: "eth0".to_owned(),
+        has_gateway: false,
     };
     let routes = [
         "0.0.0.0/0",
@@ -52,6 +47,6 @@ fn networks_clash_and_default_routes_do_not() {
         "10.112.0.0/24",
     ];
     let cidr: ServiceCidr = "10.96.0.0/12".parse().unwrap();
-    let clashes = cidr.clashes(routes.map(route).into());
-    assert_eq!(clashes, ["10.0.0.0/8", "10.100.0.0/24"].map(route));
+    let routes = routes.map(route);
+    assert_eq!(cidr.clashes(&routes), [&routes[2], &routes[3]]);
 }

@@ -1,0 +1,61 @@
+//! The log of `pintle up` and `pintle join`: text on stderr, at one level for all roles.
+
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::prelude::*;
+
+/// Libraries whose debug messages describe each frame or page, and may contain credentials.
+const QUIET: &[&str] = &[
+    "h2",
+    "hickory",
+    "hyper",
+    "kube_client",
+    "netlink",
+    "reqwest",
+    "rustls",
+    "sled",
+    "tonic",
+    "tower",
+    "tungstenite",
+];
+
+/// The least severe messages that are logged.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(crate) enum Level {
+    Error,
+    #[value(alias = "warning")]
+    Warn,
+    Info,
+    Debug,
+}
+
+/// The flag that sets the log level.
+#[derive(clap::Args)]
+pub(crate) struct LogFlags {
+    /// Least severe messages to log, for all roles in this process
+    #[arg(long, value_name = "LEVEL", default_value = "warn", ignore_case = true)]
+    log_level: Level,
+}
+
+impl LogFlags {
+    /// Starts logging. Only the first call in a process has an effect.
+    pub(crate) fn init(&self) {
+        let level = match self.log_level {
+            Level::Error => LevelFilter::ERROR,
+            Level::Warn => LevelFilter::WARN,
+            Level::Info => LevelFilter::INFO,
+            Level::Debug => LevelFilter::DEBUG,
+        };
+        let quiet = QUIET
+            .iter()
+            .map(|name| (*name, level.min(LevelFilter::WARN)));
+        let filter = Targets::new().with_default(level).with_targets(quiet);
+        let text = tracing_subscriber::fmt::layer()
+            .with_writer(std::io::stderr)
+            .with_ansi(false);
+        let _ = tracing_subscriber::registry()
+            .with(filter)
+            .with(text)
+            .try_init();
+    }
+}

@@ -1,0 +1,51 @@
+//! The node's name, which stays when the host name changes: the Node object, its pod CIDR and its pods are bound to it.
+
+#[cfg(test)]
+mod tests;
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context;
+
+/// The record's name in the data directory.
+pub(super) const NAME: &str = "pintle.node";
+
+/// The name under which the node in `data_dir` last ran.
+pub(crate) fn recorded(data_dir: &Path) -> Option<String> {
+    in_record(data_dir).or_else(|| in_certificate(data_dir))
+}
+
+/// Records the name of a node that starts.
+pub(super) fn record(data_dir: &Path, name: &str) -> anyhow::Result<()> {
+    match in_record(data_dir) {
+        Some(old) if old == name => return Ok(()),
+        Some(old) => tracing::warn!(
+            "this machine was the node {old} and registers as the new node {name}: run \
+             `kubectl delete node {old}` to replace its pods"
+        ),
+        None => {}
+    }
+    let path = data_dir.join(NAME);
+    osutil::fs::write_private(&path, format!("{name}\n").as_bytes())
+        .with_context(|| format!("failed to write {}", path.display()))
+}
+
+fn in_record(data_dir: &Path) -> Option<String> {
+    let text = fs::read_to_string(data_dir.join(NAME)).ok()?;
+    Some(text.trim().to_owned()).filter(|name| !name.is_empty())
+}
+
+/// Release 565fbf1 kept no record, but its kubelet's certificate has the name. A `pki` directory that was copied to
+/// another machine has no kubelet directory beside it.
+fn in_certificate(data_dir: &Path) -> Option<String> {
+    if !data_dir.join("kubelet").is_dir() {
+        return None;
+    }
+    let text = fs::read(data_dir.join("pki/kubelet.crt")).ok()?;
+    let (_, pem) = x509_parser::pem::parse_x509_pem(&text).ok()?;
+    let certificate = pem.parse_x509().ok()?;
+    let subject = certificate.subject().iter_common_name().next()?;
+    let name = subject.as_str().ok()?.strip_prefix("system:node:")?;
+    Some(name.to_owned())
+}
