@@ -10,6 +10,7 @@
 
 mod forward;
 mod model;
+mod node;
 mod publish;
 mod serve;
 mod source;
@@ -25,6 +26,8 @@ use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
 use crate::forward::Forwarder;
+pub use crate::node::NodeDns;
+pub use crate::serve::Ports;
 use crate::source::Source;
 
 /// The DNS server of one node, which publishes itself as the Service `kube-dns` in `kube-system`.
@@ -51,6 +54,26 @@ impl Controller for Dns {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let publisher = &client;
+        let announce = |ports, source: Arc<Source>| async move {
+            publish::keep(publisher, self, ports, &source.published).await;
+        };
+        let ended = self.serve(&client, &stop, announce).await;
+        if stop.is_cancelled() {
+            publish::withdraw(&client, self).await;
+        }
+        ended
+    }
+}
+
+impl Dns {
+    /// Serves until `stop`, and runs `announce` alongside once the sockets are bound.
+    async fn serve<F: Future<Output = ()>>(
+        &self,
+        client: &Client,
+        stop: &CancellationToken,
+        announce: impl FnOnce(Ports, Arc<Source>) -> F,
+    ) -> Result<(), Error> {
         let wrong =
             |error| Error::Malformed(format!("invalid cluster domain {:?}: {error}", self.zone));
         let source = Arc::new(Source::new(&self.zone, self.cluster_ip).map_err(wrong)?);
@@ -64,7 +87,7 @@ impl Controller for Dns {
                 .map_err(|error| {
                     Error::Malformed(format!("failed to listen on {}: {error}", self.listen))
                 })?;
-            let publishing = publish::keep(&client, self, ports, &source.published);
+            let publishing = announce(ports, source.clone());
             let served = tokio::select! {
                 ended = server.block_until_done() => ended,
                 () = publishing => Ok(()),
@@ -73,14 +96,10 @@ impl Controller for Dns {
         };
         let work = async {
             tokio::select! {
-                () = source.follow(&client) => Ok(()),
+                () = source.follow(client) => Ok(()),
                 ended = serving => ended,
             }
         };
-        let ended = until(&stop, work).await;
-        if stop.is_cancelled() {
-            publish::withdraw(&client, self).await;
-        }
-        ended
+        until(stop, work).await
     }
 }

@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 
 use crate::Dns;
 use crate::serve::Ports;
+use crate::source::Source;
 
 /// Where upstream has it.
 pub(crate) const NAMESPACE: &str = "kube-system";
@@ -24,6 +25,10 @@ const SERVICES: &str = "/api/v1/namespaces/kube-system/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices";
 /// When it is tried again; at the start the namespace may not be there yet.
 const RETRY: Duration = Duration::from_secs(1);
+/// How often the nodes of the other published servers are checked.
+const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
+/// The value of the label `endpointslice.kubernetes.io/managed-by`.
+const MANAGER: &str = "pintle-dns";
 
 /// Reconciles the Service and its EndpointSlice for as long as it is polled; `changed` signals that they were modified.
 pub(crate) async fn keep(client: &Client, dns: &Dns, ports: Ports, changed: &Notify) {
@@ -47,6 +52,52 @@ pub(crate) async fn withdraw(client: &Client, dns: &Dns) {
     {
         tracing::debug!(%error, "failed to delete the DNS server's EndpointSlice");
     }
+}
+
+/// Deletes the EndpointSlices of other servers whose node is unreachable or gone, for as long as it is polled. A server
+/// that is killed cannot withdraw its own, and one that is running publishes itself again.
+pub(crate) async fn prune(client: &Client, reader: &Client, dns: &Dns, source: &Source) {
+    let failures = FailureLog::default();
+    loop {
+        source.peers_changed.notified().await;
+        loop {
+            let pruned = prune_once(client, reader, dns).await;
+            failures.track("check the other DNS servers", NAME, &pruned);
+            if matches!(pruned, Ok(0)) {
+                break;
+            }
+            tokio::time::sleep(PRUNE_INTERVAL).await;
+        }
+    }
+}
+
+/// Returns how many other servers were published.
+async fn prune_once(client: &Client, reader: &Client, dns: &Dns) -> Result<usize, Error> {
+    let ours = format!("{SLICES}?labelSelector=endpointslice.kubernetes.io/managed-by%3D{MANAGER}");
+    let listed = call::get(client, &ours).await?;
+    let mut others = 0;
+    for slice in call::array(&listed, "/items") {
+        let node = text(slice, "/endpoints/0/nodeName");
+        if node == dns.node || node.is_empty() {
+            continue;
+        }
+        others += 1;
+        let node = call::find(reader, "/api/v1/nodes", node).await?;
+        if node.as_ref().is_none_or(is_unreachable) {
+            let path = format!("{SLICES}/{}", text(slice, "/metadata/name"));
+            let options = delete_options(Propagation::Background, text(slice, "/metadata/uid"), "");
+            match call::delete(client, &path, &options).await {
+                Err(error) if error.is_not_found() || error.is_conflict() => {}
+                deleted => drop(deleted?),
+            }
+        }
+    }
+    Ok(others)
+}
+
+fn is_unreachable(node: &Value) -> bool {
+    let mut conditions = call::array(node, "/status/conditions").iter();
+    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "Unknown")
 }
 
 async fn publish(client: &Client, dns: &Dns, ports: Ports) -> Result<(), Error> {
@@ -134,7 +185,7 @@ fn slice(dns: &Dns, ports: Ports) -> Value {
             "labels": {
                 "k8s-app": NAME,
                 "kubernetes.io/service-name": NAME,
-                "endpointslice.kubernetes.io/managed-by": "pintle-dns",
+                "endpointslice.kubernetes.io/managed-by": MANAGER,
             },
         },
         "addressType": if address.is_ipv6() { "IPv6" } else { "IPv4" },

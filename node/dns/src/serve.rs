@@ -28,9 +28,11 @@ const DEPTH: usize = 8;
 
 /// Where the server listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ports {
-    pub(crate) udp: u16,
-    pub(crate) tcp: u16,
+pub struct Ports {
+    /// The UDP port.
+    pub udp: u16,
+    /// The TCP port.
+    pub tcp: u16,
 }
 
 /// Binds the sockets and starts serving queries.

@@ -20,6 +20,8 @@ pub(crate) struct Source {
     pub(crate) zone: RwLock<Zone>,
     /// What this server has published was changed.
     pub(crate) published: Notify,
+    /// The same, for the task that deletes the EndpointSlices of failed servers.
+    pub(crate) peers_changed: Notify,
     services: Store<Service>,
     slices: Store<Slice>,
     namespaces: Store<()>,
@@ -31,6 +33,7 @@ impl Source {
         Ok(Self {
             zone: RwLock::new(Zone::new(zone, server)?),
             published: Notify::new(),
+            peers_changed: Notify::new(),
             services: Store::default(),
             slices: Store::default(),
             namespaces: Store::default(),
@@ -104,6 +107,7 @@ impl Source {
     fn update_zone(&self, service: &Key) {
         if service.namespace == publish::NAMESPACE && service.name == publish::NAME {
             self.published.notify_one();
+            self.peers_changed.notify_one();
         }
     }
 }

@@ -138,6 +138,9 @@ impl Batch {
                 for (step, number) in rule.steps.iter().zip(numbers) {
                     step.write(out, number);
                 }
+                if rule.writes_mss {
+                    crate::expression::write_mss(out);
+                }
             });
             if !rule.comment.is_empty() {
                 out.bytes(7, &comment(&rule.comment));

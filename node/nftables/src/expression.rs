@@ -248,6 +248,20 @@ pub enum Expression {
 /// `NF_NAT_RANGE_PROTO_RANDOM_FULLY`
 const RANDOM_FULLY: u32 = 16;
 
+/// Writes the expression that copies the first register to TCP's MSS option. The kernel never raises that option.
+pub(crate) fn write_mss(out: &mut Writer) {
+    out.nest(1, |out| {
+        out.text(1, "exthdr");
+        out.nest(2, |out| {
+            out.u8(2, 2); // NFTA_EXTHDR_TYPE: TCPOPT_MSS
+            out.u32(3, 2); // NFTA_EXTHDR_OFFSET
+            out.u32(4, 2); // NFTA_EXTHDR_LEN
+            out.u32(6, 1); // NFTA_EXTHDR_OP: NFT_EXTHDR_OP_TCPOPT
+            out.u32(7, Register(0).number());
+        });
+    });
+}
+
 impl Expression {
     /// Writes it. `number` tells the number of an inline set that was sent before.
     pub(crate) fn write(&self, out: &mut Writer, number: u32) {

@@ -3,16 +3,21 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::expression::{Change, Comparison, Found};
+use crate::expression::{Change, Comparison, Found, Header};
 use crate::{Expression, Field, Prefix, Register, SetUse, Value, Verdict};
 
 /// The register that steps use which need only one.
 const FIRST: Register = Register(0);
+/// The offset of the flags in a TCP header, and the SYN flag.
+const TCP_FLAGS: u32 = 13;
+const SYN: u8 = 2;
 
 /// A rule: conditions, then what happens if all of them hold. In the order in which they are called.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rule {
     pub(crate) steps: Vec<Expression>,
+    /// Whether the first register is written to the MSS option after the steps.
+    pub(crate) writes_mss: bool,
     pub(crate) comment: String,
 }
 
@@ -192,6 +197,35 @@ impl Rule {
     #[must_use]
     pub fn count(self) -> Self {
         self.step(Expression::Counter)
+    }
+
+    /// Lowers the maximum segment size that a TCP SYN announces to `mss`. It must be the last step of its rule.
+    #[must_use]
+    pub fn clamp_mss(self, mss: u16) -> Self {
+        let mut rule = self
+            .is(Field::Protocol, crate::TCP)
+            .step(Expression::Payload {
+                to: FIRST,
+                header: Header::Transport,
+                offset: TCP_FLAGS,
+                length: 1,
+            })
+            .step(Expression::Bits {
+                of: FIRST,
+                mask: SYN.into(),
+                xor: 0_u8.into(),
+            })
+            .step(Expression::Compare {
+                from: FIRST,
+                by: Comparison::Different,
+                value: 0_u8.into(),
+            })
+            .step(Expression::Constant {
+                to: FIRST,
+                value: mss.into(),
+            });
+        rule.writes_mss = true;
+        rule
     }
 
     /// Sets bits of the packet's mark.

@@ -16,10 +16,12 @@ mod policy;
 
 use std::collections::BTreeSet;
 use std::io;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use nftables::{Family, FilterChain, Hook, Prefix, Table};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use iptables::Iptables;
@@ -35,6 +37,12 @@ const QUIET_FAILURES: u32 = 3;
 const BACKOFF_POLLS: u64 = 15;
 /// Attempts between repeated warnings.
 const WARN_EVERY: u32 = 20;
+/// The tables of this crate, which are no firewalls.
+const OWN_TABLES: [&str; 3] = [
+    crate::table::NAME,
+    crate::uplink::TABLE,
+    crate::routes::VXLAN_DEVICE,
+];
 
 /// The exceptions that one node needs in its host's firewall.
 #[derive(Clone, Debug)]
@@ -61,6 +69,7 @@ enum Backend {
 struct Progress {
     generation: Option<u32>,
     backends: Vec<Backend>,
+    servers: BTreeSet<Ipv4Addr>,
     /// The policy of the last successful reconcile.
     applied: Option<Policy>,
     /// Tables that a warning has been logged about.
@@ -70,11 +79,25 @@ struct Progress {
 impl Firewall {
     /// Keeps the exceptions in place until `stop`. They stay afterwards, as the pods do.
     pub async fn run(self, stop: CancellationToken) {
+        let none = watch::channel(BTreeSet::new()).1;
+        self.run_with_servers(none, stop).await;
+    }
+
+    /// As [`Firewall::run`], and allows `servers` as it does the other nodes. Nodes are known through the API server,
+    /// which needs the servers' stores to reach each other first.
+    pub async fn run_with_servers(
+        self,
+        servers: watch::Receiver<BTreeSet<Ipv4Addr>>,
+        stop: CancellationToken,
+    ) {
         let reconciling = async {
             let (mut progress, mut failures) = (Progress::default(), 0);
             for poll in 0_u64.. {
                 if failures < QUIET_FAILURES || poll % BACKOFF_POLLS == 0 {
-                    match self.poll(&mut progress, poll % SLOW_POLLS == 0).await {
+                    let current = servers.borrow().clone();
+                    let slow = poll % SLOW_POLLS == 0 || current != progress.servers;
+                    progress.servers = current;
+                    match self.poll(&mut progress, slow).await {
                         Ok(()) => failures = 0,
                         Err(error) => {
                             progress.generation = None;
@@ -126,7 +149,7 @@ impl Firewall {
         let policy = Policy {
             interface: self.interface.clone(),
             cluster_cidr: self.cluster_cidr,
-            peers: crate::routes::ipv4_gateways().await?,
+            peers: &crate::routes::ipv4_gateways().await? | &progress.servers,
         };
         let rewrite = progress.applied.as_ref() != Some(&policy);
         let backends = progress.backends.iter().filter(|_| changed || rewrite);
@@ -177,7 +200,7 @@ async fn detect() -> io::Result<Vec<Backend>> {
     let mut chains = chains.map_err(io::Error::other)?;
     chains.retain(|chain| {
         matches!(chain.hook, Hook::Input | Hook::Forward | Hook::Output)
-            && ![crate::table::NAME, crate::uplink::TABLE].contains(&chain.table.name.as_str())
+            && !OWN_TABLES.contains(&chain.table.name.as_str())
     });
     let tables = chains.chunk_by(|one, other| one.table == other.table);
     Ok(tables.filter_map(classify).collect())

@@ -9,12 +9,15 @@
 //!
 //! The behavior is that of Kubernetes' `kube-proxy` in `nftables` mode, in a table of the same name, so that either can
 //! take over from the other. [`routes`] makes pods on other nodes reachable, which Kubernetes leaves to network plugins.
+//! Two Services survive the failure of a server sooner than their EndpointSlices show it: see [`probe`] and [`local_dns`].
 
 mod endpoint;
 pub mod firewall;
 mod flows;
 mod health;
 mod host;
+mod local_dns;
+mod probe;
 pub mod routes;
 mod rules;
 pub mod run;
@@ -28,10 +31,12 @@ use async_trait::async_trait;
 use kube::Client;
 use nftables::{Batch, Family, Prefix, Table};
 use reconcile::{Controller, Error, run::until};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::endpoint::NodeTopology;
 use crate::health::Health;
+pub use crate::local_dns::LocalDns;
 use crate::rules::Settings;
 use crate::source::Source;
 
@@ -55,6 +60,37 @@ impl Controller for Proxy {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        self.serve(client, stop, watch::channel(None).1).await
+    }
+}
+
+/// A proxy that has a DNS server in its process.
+struct WithLocalDns(Proxy, watch::Receiver<Option<LocalDns>>);
+
+#[async_trait]
+impl Controller for WithLocalDns {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        self.0.serve(client, stop, self.1.clone()).await
+    }
+}
+
+impl Proxy {
+    /// This proxy, with the `kube-dns` Service leading to the server in `dns` while there is one.
+    #[must_use]
+    pub fn with_local_dns(self, dns: watch::Receiver<Option<LocalDns>>) -> impl Controller {
+        WithLocalDns(self, dns)
+    }
+
+    async fn serve(
+        &self,
+        client: Client,
+        stop: CancellationToken,
+        dns: watch::Receiver<Option<LocalDns>>,
+    ) -> Result<(), Error> {
         host::prepare(self.pods.is_empty() || self.pods.iter().any(Prefix::is_ipv6));
         let settings = Settings {
             place: NodeTopology {
@@ -66,11 +102,15 @@ impl Controller for Proxy {
             node_ports_at: self.node_ports_at.clone(),
         };
         let (source, health) = (Source::default(), Health::default());
+        let exclude = |servers| source.exclude_api_servers(servers);
         until(&stop, async {
             tokio::select! {
                 () = source.follow(&client, &self.node) => {}
                 () = sync::keep(&source, &settings, &health) => {}
                 () = health.serve() => {}
+                () = source.follow_local_dns(dns) => {}
+                () = local_dns::heartbeat(source.dns_heartbeat.subscribe()) => {}
+                () = probe::run(source.api_servers.subscribe(), exclude) => {}
             }
             Ok(())
         })

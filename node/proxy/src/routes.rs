@@ -1,12 +1,16 @@
-//! Routes to the pod CIDRs of other nodes, with each node's IP as the gateway (like flannel's `host-gw`).
+//! Routes to the pod CIDRs of other nodes: direct to nodes on the same link, through VXLAN to the others.
 //!
-//! Each node has pod CIDRs (`spec.podCIDRs`), and packets to them are sent to that node, which requires the nodes to
-//! share a layer 2 network. The routes carry their own protocol number in the kernel's table, so routes from a previous
-//! run are recognized and foreign routes are never touched.
+//! Each node has pod CIDRs (`spec.podCIDRs`), and packets to them have that node's address as their gateway. The routes
+//! carry their own protocol number in the kernel's table, so routes from a previous run are recognized and foreign
+//! routes are never touched. The VXLAN device exists only while a node needs it, and carries IPv4 only.
 
+mod filter;
 mod kernel;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tunnel_tests;
+mod vxlan;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -19,12 +23,16 @@ use nftables::Prefix;
 use reconcile::informer::{self, Key, Store};
 use reconcile::{Controller, Error, run::until};
 use tokio::sync::Notify;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use kernel::OURS;
+use kernel::{Kernel, ipv4};
+pub(crate) use vxlan::DEVICE as VXLAN_DEVICE;
+use vxlan::Endpoint;
 
-/// When routes are tried again that the kernel refused: a link may have been down.
-const RETRY_INTERVAL: Duration = Duration::from_secs(15);
+/// How often the kernel's state is repaired while there are other nodes: a link that goes down loses its routes.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Networks of pods, and the address of the node that has them.
 pub(crate) type Routes = BTreeMap<Prefix, IpAddr>;
@@ -36,19 +44,27 @@ pub struct PodRoutes {
     pub node: String,
 }
 
-/// Takes all routes of ours out of the kernel.
+/// Removes our routes and the VXLAN device.
 ///
 /// # Errors
 ///
 /// If the kernel refuses.
 pub async fn clear() -> std::io::Result<()> {
-    let none = Routes::new();
-    kernel::set(&none).await.map_err(std::io::Error::other)
+    let cleared = Kernel::default().set(&Topology::default()).await;
+    cleared.map_err(std::io::Error::other)
 }
 
 /// The IPv4 addresses of the other nodes, as the gateways of our routes.
 pub(crate) async fn ipv4_gateways() -> std::io::Result<BTreeSet<Ipv4Addr>> {
     kernel::ipv4_gateways().await.map_err(std::io::Error::other)
+}
+
+/// The pod network as one node sees it.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Topology {
+    routes: Routes,
+    /// `None` until this node has an IPv4 address and pod CIDR.
+    own: Option<Endpoint>,
 }
 
 /// What counts of a node.
@@ -77,18 +93,19 @@ impl Controller for PodRoutes {
         );
         let keeping = async {
             nodes.synced().await;
+            let mut kernel = Kernel::default();
             loop {
-                let wanted = wanted(
-                    &self.node,
-                    nodes.all().iter().map(|(key, home)| (key, &**home)),
-                );
-                let done = kernel::set(&wanted).await;
-                if let Err(error) = &done {
-                    failures.warn("sync the routes to other nodes", &self.node, error);
-                }
-                tokio::select! {
-                    () = changed.notified() => {}
-                    () = tokio::time::sleep(RETRY_INTERVAL), if done.is_err() => {}
+                let wanted = Topology::of(&self.node, &nodes);
+                let done = kernel.set(&wanted).await;
+                failures.track("sync the routes to other nodes", &self.node, &done);
+                let repairs = done.is_err() || !wanted.routes.is_empty();
+                let repair_at = Instant::now() + REPAIR_INTERVAL;
+                // Most updates of Nodes are about other fields.
+                while Topology::of(&self.node, &nodes) == wanted {
+                    tokio::select! {
+                        () = changed.notified() => {}
+                        () = tokio::time::sleep_until(repair_at), if repairs => break,
+                    }
                 }
             }
         };
@@ -102,7 +119,25 @@ impl Controller for PodRoutes {
     }
 }
 
+impl Topology {
+    fn of(own: &str, nodes: &Store<NodeNetwork>) -> Self {
+        let nodes = nodes.all();
+        let found = nodes.iter().find(|(key, _)| key.name == own);
+        Self {
+            routes: wanted(own, nodes.iter().map(|(key, node)| (key, &**node))),
+            own: found.and_then(|(_, node)| node.endpoint()),
+        }
+    }
+}
+
 impl NodeNetwork {
+    fn endpoint(&self) -> Option<Endpoint> {
+        Some(Endpoint {
+            outer: self.addresses.iter().copied().find_map(ipv4)?,
+            inner: self.pods.iter().find_map(|pods| ipv4(pods.address()))?,
+        })
+    }
+
     fn of(node: Node) -> Self {
         let spec = node.spec.unwrap_or_default();
         let pods = spec

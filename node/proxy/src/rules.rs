@@ -10,6 +10,7 @@
 //! chain, however many endpoints it has.
 
 mod affinity;
+mod local_dns;
 #[cfg(test)]
 mod tests;
 
@@ -65,11 +66,18 @@ pub(crate) fn part<'a>(
 ) -> ServiceRules {
     let mut part = ServiceRules::default();
     for port in &service.ports {
-        let choice = choose(slices.clone(), port, &settings.place, ipv6);
+        let mut choice = choose(slices.clone(), port, &settings.place, ipv6);
+        let mut standby = Vec::new();
+        if let Some(own) = service.local_dns.and_then(|dns| dns.target(port, ipv6)) {
+            standby = std::mem::replace(&mut choice.cluster, vec![own]);
+            standby.retain(|other| other.ip() != own.ip());
+            (choice.local, choice.anywhere) = (vec![own], true);
+        }
         let one = OnePort {
             service,
             port,
             choice,
+            standby,
             settings,
             ipv6,
             name: port_name(name, port),
@@ -97,6 +105,8 @@ struct OnePort<'a> {
     service: &'a Service,
     port: &'a Port,
     choice: Choice,
+    /// The endpoints that replace this node's DNS server while it is down.
+    standby: Vec<SocketAddr>,
     settings: &'a Settings,
     ipv6: bool,
     name: String,
@@ -203,10 +213,14 @@ impl OnePort<'_> {
         };
         let chain = format!("{kind}-{}", self.name);
         let protocol = self.port.protocol;
-        let rules = match self.service.affinity {
+        let mut rules = match self.service.affinity {
             Some(time) => affinity::rules(part, &self.name, protocol, targets, time, self.ipv6),
-            None => vec![spread(protocol, targets, self.ipv6)],
+            None => vec![spread(Rule::new(), protocol, targets, self.ipv6)],
         };
+        if let Some(dns) = self.service.local_dns.filter(|_| !self.standby.is_empty()) {
+            let failover = local_dns::failover(part, dns.cluster_ip, protocol, &self.standby);
+            rules.insert(0, failover);
+        }
         part.chains.insert(chain.clone(), rules);
         chain
     }
@@ -292,9 +306,9 @@ fn count(targets: usize) -> u32 {
     u32::try_from(targets).unwrap_or(u32::MAX).max(1)
 }
 
-/// One of the endpoints, by chance.
-fn spread(protocol: u8, targets: &[SocketAddr], ipv6: bool) -> Rule {
-    let rule = Rule::new().is(Field::Protocol, protocol);
+/// Sends the connections that match `rule` to a random endpoint.
+fn spread(rule: Rule, protocol: u8, targets: &[SocketAddr], ipv6: bool) -> Rule {
+    let rule = rule.is(Field::Protocol, protocol);
     if let [only] = targets {
         return rule.dnat(*only);
     }

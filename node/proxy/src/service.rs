@@ -6,6 +6,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1 as core;
 use nftables::Prefix;
 
+use crate::local_dns::LocalDns;
+
 /// The relevant fields of a Service. Services without addresses of their own have no ports here: nothing is to be done
 /// for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +26,9 @@ pub(crate) struct Service {
     pub(crate) affinity: Option<Duration>,
     /// The `healthCheckNodePort`.
     pub(crate) health_port: Option<u16>,
+    pub(crate) has_selector: bool,
+    /// For `kube-dns`: the server that takes precedence over the endpoints.
+    pub(crate) local_dns: Option<LocalDns>,
 }
 
 /// A port of a Service.
@@ -114,6 +119,8 @@ impl Service {
                 .health_check_node_port
                 .and_then(port)
                 .filter(|_| balanced && external_local),
+            has_selector: spec.selector.is_some_and(|labels| !labels.is_empty()),
+            local_dns: None,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Informers for Services, EndpointSlices and this Node, indexed by Service, with change tracking.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use futures::future::join3;
@@ -9,9 +10,11 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
 use parking_lot::Mutex;
 use reconcile::informer::{self, Change, Key, Store};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use crate::endpoint::Slice;
+use crate::local_dns::{self, LocalDns};
+use crate::probe;
 use crate::service::Service;
 
 /// The label selector that excludes headless Services and those of other proxies.
@@ -27,6 +30,10 @@ pub(crate) struct Source {
     known: Mutex<SourceState>,
     /// Notified on every change.
     pub(crate) changed: Notify,
+    /// The ready endpoints of the `kubernetes` Service.
+    pub(crate) api_servers: watch::Sender<BTreeSet<SocketAddr>>,
+    /// The cluster IP of DNS, while other nodes can stand in for this node's server.
+    pub(crate) dns_heartbeat: watch::Sender<Option<IpAddr>>,
 }
 
 /// A Service, or `None` if it was deleted, and its EndpointSlices.
@@ -39,6 +46,9 @@ struct SourceState {
     slices: BTreeMap<Key, BTreeMap<String, Arc<Slice>>>,
     zone: String,
     dirty: BTreeSet<Key>,
+    /// The API servers that have failed their probe.
+    excluded: BTreeSet<SocketAddr>,
+    local_dns: Option<LocalDns>,
 }
 
 impl Source {
@@ -94,13 +104,51 @@ impl Source {
     pub(crate) fn all(&self) -> BTreeMap<Key, ServiceInputs> {
         let mut known = self.known.lock();
         known.dirty.clear();
-        let keys: Vec<Key> = known.services.keys().cloned().collect();
+        let mut keys: Vec<Key> = known.services.keys().cloned().collect();
+        keys.extend(known.local_dns.map(|_| key_of(local_dns::SERVICE)));
         keys.into_iter().map(|key| known.facts(key)).collect()
     }
 
     /// The zone of this node; empty if it has none.
     pub(crate) fn zone(&self) -> String {
         self.known.lock().zone.clone()
+    }
+
+    /// Sets the endpoints of the `kubernetes` Service that get no new connections.
+    pub(crate) fn exclude_api_servers(&self, excluded: BTreeSet<SocketAddr>) {
+        let mut known = self.known.lock();
+        known.excluded = excluded;
+        known.dirty.insert(key_of(probe::SERVICE));
+        self.changed.notify_one();
+    }
+
+    /// Tracks this node's DNS server for as long as it is polled.
+    pub(crate) async fn follow_local_dns(&self, mut server: watch::Receiver<Option<LocalDns>>) {
+        loop {
+            {
+                let mut known = self.known.lock();
+                known.local_dns = *server.borrow_and_update();
+                known.dirty.insert(key_of(local_dns::SERVICE));
+                self.update_checks(&known);
+            }
+            self.changed.notify_one();
+            if server.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+    }
+
+    /// Updates the targets of the probes and of the heartbeat.
+    fn update_checks(&self, known: &SourceState) {
+        let servers = known.ready_endpoints(probe::SERVICE);
+        if *self.api_servers.borrow() != servers {
+            self.api_servers.send_replace(servers);
+        }
+        let published = known.ready_endpoints(local_dns::SERVICE);
+        let has_standby = |dns: &LocalDns| published.iter().any(|it| it.ip() != dns.udp.ip());
+        let target = known.local_dns.filter(has_standby);
+        self.dns_heartbeat
+            .send_replace(target.map(|dns| dns.cluster_ip));
     }
 
     fn service(&self, change: Change<Service>) {
@@ -140,6 +188,7 @@ impl Source {
             }
             Change::Synced => {}
         }
+        self.update_checks(&known);
         self.changed.notify_one();
     }
 
@@ -156,10 +205,60 @@ impl Source {
 
 impl SourceState {
     fn facts(&self, key: Key) -> (Key, ServiceInputs) {
-        let service = self.services.get(&key).cloned();
-        let slices = self.slices.get(&key);
-        let slices = slices.map(|slices| slices.values().cloned().collect());
-        (key, (service, slices.unwrap_or_default()))
+        let mut service = self.services.get(&key).cloned();
+        let slices = self.slices.get(&key).into_iter();
+        let mut slices: Vec<Arc<Slice>> = slices.flat_map(BTreeMap::values).cloned().collect();
+        match (key.namespace.as_str(), key.name.as_str()) {
+            probe::SERVICE => self.drop_excluded(&mut slices),
+            local_dns::SERVICE => {
+                let local = self.local_dns;
+                let local = local.and_then(|dns| dns.override_service(service.as_deref()));
+                service = local.map(Arc::new).or(service);
+            }
+            _ => {}
+        }
+        (key, (service, slices))
+    }
+
+    /// Removes the excluded API servers, unless the endpoints have changed so that none would be left.
+    fn drop_excluded(&self, slices: &mut [Arc<Slice>]) {
+        if self
+            .ready_endpoints(probe::SERVICE)
+            .is_subset(&self.excluded)
+        {
+            return;
+        }
+        for slice in slices {
+            let Slice {
+                ports, endpoints, ..
+            } = Arc::make_mut(slice);
+            endpoints.retain(|endpoint| {
+                let mut addresses = ports
+                    .iter()
+                    .map(|it| SocketAddr::new(endpoint.address, it.2));
+                !addresses.any(|address| self.excluded.contains(&address))
+            });
+        }
+    }
+
+    /// The ready endpoints of a Service, at its first port.
+    fn ready_endpoints(&self, service: (&str, &str)) -> BTreeSet<SocketAddr> {
+        let mut found = BTreeSet::new();
+        let slices = self.slices.get(&key_of(service)).into_iter();
+        for slice in slices.flat_map(BTreeMap::values) {
+            if let Some((_, _, port)) = slice.ports.first() {
+                let ready = slice.endpoints.iter().filter(|endpoint| endpoint.ready);
+                found.extend(ready.map(|endpoint| SocketAddr::new(endpoint.address, *port)));
+            }
+        }
+        found
+    }
+}
+
+fn key_of((namespace, name): (&str, &str)) -> Key {
+    Key {
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
     }
 }
 

@@ -8,13 +8,15 @@ use std::net::Ipv4Addr;
 
 use nftables::{Hook, Prefix};
 
+use crate::routes::VXLAN_DEVICE;
+
 /// The inputs of the rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Policy {
     /// The bridge of local pods.
     pub(super) interface: String,
     pub(super) cluster_cidr: Prefix,
-    /// The addresses of the other nodes.
+    /// The addresses of the other nodes and servers. All their ports are allowed, those of VXLAN and the store included.
     pub(super) peers: BTreeSet<Ipv4Addr>,
 }
 
@@ -86,6 +88,9 @@ impl Policy {
         match direction {
             Direction::Input => {
                 rules.push(vec![from_bridge]);
+                if !self.peers.is_empty() {
+                    rules.push(vec![Match::InputInterface(VXLAN_DEVICE.to_owned())]);
+                }
                 // Pods of other nodes are masqueraded on their way to this node's address.
                 rules.extend(peers.map(|peer| vec![Match::Source(peer)]));
             }

@@ -68,7 +68,11 @@ fn the_kernel_has_our_routes_and_keeps_others() {
         let parsed = routes
             .iter()
             .map(|(to, via)| (to.parse().unwrap(), via.parse().unwrap()));
-        let done = runtime.block_on(kernel::set(&parsed.collect()));
+        let topology = Topology {
+            routes: parsed.collect(),
+            own: None,
+        };
+        let done = runtime.block_on(Kernel::default().set(&topology));
         let there = netns::script("ip route show proto 80").unwrap();
         let there = there.lines().map(|line| line.trim().to_owned());
         (

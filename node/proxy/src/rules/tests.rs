@@ -88,7 +88,7 @@ fn all_addresses_lead_to_the_endpoints() {
         panic!("{part:?}");
     };
     let both = ["10.244.0.2:8080", "10.244.1.2:8080"].map(|one| one.parse().unwrap());
-    assert_eq!(*rule, spread(6, &both, false));
+    assert_eq!(*rule, spread(Rule::new(), 6, &both, false));
     // Only the endpoint of this node can meet itself.
     let pair = |ip: &str| {
         let ip: IpAddr = ip.parse().unwrap();
@@ -119,7 +119,10 @@ fn local_traffic_from_outside_stays_on_the_node() {
     assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), CLUSTER);
     assert_eq!(leads(&part, Map::NodePorts, None), EXTERNAL);
     let target = "10.244.0.2:8080".parse().unwrap();
-    assert_eq!(part.chains[LOCAL], [spread(6, &[target], false)]);
+    assert_eq!(
+        part.chains[LOCAL],
+        [spread(Rule::new(), 6, &[target], false)]
+    );
     let rules = &part.chains[EXTERNAL];
     assert_eq!(rules.len(), 3);
     assert_eq!(rules[2], Rule::new().goto(LOCAL));
@@ -185,7 +188,10 @@ fn each_family_has_its_own() {
     assert_eq!(leads(&part, Map::ServiceIps, Some("fd00::1")), CLUSTER);
     assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), "");
     let target = "[fd00:1::2]:8080".parse().unwrap();
-    assert_eq!(part.chains[CLUSTER], [spread(6, &[target], true)]);
+    assert_eq!(
+        part.chains[CLUSTER],
+        [spread(Rule::new(), 6, &[target], true)]
+    );
     let headless = self::service(&json!({"clusterIP": "None"}));
     assert_eq!(
         self::part("default/web", &headless, [&six], &settings, true),

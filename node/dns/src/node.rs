@@ -1,0 +1,65 @@
+//! The DNS server that every node of a cluster runs for its own pods.
+//!
+//! It needs only read access, because the node's kube-proxy learns its ports in-process. Only servers of the control
+//! plane publish themselves as endpoints of `kube-dns`, for nodes that have no DNS server running: a worker node cannot
+//! draw the queries of other nodes.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use kube::Client;
+use reconcile::{Controller, Error};
+use tokio_util::sync::CancellationToken;
+
+use crate::{Dns, Ports, publish};
+
+/// A DNS server that reports its ports instead of relying on the Service's endpoints.
+pub struct NodeDns {
+    dns: Dns,
+    publisher: Option<Client>,
+    report: Arc<dyn Fn(Option<Ports>) + Send + Sync>,
+}
+
+impl NodeDns {
+    /// `report` is called with the ports when the server starts to serve, and with `None` when it stops. With a
+    /// `publisher`, which may write Services and EndpointSlices, the server is also published as [`Dns`] does it.
+    pub fn new(
+        dns: Dns,
+        publisher: Option<Client>,
+        report: impl Fn(Option<Ports>) + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            dns,
+            publisher,
+            report: Arc::new(report),
+        }
+    }
+}
+
+#[async_trait]
+impl Controller for NodeDns {
+    fn name(&self) -> &'static str {
+        "dns"
+    }
+
+    /// `client` must be allowed to list and watch Services, EndpointSlices and Namespaces, and to get Nodes.
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let (dns, reader) = (&self.dns, &client);
+        let announce = |ports, source: Arc<crate::Source>| async move {
+            (self.report)(Some(ports));
+            let Some(publisher) = &self.publisher else {
+                return std::future::pending().await;
+            };
+            tokio::join!(
+                publish::keep(publisher, dns, ports, &source.published),
+                publish::prune(publisher, reader, dns, &source),
+            );
+        };
+        let ended = dns.serve(&client, &stop, announce).await;
+        (self.report)(None);
+        if let Some(publisher) = self.publisher.as_ref().filter(|_| stop.is_cancelled()) {
+            publish::withdraw(publisher, dns).await;
+        }
+        ended
+    }
+}
