@@ -87,7 +87,7 @@ impl Join {
         };
         let stop = CancellationToken::new();
         let services = ServiceCidr::read(&node_config.data_dir)?;
-        let mut components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
+        let mut components = node::start(kubelet, proxy, None, &tls, node_config, services, &stop)?;
         writeln!(out, "The node {} has joined.", node_config.name)?;
         let ended = tokio::select! {
             Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),

@@ -15,6 +15,8 @@ mod cni;
 mod components;
 pub(crate) mod container_runtime;
 pub(crate) mod data_dir;
+mod dns;
+mod firewall;
 pub(crate) mod flags;
 mod growth;
 pub(crate) mod identity;
@@ -119,6 +121,7 @@ impl Up {
         tokio::pin!(moved);
         let peer = self.refresh_membership()?;
         let peer = peer.as_ref();
+        let _firewall = firewall::start(node_config, peer);
         let pki = self.certificates(node_config)?;
         let (stop, stopped) = watch::channel(false);
         let (ready, api_ready) = oneshot::channel();

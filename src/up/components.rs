@@ -73,6 +73,7 @@ impl Up {
             path.display()
         );
         let Some(node_config) = node_config else {
+            super::dns::allow_nodes(&server, &stop);
             say(&format!("{greeting}    kubectl get namespaces"));
             let mut components = JoinSet::new();
             components.spawn(released);
@@ -91,9 +92,9 @@ impl Up {
         let kubelet = rbac::client(&server, &user, &["system:nodes"]);
         let proxy = rbac::client(&server, "system:kube-proxy", &[]);
         let services = ServiceCidr::read(&self.data_dir)?;
-        let mut components = node::start(kubelet, proxy, &tls, node_config, services, &stop)?;
+        let own = Some(server.clone());
+        let mut components = node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?;
         components.spawn(released);
-        node::start_dns(&server, node_config, services, &stop);
         let client = admin.clone();
         let name = node_config.name.clone();
         let socket = node_config

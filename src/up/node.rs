@@ -7,13 +7,11 @@
 //! Containers keep running when the process exits; the next start adopts them.
 
 use std::future::Future;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
 use apiserver::server::Server;
-use dns::Dns;
 use kube::Client;
 use kubelet::thresholds::{ThresholdValue, Thresholds};
 use proxy::Proxy;
@@ -25,12 +23,12 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_cidr::ClusterCidr;
+use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
+use super::node_name;
 use super::service_cidr::ServiceCidr;
-use super::{node_name, rbac};
 
-const ZONE: &str = "cluster.local";
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
 
@@ -100,11 +98,12 @@ pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
     }
 }
 
-/// Starts the node's components with the kubelet's and kube-proxy's clients. The returned set yields an error for the
-/// runtime or the kubelet when it exits.
+/// Starts the node's components with the kubelet's and kube-proxy's clients; `server` is the API server in this
+/// process, if there is one. The returned set yields an error for the runtime or the kubelet when it exits.
 pub(crate) fn start(
     client: Client,
     proxy: Client,
+    server: Option<Arc<Server>>,
     tls: &KubeletTlsConfig,
     node_config: &NodeConfig,
     services: ServiceCidr,
@@ -132,11 +131,11 @@ pub(crate) fn start(
     }
     let serving = kubelet::serve(node_config.kubelet(tls, services), client, stop.clone());
     spawn_component(&mut components, "kubelet", serving);
-    if node_config.firewall_rules {
-        let mut firewall = firewall(node_config.id, node_config.runtime.is_none());
-        firewall.cluster_cidr = pods;
-        tokio::spawn(firewall.run(stop.clone()));
+    // A server has started it before its store.
+    if node_config.firewall_rules && server.is_none() {
+        tokio::spawn(super::firewall::of(node_config).run(stop.clone()));
     }
+    let local_dns = dns::start(proxy.clone(), server, node_config, services, stop);
     let node = node_config.name.clone();
     let routes = PodRoutes { node: node.clone() };
     let rules = Proxy {
@@ -144,33 +143,10 @@ pub(crate) fn start(
         pods: vec![pods],
         ..Proxy::default()
     };
+    let rules = rules.with_local_dns(local_dns);
     let controllers: Vec<Arc<dyn Controller>> = vec![Arc::new(rules), Arc::new(routes)];
     tokio::spawn(supervise(controllers, proxy, stop.clone()));
     Ok(components)
-}
-
-/// Starts the DNS server, which one node of a cluster has.
-pub(crate) fn start_dns(
-    server: &Arc<Server>,
-    node_config: &NodeConfig,
-    services: ServiceCidr,
-    stop: &CancellationToken,
-) {
-    let dns = Dns {
-        // Any port: pods ask the Service.
-        listen: SocketAddr::new(node_config.address, 0),
-        zone: ZONE.to_owned(),
-        cluster_ip: services.dns(),
-        node: node_config.name.clone(),
-        resolv_conf: "/etc/resolv.conf".into(),
-    };
-    let (server, stop) = (server.clone(), stop.clone());
-    tokio::spawn(async move {
-        match rbac::dns(&server).await {
-            Ok(client) => supervise(vec![Arc::new(dns)], client, stop).await,
-            Err(error) => tracing::error!(%error, "failed to start cluster DNS"),
-        }
-    });
 }
 
 /// Spawns a component and turns its exit into an error, which the caller ignores during shutdown.

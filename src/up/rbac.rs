@@ -20,6 +20,8 @@ const MAX_POLLS: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The role and the user of the DNS server.
 const DNS: &str = "system:dns";
+/// The role that a node's DNS server needs beyond kube-proxy's, whose identity it shares.
+const NODE_DNS: &str = "system:node-dns";
 /// The role and the user of the `metrics.k8s.io` server.
 const USAGE: &str = "system:resource-metrics";
 
@@ -53,7 +55,17 @@ pub(crate) async fn dns(server: &Arc<Server>) -> Result<Client, Error> {
         rule("", &["services"], &all),
         rule("discovery.k8s.io", &["endpointslices"], &all),
     ];
-    granted(server, DNS, &rules).await
+    granted(server, DNS, DNS, &rules).await
+}
+
+/// Lets the DNS server of every node read Namespaces.
+///
+/// # Errors
+/// The ClusterRole or its binding cannot be created.
+pub(crate) async fn node_dns(server: &Arc<Server>) -> Result<(), Error> {
+    let rules = [rule("", &["namespaces"], &["list", "watch"])];
+    let client = granted(server, NODE_DNS, "system:kube-proxy", &rules);
+    client.await.map(drop)
 }
 
 /// The `metrics.k8s.io` server's client: it may list nodes and pods, and scrape kubelets.
@@ -65,11 +77,16 @@ pub(crate) async fn usage(server: &Arc<Server>) -> Result<Client, Error> {
         rule("", &["nodes", "pods"], &["get", "list"]),
         rule("", &["nodes/proxy"], &["get"]),
     ];
-    granted(server, USAGE, &rules).await
+    granted(server, USAGE, USAGE, &rules).await
 }
 
-/// The client of a user who has a role of the same name.
-async fn granted(server: &Arc<Server>, name: &str, rules: &[Value]) -> Result<Client, Error> {
+/// Binds the role `name` to `user`, and returns that user's client.
+async fn granted(
+    server: &Arc<Server>,
+    name: &str,
+    user: &str,
+    rules: &[Value],
+) -> Result<Client, Error> {
     let role = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": name},
         "rules": rules,
@@ -77,7 +94,7 @@ async fn granted(server: &Arc<Server>, name: &str, rules: &[Value]) -> Result<Cl
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": name},
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
-        "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": name}],
+        "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}],
     });
     let admin = client(server, "system:apiserver", &["system:masters"]);
     for (path, object) in [(ROLES, role), (BINDINGS, binding)] {
@@ -89,7 +106,7 @@ async fn granted(server: &Arc<Server>, name: &str, rules: &[Value]) -> Result<Cl
     }
     // A client that starts before the authorizer has seen the binding is denied and backs off, so wait for it.
     let first = &rules[0];
-    let review = json!({"spec": {"user": name, "resourceAttributes": {
+    let review = json!({"spec": {"user": user, "resourceAttributes": {
         "group": first["apiGroups"][0], "resource": first["resources"][0], "verb": first["verbs"][0],
     }}});
     for _ in 0..MAX_POLLS {
@@ -99,5 +116,5 @@ async fn granted(server: &Arc<Server>, name: &str, rules: &[Value]) -> Result<Cl
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Ok(client(server, name, &[]))
+    Ok(client(server, user, &[]))
 }

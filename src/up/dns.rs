@@ -1,0 +1,84 @@
+//! Cluster DNS: every node runs a server for its own pods, with kube-proxy's identity. Those on the cluster's servers
+//! are also the endpoints of the `kube-dns` Service.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use apiserver::server::Server;
+use dns::{Dns, NodeDns, Ports};
+use kube::Client;
+use proxy::LocalDns;
+use reconcile::{FailureLog, supervise};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::node_config::NodeConfig;
+use super::rbac;
+use super::service_cidr::ServiceCidr;
+
+/// The cluster domain.
+pub(super) const ZONE: &str = "cluster.local";
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts this node's DNS server. The result holds its addresses while it serves.
+pub(super) fn start(
+    proxy: Client,
+    server: Option<Arc<Server>>,
+    node_config: &NodeConfig,
+    services: ServiceCidr,
+    stop: &CancellationToken,
+) -> watch::Receiver<Option<LocalDns>> {
+    let (address, cluster_ip) = (node_config.address, services.dns());
+    let dns = Dns {
+        // Any port: pods use the Service.
+        listen: SocketAddr::new(address, 0),
+        zone: ZONE.to_owned(),
+        cluster_ip,
+        node: node_config.name.clone(),
+        resolv_conf: "/etc/resolv.conf".into(),
+    };
+    let (sender, receiver) = watch::channel(None);
+    let report = move |ports: Option<Ports>| {
+        sender.send_replace(ports.map(|ports| LocalDns {
+            cluster_ip,
+            udp: SocketAddr::new(address, ports.udp),
+            tcp: SocketAddr::new(address, ports.tcp),
+        }));
+    };
+    let stop = stop.clone();
+    tokio::spawn(async move {
+        let publisher = match server {
+            Some(server) => stop
+                .run_until_cancelled(grant(&server, true))
+                .await
+                .flatten(),
+            None => None,
+        };
+        let dns = NodeDns::new(dns, publisher, report);
+        supervise(vec![Arc::new(dns)], proxy, stop).await;
+    });
+    receiver
+}
+
+/// On a server without a node: creates the role that the DNS servers of joined nodes need.
+pub(super) fn allow_nodes(server: &Arc<Server>, stop: &CancellationToken) {
+    let (server, stop) = (server.clone(), stop.clone());
+    tokio::spawn(async move { stop.run_until_cancelled(grant(&server, false)).await });
+}
+
+/// Creates the roles, with retries while the store has no leader. With `publishes`, returns the publisher's client.
+async fn grant(server: &Arc<Server>, publishes: bool) -> Option<Client> {
+    let failures = FailureLog::default();
+    loop {
+        let granted = match rbac::node_dns(server).await {
+            Ok(()) if publishes => rbac::dns(server).await.map(Some),
+            other => other.map(|()| None),
+        };
+        failures.track("create the roles of cluster DNS", ZONE, &granted);
+        match granted {
+            Ok(publisher) => return publisher,
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
+        }
+    }
+}
