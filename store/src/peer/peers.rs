@@ -110,7 +110,28 @@ struct Entry {
     link: Arc<Link>,
     /// Not named by the cluster's state: it wrote first.
     is_remote: bool,
+    /// Its URLs in the cluster's state.
+    urls: Vec<String>,
+    /// Further URLs from its latest handshake. A member that lags behind a change of them could otherwise never
+    /// respond, and so never learn of the change.
+    claimed: Vec<String>,
     lanes: [AbortHandle; 2],
+}
+
+impl Entry {
+    fn all_urls(&self) -> Arc<[Url]> {
+        let claimed = self.claimed.iter().filter(|url| !self.urls.contains(url));
+        parse(self.urls.iter().chain(claimed))
+    }
+}
+
+fn parse<'a>(urls: impl IntoIterator<Item = &'a String>) -> Arc<[Url]> {
+    let parsed = urls.into_iter().filter_map(|url| {
+        Url::parse(url)
+            .inspect_err(|error| tracing::warn!(url, error, "skipped a peer URL"))
+            .ok()
+    });
+    parsed.collect()
 }
 
 impl Drop for Entry {
@@ -220,7 +241,10 @@ impl Peers {
 
     /// A member has opened a stream to this one.
     pub(super) fn heard(&self, id: u64, urls: &[String]) {
-        if let Some(entry) = self.links.read().get(&id) {
+        if let Some(entry) = self.links.write().get_mut(&id) {
+            let claimed = urls.iter().filter(|url| !entry.urls.contains(url));
+            entry.claimed = claimed.cloned().collect();
+            entry.link.set_urls(entry.all_urls());
             entry.link.heard.send_replace(());
             return;
         }
@@ -252,24 +276,17 @@ impl Peers {
 
     /// Adds a link, or gives one other URLs.
     fn set(&self, id: u64, urls: &[String], is_remote: bool) {
-        let parsed: Vec<Url> = urls
-            .iter()
-            .filter_map(|url| {
-                Url::parse(url)
-                    .inspect_err(|error| tracing::warn!(url, error, "skipped a peer URL"))
-                    .ok()
-            })
-            .collect();
         let own = self.shared.settings.member_id;
         let mut links = self.links.write();
         let message = if let Some(entry) = links.get_mut(&id) {
             entry.is_remote &= is_remote;
-            if !entry.link.set_urls(parsed.into()) {
+            entry.urls = urls.to_vec();
+            if !entry.link.set_urls(entry.all_urls()) {
                 return;
             }
             "updated remote peer"
         } else {
-            let link = Arc::new(Link::new(own, id, parsed.into(), &self.shared.metrics));
+            let link = Arc::new(Link::new(own, id, parse(urls), &self.shared.metrics));
             let lanes = [Kind::Control, Kind::Append].map(|kind| {
                 // What raft says before the lane has had its first turn waits for it.
                 link.queue(kind).open();
@@ -290,6 +307,8 @@ impl Peers {
             let entry = Entry {
                 link,
                 is_remote,
+                urls: urls.to_vec(),
+                claimed: Vec::new(),
                 lanes,
             };
             links.insert(id, entry);
