@@ -25,13 +25,20 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(15);
 /// How often the record of the other servers is compared with the member list.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Whether a learner has caught up far enough to request its promotion.
+#[derive(Clone, Copy, PartialEq)]
+enum Promote {
+    Yes,
+    No,
+}
+
 /// Runs while the local member waits for a leader.
 pub(crate) async fn while_leaderless(data_dir: &Path, peer: &Peer) -> Infallible {
     let mut warned = Instant::now();
     loop {
         sleep(LEADER_WAIT).await;
         // The usual cause of a failure is that the others are starting, too.
-        let _ = at_others(data_dir, peer).await;
+        let _ = at_others(data_dir, peer, Promote::No).await;
         if warned.elapsed() >= WARNING_INTERVAL {
             warned = Instant::now();
             tracing::warn!(
@@ -46,8 +53,11 @@ pub(crate) async fn while_leaderless(data_dir: &Path, peer: &Peer) -> Infallible
 /// Returns once the local member is a voter with the right peer URL.
 pub(crate) async fn ensure(data_dir: &Path, peer: &Peer, local: Route) {
     let mut warned = Instant::now();
-    while let Err(error) = at(local.clone(), peer, None).await {
-        let error = at_others(data_dir, peer).await.err().unwrap_or(error);
+    while let Err(error) = at(local.clone(), peer, None, Promote::Yes).await {
+        let error = at_others(data_dir, peer, Promote::Yes)
+            .await
+            .err()
+            .unwrap_or(error);
         if warned.elapsed() >= WARNING_INTERVAL {
             warned = Instant::now();
             tracing::warn!(
@@ -92,13 +102,13 @@ fn record(data_dir: &Path, list: &pb::MemberListResponse) -> anyhow::Result<()> 
     })
 }
 
-async fn at_others(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
+async fn at_others(data_dir: &Path, peer: &Peer, promote: Promote) -> anyhow::Result<()> {
     // By its name, a removed server would take over the entry of its replacement.
     let Some(id) = peer.id else { return Ok(()) };
     let mut result = Ok(());
     for url in &peer.others {
         let route = admin::store_at(data_dir, std::slice::from_ref(url))?;
-        result = at(route, peer, Some(id)).await;
+        result = at(route, peer, Some(id), promote).await;
         if result.is_ok() {
             break;
         }
@@ -107,7 +117,7 @@ async fn at_others(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
 }
 
 /// Corrects the entry of member `id`, by default the one behind `route`.
-async fn at(route: Route, peer: &Peer, id: Option<u64>) -> anyhow::Result<()> {
+async fn at(route: Route, peer: &Peer, id: Option<u64>, promote: Promote) -> anyhow::Result<()> {
     let list = members::read(route.clone()).await?;
     let id = id.map_or_else(|| responder(&list), Ok)?;
     let own = list.members.iter().find(|member| member.id == id);
@@ -117,7 +127,7 @@ async fn at(route: Route, peer: &Peer, id: Option<u64>) -> anyhow::Result<()> {
     if own.peer_ur_ls != peer_ur_ls {
         members::change(client.member_update(pb::MemberUpdateRequest { id, peer_ur_ls })).await?;
     }
-    if own.is_learner {
+    if own.is_learner && promote == Promote::Yes {
         members::change(client.member_promote(pb::MemberPromoteRequest { id })).await?;
     }
     Ok(())

@@ -24,7 +24,11 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn request(client: &Client) -> anyhow::Result<String> {
     let deadline = Instant::now() + TIMEOUT;
     // An interrupted join may have left an outdated response.
-    withdraw(client).await;
+    if let Err(error) = call::delete(client, &path(), &json!({})).await
+        && !error.is_not_found()
+    {
+        return Err(error).context("failed to reach the API server");
+    }
     let url = loop {
         // The server restarts meanwhile, so errors are expected.
         let polled = poll(client).await;
@@ -64,7 +68,7 @@ pub(crate) async fn respond(client: &Client, url: &str) {
 }
 
 /// Deletes the request. If that fails, the next join does it.
-pub(crate) async fn withdraw(client: &Client) {
+async fn withdraw(client: &Client) {
     let _ = call::delete(client, &path(), &json!({})).await;
 }
 

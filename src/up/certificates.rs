@@ -24,6 +24,8 @@ impl Up {
         addresses.extend(self.node.ip());
         if !listens.is_unspecified() {
             addresses.push(listens);
+        } else if addresses.is_empty() {
+            addresses.extend(machine::address().ok());
         }
         let names = pki::Names {
             node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),

@@ -4,3 +4,4 @@
 
 #[path = "../operate/rig.rs"]
 mod rig;
+mod servers;
