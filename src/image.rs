@@ -1,9 +1,12 @@
-//! `pintle image`: lists, imports, pulls and removes container images on this machine's node, through the CRI socket.
+//! `pintle image`: lists, imports, pulls, builds and removes container images on this machine's node, through the CRI socket.
 
+mod contents;
+mod oci;
+mod own;
 mod pull;
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Subcommand;
@@ -11,7 +14,7 @@ use kubelet::cri::Cri;
 use proto::archives::ImportRequest;
 use proto::archives::archives_client::ArchivesClient;
 use proto::cri::{ImageSpec, ListImagesRequest, RemoveImageRequest};
-use tonic::transport::Endpoint;
+use tonic::transport::{Channel, Endpoint};
 
 use crate::up::container_runtime::ContainerRuntime;
 use crate::up::identity::NodeId;
@@ -22,6 +25,9 @@ pub(crate) struct Image {
     /// Data directory of the running `pintle up` or `pintle join`
     #[arg(long, global = true, default_value = "pintle-data")]
     data_dir: PathBuf,
+    /// CRI socket to use instead of that node's, such as `unix:///run/pintle/runtime.sock` of `pintle runtime`
+    #[arg(long, global = true, value_name = "URL")]
+    container_runtime_endpoint: Option<String>,
     #[command(subcommand)]
     action: Action,
 }
@@ -50,6 +56,9 @@ enum Action {
         #[arg(required = true)]
         references: Vec<String>,
     },
+    /// Make an image of this binary that runs every role, and import it or write it to a file
+    #[command(name = "self")]
+    Own(own::Own),
 }
 
 impl Image {
@@ -62,7 +71,16 @@ impl Image {
         runtime.block_on(self.execute(out))
     }
 
-    async fn execute(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+    /// Connects to the runtime. Returns its endpoint too, and a directory whose files it can read.
+    async fn connect(&self) -> anyhow::Result<(Channel, String, PathBuf)> {
+        if let Some(endpoint) = &self.container_runtime_endpoint {
+            let endpoint = format!("unix://{}", endpoint.trim_start_matches("unix://"));
+            let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
+            let channel = channel
+                .ok()
+                .with_context(|| format!("no container runtime listens at {endpoint}"))?;
+            return Ok((channel, endpoint, std::env::temp_dir()));
+        }
         let data_dir = std::fs::canonicalize(&self.data_dir)
             .with_context(|| format!("failed to find {}", self.data_dir.display()))?;
         let no_node = || {
@@ -75,7 +93,14 @@ impl Image {
             _ => format!("unix://{}", id.socket().display()),
         };
         let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
-        let channel = channel.with_context(no_node)?;
+        Ok((channel.with_context(no_node)?, endpoint, data_dir))
+    }
+
+    async fn execute(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        if let Action::Own(own) = &self.action {
+            return own.run(self, out).await;
+        }
+        let (channel, endpoint, _) = self.connect().await?;
         let cri = Cri::new(&endpoint)?;
         let mut images = cri.images();
         match &self.action {
@@ -84,18 +109,11 @@ impl Image {
                     anyhow::bail!("--name can only be used with a single archive");
                 }
 
-                let mut archives = ArchivesClient::new(channel);
                 for file in files {
-                    let path = std::fs::canonicalize(file)
-                        .with_context(|| format!("failed to find {}", file.display()))?;
-                    let path = path.display().to_string();
-                    let name = name.clone().unwrap_or_default();
-                    let response = archives.import(ImportRequest { path, name }).await;
-                    for reference in response.map_err(runtime_error)?.into_inner().references {
-                        writeln!(out, "{reference}")?;
-                    }
+                    import(&channel, file, name.as_deref().unwrap_or_default(), out).await?;
                 }
             }
+            Action::Own(_) => {}
             Action::Ls => {
                 let response = images.list_images(ListImagesRequest::default()).await;
                 let found = response.map_err(runtime_error)?.into_inner().images;
@@ -131,6 +149,24 @@ impl Image {
         }
         Ok(())
     }
+}
+
+/// Imports an archive and prints the names of its images.
+async fn import(
+    channel: &Channel,
+    file: &Path,
+    name: &str,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let path = std::fs::canonicalize(file)
+        .with_context(|| format!("failed to find {}", file.display()))?;
+    let (path, name) = (path.display().to_string(), name.to_owned());
+    let mut archives = ArchivesClient::new(channel.clone());
+    let response = archives.import(ImportRequest { path, name }).await;
+    for reference in response.map_err(runtime_error)?.into_inner().references {
+        writeln!(out, "{reference}")?;
+    }
+    Ok(())
 }
 
 fn spec(reference: &str) -> ImageSpec {

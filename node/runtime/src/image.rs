@@ -39,6 +39,7 @@ use layer::Layer;
 use manifest::Platform;
 pub use progress::Progress;
 use progress::Pulls;
+pub use reference::qualified_name;
 use reference::{Reference, is_digest};
 pub(crate) use registry::ignored::check as check_registries;
 pub use service::Service;

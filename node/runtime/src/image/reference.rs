@@ -49,6 +49,15 @@ impl Reference {
     }
 }
 
+/// The fully qualified form of an image name, such as `docker.io/library/nginx:latest` for `nginx`.
+///
+/// # Errors
+///
+/// If the name is invalid.
+pub fn qualified_name(name: &str) -> Result<String, Error> {
+    Reference::parse(name).map(|reference| reference.to_string())
+}
+
 impl fmt::Display for Reference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.host, self.repository)?;

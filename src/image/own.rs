@@ -1,0 +1,129 @@
+//! `pintle image self`: an image of the running binary, under names such as those of kubeadm's static pods.
+
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use indicatif::ProgressBar;
+use tempfile::NamedTempFile;
+
+use super::contents::Contents;
+use super::{Image, import, oci};
+use crate::roles;
+
+const DEFAULT_TAG: &str = concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"));
+
+/// The flags of `pintle image self`.
+#[derive(clap::Args)]
+pub(super) struct Own {
+    /// Name of the image; can be repeated [default: localhost/pintle:VERSION]
+    #[arg(short, long, value_name = "NAME")]
+    tag: Vec<String>,
+    /// Add the names that the kubeadm on PATH uses for etcd, the control plane and kube-proxy: with this kubeadm
+    /// config file, or for kubeadm's own version
+    #[arg(long, value_name = "CONFIG")]
+    kubeadm: Option<Option<PathBuf>>,
+    /// Write an OCI archive to this file, for another runtime or machine, instead of importing the image
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+impl Own {
+    /// Builds the image and prints its names.
+    pub(super) async fn run(&self, image: &Image, out: &mut dyn Write) -> anyhow::Result<()> {
+        let names = self.names()?;
+        let Some(output) = &self.output else {
+            let connected = image.connect().await;
+            let (channel, _, dir) =
+                connected.context("failed to reach a runtime (--output writes a file instead)")?;
+            return import(&channel, write(&dir, &names)?.path(), "", out).await;
+        };
+        // Renaming over a device such as /dev/stdout would replace it.
+        let is_file = std::fs::symlink_metadata(output)
+            .ok()
+            .is_none_or(|it| it.is_file());
+        ensure!(
+            is_file,
+            "--output {} is not a regular file",
+            output.display()
+        );
+        let written = write(osutil::fs::parent(output), &names)?.persist(output);
+        written.with_context(|| format!("failed to write {}", output.display()))?;
+        Ok(writeln!(out, "{}", names.join("\n"))?)
+    }
+
+    /// The fully qualified names, without duplicates.
+    fn names(&self) -> anyhow::Result<Vec<String>> {
+        let mut given = self.tag.clone();
+        match &self.kubeadm {
+            Some(config) => given.extend(kubeadm_names(config.as_deref())?),
+            None if given.is_empty() => given.push(DEFAULT_TAG.to_owned()),
+            None => {}
+        }
+        let mut names = Vec::new();
+        for name in given {
+            ensure!(
+                !name.contains('@'),
+                "the image name {name} has a digest: use a tag"
+            );
+            let name = runtime::image::qualified_name(&name)?;
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        Ok(names)
+    }
+}
+
+/// Writes the archive to a temporary file in `dir`.
+fn write(dir: &Path, names: &[String]) -> anyhow::Result<NamedTempFile> {
+    let contents = Contents::find()?;
+    let failed = || format!("failed to write the image to {}", dir.display());
+    let file = NamedTempFile::with_prefix_in(".pintle-image", dir).with_context(failed)?;
+    // It draws on stderr, and only if that is a terminal.
+    let spinner = ProgressBar::new_spinner().with_message("Building the image");
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    let written = oci::write(&contents, names, BufWriter::new(file.as_file()));
+    spinner.finish_and_clear();
+    written.with_context(failed)?;
+    Ok(file)
+}
+
+/// The images of kubeadm that a role can replace. Only kubeadm knows which etcd tag belongs to a Kubernetes version.
+fn kubeadm_names(config: Option<&Path>) -> anyhow::Result<Vec<String>> {
+    let selector = match config {
+        Some(path) => format!("--config={}", path.display()),
+        // Without a version, kubeadm would look up the latest one on the internet.
+        None => format!(
+            "--kubernetes-version={}",
+            kubeadm(&["version", "--output=short"])?.trim()
+        ),
+    };
+    let listed = kubeadm(&["config", "images", "list", &selector])?;
+    let is_role = |name: &&str| {
+        let program = name.rsplit('/').next().and_then(|it| it.split(':').next());
+        roles::ALL.iter().any(|role| Some(role.name()) == program)
+    };
+    let names: Vec<String> = listed.lines().filter(is_role).map(str::to_owned).collect();
+    ensure!(
+        !names.is_empty(),
+        "`kubeadm config images list` names no control plane image"
+    );
+    Ok(names)
+}
+
+fn kubeadm(arguments: &[&str]) -> anyhow::Result<String> {
+    let output = Command::new("kubeadm").args(arguments).output();
+    let output =
+        output.context("failed to run kubeadm: put it on PATH, or name the images with --tag")?;
+    let cause = String::from_utf8_lossy(&output.stderr);
+    ensure!(
+        output.status.success(),
+        "`kubeadm {}` failed: {}",
+        arguments.join(" "),
+        cause.trim()
+    );
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
