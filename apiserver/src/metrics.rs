@@ -2,6 +2,7 @@
 //!
 //! Dashboards and load tests written for Kubernetes depend on these names, labels and histogram buckets, so they match
 //! exactly. Recording is one map lookup and an atomic addition; there are no globals.
+//! A scrape also returns the process-wide registry, where controllers and a scheduler in this process keep theirs.
 
 mod process;
 mod request;
@@ -116,6 +117,14 @@ impl Metrics {
         }
         let mut text = String::with_capacity(256 * 1024);
         TextEncoder::new().encode_utf8(&self.registry.gather(), &mut text)?;
+        // A kubelet in this process exports those of the node, which would otherwise be counted twice.
+        let mut components = prometheus::gather();
+        components.retain(|family| {
+            !["kubelet_", "kubeproxy_"]
+                .iter()
+                .any(|it| family.name().starts_with(it))
+        });
+        TextEncoder::new().encode_utf8(&components, &mut text)?;
         Ok(text)
     }
 }

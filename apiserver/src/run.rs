@@ -49,7 +49,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (options, mut warnings) = match unenforced::parse::<Options>(arguments, &ignored::RULES) {
+    let (options, warnings) = match parse(arguments) {
         Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
@@ -65,9 +65,6 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     log(options.flags.v.max(1));
-    warn_of_absent_plugins(&options.flags, &mut warnings);
-    ignored::check(&options, &mut warnings);
-    production::check(&options, &mut warnings);
     warnings.log();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
@@ -84,6 +81,24 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Parses and checks a command line for a program that embeds the server. Starts and logs nothing.
+///
+/// # Errors
+/// A flag is unknown or invalid.
+pub fn configure(arguments: Vec<String>) -> Result<(Options, unenforced::Warnings), String> {
+    parse(arguments).map_err(|error| error.to_string())
+}
+
+fn parse(
+    arguments: Vec<impl Into<OsString> + Clone>,
+) -> Result<(Options, unenforced::Warnings), clap::Error> {
+    let (options, mut warnings) = unenforced::parse::<Options>(arguments, &ignored::rules())?;
+    warn_of_absent_plugins(&options.flags, &mut warnings);
+    ignored::check(&options, &mut warnings);
+    production::check(&options, &mut warnings);
+    Ok((options, warnings))
 }
 
 /// Sets up logging to stderr at verbosity `v`.

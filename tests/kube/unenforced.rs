@@ -122,7 +122,7 @@ profiles:
         ("config", config),
         "Error: ",
         &[
-            "--bind-address=127.0.0.1",
+            "--bind-address",
             "--kubeconfig",
             "enableProfiling",
             "clientConnection.qps",
@@ -263,7 +263,7 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
         ("etcd gateway", "libs/etcdproxy"),
         ("etcd grpc-proxy", "libs/etcdproxy"),
     ] {
-        let code = code(&root.join(package).join("src"));
+        let code = code(&root.join(package).join("src")) + &code(&root.join("libs/serving/src"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_pintle"));
         let output = harness::output(command.args(role.split(' ')).arg("--help"), LIMIT).unwrap();
         let help = String::from_utf8(output.stdout).unwrap();

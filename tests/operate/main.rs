@@ -5,4 +5,5 @@
 
 mod flags;
 mod rig;
+mod roles;
 mod servers;

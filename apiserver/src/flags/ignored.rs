@@ -1,15 +1,33 @@
 //! Warnings for `kube-apiserver` flags that have no effect, either always or in combination with other flags.
 
-use unenforced::{Rule, Warnings, no_effect};
+use unenforced::{Rule, Warnings, accepted, no_effect};
 
 use super::Options;
 
 #[rustfmt::skip]
-pub(crate) const RULES: [Rule; 3] = [
+const RULES: &[Rule] = &[
     no_effect("storage-media-type", "built-in kinds are stored as protobuf, custom resources as JSON").unless("application/vnd.kubernetes.protobuf"),
     no_effect("profiling", "/debug/pprof is not served").unless("false"),
     no_effect("watch-cache", "reads are always served from the watch cache").unless("true"),
+    accepted("watch-cache-sizes", "the watch cache holds every resource"),
+    accepted("storage-backend", "the store is reached by the etcd v3 API").unless("etcd3"),
+    accepted("etcd-count-metric-poll-period etcd-db-metric-poll-interval", "objects are counted at each scrape"),
+    accepted("etcd-healthcheck-timeout etcd-readycheck-timeout storage-initialization-timeout livez-grace-period kubelet-timeout lease-reuse-duration-seconds", "the time is fixed"),
+    accepted("shutdown-delay-duration shutdown-send-retry-after shutdown-watch-termination-grace-period", "shutdown begins at once"),
+    accepted("delete-collection-workers http2-max-streams-per-connection max-connection-bytes-per-sec", "the limit is fixed"),
+    accepted("goaway-chance", "clients are never asked to reconnect").unless("0"),
+    accepted("enable-garbage-collector", "deletion always honors the propagation policy").unless("true"),
+    accepted("enable-logs-handler", "/logs is not served").unless("false"),
+    accepted("cors-allowed-origins strict-transport-security-directives", "this header is not sent"),
+    accepted("permit-address-sharing permit-port-sharing", "the port is not shared").unless("false"),
+    accepted("kubernetes-service-node-port", "the kubernetes Service has no node port").unless("0"),
+    accepted("tracing-config-file", "requests are not traced"),
 ];
+
+/// The flags that never have an effect.
+pub(crate) fn rules() -> Vec<Rule> {
+    [RULES, &unenforced::COMPONENT_FLAGS].concat()
+}
 
 /// Adds the warnings that depend on values and on other flags.
 pub(crate) fn check(options: &Options, warnings: &mut Warnings) {

@@ -173,7 +173,7 @@ impl Controller for AttachDetach {
         if stop.run_until_cancelled(needed.notified()).await.is_none() {
             return Ok(());
         }
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("attach_detach"));
         let has_claims = |pod: &Pod| plan::claims(pod).next().map(drop);
         let _subscriptions = [
             pods.listen(&client, on_change(&queue, has_claims)),

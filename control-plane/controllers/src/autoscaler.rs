@@ -66,7 +66,7 @@ impl Controller for Autoscalers {
         let SharedInformers {
             autoscalers, pods, ..
         } = &self.informers;
-        let queue = Arc::new(Queue::new(PERIOD));
+        let queue = Arc::new(Queue::new(PERIOD).named("horizontalpodautoscaler"));
         let add = queue.clone();
         let _autoscalers = autoscalers.listen(&client, move |change| {
             let generation = |it: &Arc<HorizontalPodAutoscaler>| it.metadata.generation;

@@ -34,7 +34,7 @@ impl Controller for BootstrapSigner {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue: Queue<()> = Queue::default();
+        let queue: Queue<()> = Queue::default().named("bootstrap_signer_queue");
         let tokens: Store<Option<Token>> = Store::default();
         let maps = Resource::core("configmaps", "ConfigMap", true);
         let follow_secrets = informer::follow(

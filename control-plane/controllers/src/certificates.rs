@@ -177,7 +177,7 @@ impl Controller for Certificates {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("certificate"));
         let add = queue.clone();
         let requests = &self.informers.requests;
         let _requests = requests.listen(&client, move |change| add.add(change.key.name.clone()));

@@ -34,7 +34,7 @@ impl Controller for ClusterRoleAggregation {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let queue = Queue::default();
+        let queue = Queue::default().named("ClusterRoleAggregator");
         let store: Store<Role> = Store::default();
         let resource = Resource {
             group: "rbac.authorization.k8s.io".to_owned(),

@@ -58,7 +58,7 @@ impl Controller for CronJobs {
         let SharedInformers {
             cron_jobs, jobs, ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("cronjob"));
         let add = queue.clone();
         let _cron_jobs = cron_jobs.listen(&client, move |change| add.add(change.key.clone()));
         let add = queue.clone();

@@ -74,7 +74,7 @@ impl Controller for DaemonSets {
             pods,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("daemonset"));
         let add = queue.clone();
         let _sets = daemon_sets.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), daemon_sets.clone());

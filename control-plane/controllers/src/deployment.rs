@@ -68,7 +68,7 @@ impl Controller for Deployments {
             pods,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("deployment"));
         let add = queue.clone();
         let _deployments = deployments.listen(&client, move |change| add.add(change.key.clone()));
         let (add, known) = (queue.clone(), deployments.clone());

@@ -70,7 +70,7 @@ impl Controller for Disruption {
             deployments,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("disruption"));
         let add = queue.clone();
         let _budgets = budgets.listen(&client, move |change| {
             add.add(Work::Budget(change.key.clone()))

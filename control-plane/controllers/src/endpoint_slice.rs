@@ -118,7 +118,7 @@ impl Controller for EndpointSlices {
             slices,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("endpoint_slice"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), services.clone());

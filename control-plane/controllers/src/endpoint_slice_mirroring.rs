@@ -104,7 +104,7 @@ impl Controller for EndpointSliceMirroring {
             slices,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("endpoint_slice_mirroring"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let add = queue.clone();

@@ -113,7 +113,7 @@ impl Controller for EndpointsController {
             endpoints,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("endpoint"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), services.clone());

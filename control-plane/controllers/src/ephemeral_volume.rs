@@ -113,7 +113,7 @@ impl Controller for EphemeralVolumes {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers { pods, claims, .. } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("ephemeral_volume"));
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {
             let needs = |pod: &Arc<Pod>| volumes(pod).next().is_some();

@@ -1,5 +1,6 @@
 //! Command-line flags of `kube-controller-manager`: the subset of the Kubernetes flags whose features are implemented.
 
+pub(crate) mod ignored;
 pub(crate) mod names;
 #[cfg(test)]
 mod tests;
@@ -9,6 +10,20 @@ use std::time::Duration;
 
 use clap::{ArgAction, Parser};
 use gocompat::duration;
+use serving::flags::ServingFlags;
+
+/// Runs the built-in Kubernetes controllers, which reconcile the cluster's actual state with the desired state.
+#[derive(Clone, Debug, Parser)]
+#[command(name = "kube-controller-manager", disable_version_flag = true)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    pub(crate) flags: Flags,
+    /// CIDRs of Services, comma-separated; no node gets a pod CIDR that overlaps them
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) service_cluster_ip_range: Vec<String>,
+    #[command(flatten)]
+    pub(crate) serving: ServingFlags,
+}
 
 /// Runs the built-in Kubernetes controllers, which reconcile the cluster's actual state with the desired state.
 #[derive(Clone, Debug, Parser)]

@@ -53,8 +53,8 @@ impl Controller for GarbageCollector {
             catalog: watch::Sender::new(Arc::default()),
             graph: Mutex::new(Graph::default()),
             absent: AbsentOwners::default(),
-            examine: Queue::default(),
-            orphan: Queue::default(),
+            examine: Queue::default().named("garbage_collector_attempt_to_delete"),
+            orphan: Queue::default().named("garbage_collector_attempt_to_orphan"),
             reports,
             failures: FailureLog::default(),
         });

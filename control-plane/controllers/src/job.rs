@@ -70,7 +70,7 @@ impl Controller for Jobs {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers { jobs, pods, .. } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("job"));
         let (add, all) = (queue.clone(), pods.clone());
         let _jobs = jobs.listen(&client, move |change: &Change<Job>| {
             add.add(Work::Job(change.key.clone()));

@@ -59,7 +59,7 @@ impl Controller for Namespaces {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let queue = Queue::new(LONGEST);
+        let queue = Queue::new(LONGEST).named("namespace");
         let resource = namespaces();
         let store = Store::default();
         let following = informer::follow(

@@ -79,7 +79,7 @@ impl Controller for NodeIpam {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("cidrallocator_node"));
         let add = queue.clone();
         let _nodes = self
             .informers

@@ -89,7 +89,7 @@ impl Controller for NodeLifecycle {
             pods,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("node_lifecycle_controller"));
         let add = queue.clone();
         let _nodes = nodes.listen(&client, move |change| add.add(change.key.name.clone()));
         let _leases = leases.keep(&client);

@@ -59,7 +59,7 @@ impl Controller for PodCertificateCleaner {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("podcertificaterequest_cleaner"));
         let add = queue.clone();
         let _requests = self
             .requests

@@ -54,7 +54,7 @@ impl<K: Replicated> Controller for Replicas<K> {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named(K::QUEUE));
         let add = queue.clone();
         let _owners = self
             .owners

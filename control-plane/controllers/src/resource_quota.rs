@@ -53,7 +53,7 @@ impl Controller for ResourceQuotas {
             client: client.clone(),
             resource: Resource::core("resourcequotas", "ResourceQuota", true),
             quotas: Store::default(),
-            queue: Queue::default(),
+            queue: Queue::default().named("resourcequota_primary"),
             objects: Mutex::default(),
             wanted,
         };

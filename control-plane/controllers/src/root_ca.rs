@@ -53,7 +53,7 @@ impl Controller for RootCa {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let queue = Queue::default();
+        let queue = Queue::default().named("root_ca_cert_publisher");
         let (phases, maps) = (Store::default(), Store::default());
         let resource = Resource::core("configmaps", "ConfigMap", true);
         let follow_namespaces = informer::follow(

@@ -1,6 +1,5 @@
-//! Entry point of `kube-controller-manager`: parses the flags, runs leader election and starts the controllers.
-//!
-//! It has no health or metrics endpoint.
+//! Entry point of `kube-controller-manager`: parses the flags, serves health checks and metrics, runs leader election
+//! and starts the controllers.
 
 mod account;
 
@@ -12,27 +11,28 @@ use std::sync::Arc;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use reconcile::election::Election;
+use reconcile::process::{self, Failure};
 use reconcile::{Controller, supervise};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
+use unenforced::Warnings;
 
 use crate::Settings;
 use crate::all::all_with;
 use crate::bootstrap_signer::BootstrapSigner;
 use crate::certificates::Signer;
-use crate::flags::{Flags, names};
+use crate::flags::{Flags, Options, ignored, names};
 use crate::node_ipam::Range;
 use crate::node_lifecycle::{self, zones::Rates};
 use crate::service_account_token::{self, ServiceAccountTokens};
 use crate::token_cleaner::TokenCleaner;
 
-/// Why the process ends.
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+/// The default of `--secure-port`.
+const SECURE_PORT: u16 = 10257;
 
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (flags, mut warnings) = match unenforced::parse::<Flags>(arguments, &[]) {
+    let (options, warnings) = match parse(arguments) {
         Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
@@ -41,70 +41,43 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             return ExitCode::from(u8::from(!is_help));
         }
     };
-    if flags
+    if options
+        .flags
         .version
         .as_ref()
         .is_some_and(|wanted| wanted != "false")
     {
-        let _ = writeln!(
-            std::io::stdout(),
-            "Kubernetes v{}",
-            env!("CARGO_PKG_VERSION")
-        );
+        let _ = writeln!(std::io::stdout(), "Kubernetes {}", serving::VERSION);
         return ExitCode::SUCCESS;
     }
-    log(flags.v);
-    names::check(&flags, &mut warnings);
+    process::log(options.flags.v);
     warnings.log();
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build();
-    let outcome = match runtime {
-        Ok(runtime) => runtime.block_on(run_until_signal(flags)),
-        Err(error) => Err(error.into()),
-    };
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            let _ = writeln!(std::io::stderr(), "Error: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    process::run(|stop| lead(&options, stop))
 }
 
-fn log(v: u8) {
-    let level = match v {
-        0 => tracing::Level::WARN,
-        1..=2 => tracing::Level::INFO,
-        3..=5 => tracing::Level::DEBUG,
-        _ => tracing::Level::TRACE,
-    };
-    let subscriber = tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
-        .with_ansi(false)
-        .with_max_level(level);
-    // Whoever has installed another one before keeps it.
-    let _ = subscriber.try_init();
+/// Parses and checks a command line for a program that embeds the controllers. Starts and logs nothing.
+///
+/// # Errors
+///
+/// A flag is unknown or invalid, or a file is unreadable.
+pub fn configure(arguments: Vec<String>) -> Result<(Settings, Flags, Warnings), String> {
+    let (options, warnings) = parse(arguments).map_err(|error| error.to_string())?;
+    let settings = settings(&options).map_err(|error| error.to_string())?;
+    Ok((settings, options.flags, warnings))
 }
 
-async fn run_until_signal(flags: Flags) -> Result<(), Failure> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let stop = CancellationToken::new();
-    let working = lead(&flags, stop.clone());
-    tokio::pin!(working);
-    tokio::select! {
-        ended = &mut working => return ended,
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
-    }
-    stop.cancel();
-    working.await
+fn parse(arguments: Vec<impl Into<OsString> + Clone>) -> Result<(Options, Warnings), clap::Error> {
+    let rules = serving::flags::rules(ignored::RULES);
+    let (options, mut warnings) = unenforced::parse::<Options>(arguments, &rules)?;
+    names::check(&options.flags, &mut warnings);
+    options.serving.check(&mut warnings);
+    Ok((options, warnings))
 }
 
 /// Runs the controllers, after winning the leader election if that is enabled, until `stop`.
-async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
-    let settings = settings(flags)?;
+async fn lead(options: &Options, stop: CancellationToken) -> Result<(), Failure> {
+    let flags = &options.flags;
+    let settings = settings(options)?;
     let config = connection(flags).await?;
     let client = reconcile::client::connect(config.clone())?;
     let (config, client) = (&config, &client);
@@ -112,6 +85,8 @@ async fn lead(flags: &Flags, stop: CancellationToken) -> Result<(), Failure> {
     let key_file = key_file.filter(|_| flags.is_enabled(service_account_token::NAME));
     let tokens = key_file.map(|path| ServiceAccountTokens::new(path, &settings.root_ca));
     let tokens = tokens.transpose()?;
+    let component = "kube-controller-manager";
+    let _server = serving::secure::start(&options.serving, component, SECURE_PORT, &stop).await?;
     let work = |stop: CancellationToken| async move {
         let mut running = tokio::task::JoinSet::new();
         if let Some(tokens) = tokens {
@@ -175,7 +150,8 @@ async fn connection(flags: &Flags) -> Result<Config, Failure> {
     Ok(config)
 }
 
-fn settings(flags: &Flags) -> Result<Settings, Failure> {
+fn settings(options: &Options) -> Result<Settings, Failure> {
+    let flags = &options.flags;
     let root_ca = match &flags.root_ca_file {
         Some(path) => std::fs::read_to_string(path)
             .map_err(|error| format!("--root-ca-file {}: {error}", path.display()))?,
@@ -187,9 +163,18 @@ fn settings(flags: &Flags) -> Result<Settings, Failure> {
         .iter()
         .filter(|_| flags.allocate_node_cidrs)
     {
-        let range: Range = text
+        let mut range: Range = text
             .parse()
             .map_err(|error| format!("--cluster-cidr: {error}"))?;
+        for services in options
+            .service_cluster_ip_range
+            .iter()
+            .filter(|it| !it.is_empty())
+        {
+            range = range
+                .without(services)
+                .map_err(|error| format!("--service-cluster-ip-range: {error}"))?;
+        }
         let of_kind = if range.is_ipv4() {
             flags.node_cidr_mask_size_ipv4
         } else {

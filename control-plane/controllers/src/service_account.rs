@@ -31,7 +31,7 @@ impl Controller for ServiceAccounts {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let queue = Queue::default();
+        let queue = Queue::default().named("serviceaccount");
         let (phases, accounts) = (Store::default(), Store::default());
         let resource = Resource::core("serviceaccounts", "ServiceAccount", true);
         let follow_namespaces = informer::follow(

@@ -131,7 +131,7 @@ impl Controller for ServiceAccountTokens {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue: Queue<(Key, String)> = Queue::default();
+        let queue: Queue<(Key, String)> = Queue::default().named("serviceaccount_tokens_secret");
         // The name of each Secret's ServiceAccount.
         let tokens: Store<String> = Store::default();
         let has_tokens = Notify::new();

@@ -63,7 +63,7 @@ impl Controller for StatefulSets {
             pods,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("statefulset"));
         let add = queue.clone();
         let _sets = stateful_sets.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), stateful_sets.clone());

@@ -55,7 +55,7 @@ impl Controller for TaintEviction {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers { nodes, pods, .. } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("noexec_taint_pod"));
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {
             let of = |pod: &Arc<Pod>| (pods::node(pod).to_owned(), tolerations(pod).to_vec());

@@ -31,7 +31,7 @@ impl Controller for TokenCleaner {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue: Queue<Key> = Queue::default();
+        let queue: Queue<Key> = Queue::default().named("token_cleaner");
         let secrets = Resource::core("secrets", "Secret", true);
         let following = informer::follow(
             informer::metadata_api(&client, &secrets, NAMESPACE),

@@ -35,7 +35,7 @@ impl Controller for TtlAfterFinished {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let queue = Queue::default();
+        let queue = Queue::default().named("ttl_jobs_to_delete");
         let resource = Resource {
             group: "batch".to_owned(),
             ..Resource::core("jobs", "Job", true)

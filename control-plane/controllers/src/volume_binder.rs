@@ -78,7 +78,7 @@ impl Controller for VolumeBinder {
             classes,
             ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("claims"));
         let (add, all) = (queue.clone(), claims.clone());
         let _volumes = volumes.listen(&client, move |change| {
             add.add(Work::Volume(change.key.name.clone()));

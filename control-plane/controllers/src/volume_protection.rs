@@ -139,7 +139,7 @@ impl Controller for ClaimProtection {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers { claims, pods, .. } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("pvcprotection"));
         let add = queue.clone();
         let _claims = claims.listen(&client, move |change: &Change<PersistentVolumeClaim>| {
             add.add(change.key.clone());
@@ -170,7 +170,7 @@ impl Controller for VolumeProtection {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("pvprotection"));
         let add = queue.clone();
         let volumes = &self.informers.volumes;
         let _volumes = volumes.listen(&client, move |change| add.add(change.key.name.clone()));

@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::cycle::Placement;
-use crate::events;
 use crate::plugin::volume_binding::Bindings;
 use crate::preempt::Plan;
 use crate::shared::Shared;
@@ -22,6 +21,7 @@ use crate::state::{Verdict, Work};
 use crate::view::Pod;
 use crate::view::pod::SCHEDULED;
 use crate::view::storage::SELECTED_NODE;
+use crate::{events, metrics};
 
 /// How long to wait for a pod's PVCs to be bound.
 const VOLUME_BIND_TIMEOUT: Duration = Duration::from_secs(600);
@@ -40,11 +40,20 @@ fn is_pod_gone(error: &Error) -> bool {
 }
 
 impl Actor {
-    /// Executes one work item. A failure is reported to the state, which requeues the pod.
-    pub(crate) async fn act(self, work: Work) {
+    /// Executes the work item of an attempt that began at `started`. A failure is reported to the state, which requeues
+    /// the pod.
+    pub(crate) async fn act(self, work: Work, started: Instant) {
         match work {
-            Work::Bind(pod, placement) => self.bind(&pod, &placement).await,
-            Work::Tell(pod, verdict) => self.handle_failure(&pod, verdict).await,
+            Work::Bind(pod, placement) => self.bind(&pod, &placement, started).await,
+            Work::Tell(pod, verdict) => {
+                let result = if verdict.is_failure {
+                    "error"
+                } else {
+                    "unschedulable"
+                };
+                metrics::attempted(&pod, result, started);
+                self.handle_failure(&pod, verdict).await;
+            }
         }
     }
 
@@ -53,12 +62,17 @@ impl Actor {
         self.shared.failures.warn(action, object, cause);
     }
 
-    async fn bind(&self, pod: &Arc<Pod>, placement: &Placement) {
+    async fn bind(&self, pod: &Arc<Pod>, placement: &Placement, started: Instant) {
         let node = &placement.node;
         let bound = match self.bind_volumes(&placement.volumes).await {
             Ok(()) => self.bind_pod(pod, node).await,
             Err(error) => Err(format!("running PreBind plugin \"VolumeBinding\": {error}")),
         };
+        metrics::attempted(
+            pod,
+            if bound.is_ok() { "scheduled" } else { "error" },
+            started,
+        );
         let Err(message) = bound else {
             let (namespace, name) = (pod.namespace(), &pod.name);
             tracing::debug!(namespace, name, node, "pod bound to node");

@@ -3,17 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Parser};
-use unenforced::{Rule, no_effect};
+use serving::flags::ServingFlags;
+use unenforced::{Rule, accepted};
 
-const NO_SERVER: &str = "health checks and metrics are not served";
-
-/// The flags that have no effect.
-pub(crate) const RULES: [Rule; 2] = [
-    no_effect("secure-port", NO_SERVER).unless("0"),
-    no_effect(
-        "bind-address authentication-kubeconfig authorization-kubeconfig",
-        NO_SERVER,
-    ),
+/// The flags that have no effect, besides those that the controller manager has too.
+#[rustfmt::skip]
+pub(crate) const RULES: [Rule; 1] = [
+    accepted("pod-max-in-unschedulable-pods-duration", "an unschedulable pod is retried after 5m at the latest"),
 ];
 
 /// Runs the Kubernetes scheduler, which assigns pending pods to nodes.
@@ -29,12 +25,6 @@ pub(crate) struct Flags {
     /// API server URL; overrides the one in the kubeconfig
     #[arg(long)]
     pub(crate) master: Option<String>,
-    /// Kubeconfig for authenticating clients of the HTTPS port
-    #[arg(long)]
-    pub(crate) authentication_kubeconfig: Option<PathBuf>,
-    /// Kubeconfig for authorizing clients of the HTTPS port
-    #[arg(long)]
-    pub(crate) authorization_kubeconfig: Option<PathBuf>,
 
     /// Use leader election, so that only one of several replicas is active [default: as in --config, else true]
     #[arg(long, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
@@ -55,12 +45,9 @@ pub(crate) struct Flags {
     #[arg(long, default_value = "kube-system")]
     pub(crate) leader_elect_resource_namespace: String,
 
-    /// IP address for the health and metrics endpoints
-    #[arg(long, default_value = "0.0.0.0")]
-    pub(crate) bind_address: std::net::IpAddr,
-    /// HTTPS port for the health and metrics endpoints; 0 disables it
-    #[arg(long, default_value_t = 10259)]
-    pub(crate) secure_port: u16,
+    #[command(flatten)]
+    pub(crate) serving: ServingFlags,
+
     /// Log verbosity: 0 warnings, 1-2 info, 3-5 debug, 6 and above trace
     #[arg(short, long, default_value_t = 0)]
     pub(crate) v: u8,

@@ -17,6 +17,7 @@ mod events;
 #[cfg(test)]
 mod fixture;
 mod flags;
+mod metrics;
 pub mod plugin;
 pub mod preempt;
 pub mod profile;

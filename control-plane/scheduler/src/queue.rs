@@ -18,7 +18,7 @@
 mod tests;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -64,6 +64,8 @@ pub struct Queue {
     backing_off: BTreeSet<(Instant, Arc<str>)>,
     /// Unschedulable pods that wait for a cluster event, ordered by since when.
     waiting: BTreeSet<(Instant, Arc<str>)>,
+    /// Pods with scheduling gates.
+    gated: HashSet<Arc<str>>,
 }
 
 #[derive(Debug)]
@@ -115,9 +117,14 @@ impl Queue {
                 is_helped: false,
             };
             self.entries.insert(uid.clone(), entry);
-            if !is_gated {
-                self.put(&uid, QueueState::Ready);
-            }
+            self.put(
+                &uid,
+                if is_gated {
+                    QueueState::Gated
+                } else {
+                    QueueState::Ready
+                },
+            );
             return None;
         };
         let state = entry.state;
@@ -146,6 +153,16 @@ impl Queue {
     #[must_use]
     pub fn get(&self, uid: &str) -> Option<&Arc<Pod>> {
         self.entries.get(uid).map(|entry| &entry.pod)
+    }
+
+    /// The numbers of active, backing off, unschedulable and gated pods.
+    pub(crate) fn lengths(&self) -> [usize; 4] {
+        [
+            self.ready.len(),
+            self.backing_off.len(),
+            self.waiting.len(),
+            self.gated.len(),
+        ]
     }
 
     /// Pops the next pod to schedule.
@@ -285,7 +302,8 @@ impl Queue {
             ))),
             QueueState::BackingOff(until) => drop(self.backing_off.remove(&(until, uid))),
             QueueState::Waiting => drop(self.waiting.remove(&(entry.since, uid))),
-            QueueState::Gated | QueueState::Taken => {}
+            QueueState::Gated => drop(self.gated.remove(&uid)),
+            QueueState::Taken => {}
         }
     }
 
@@ -304,7 +322,8 @@ impl Queue {
             ))),
             QueueState::BackingOff(until) => drop(self.backing_off.insert((until, uid))),
             QueueState::Waiting => drop(self.waiting.insert((entry.since, uid))),
-            QueueState::Gated | QueueState::Taken => {}
+            QueueState::Gated => drop(self.gated.insert(uid)),
+            QueueState::Taken => {}
         }
     }
 }

@@ -16,41 +16,52 @@ use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
 use crate::Scheduler;
-use crate::config::{LeaderElection, Loaded};
+use crate::config::{Config, ConfigError, LeaderElection, Loaded};
 use crate::flags::{Flags, RULES};
 
-/// The version of Kubernetes whose scheduler this stands for.
-const VERSION: &str = "v1.37.2";
+/// The default of `--secure-port`.
+const SECURE_PORT: u16 = 10259;
 
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (flags, warnings) = match unenforced::parse::<Flags>(arguments, &RULES) {
-        Ok(parsed) => parsed,
-        Err(error) => {
-            let is_help = !error.use_stderr();
-            // Without a terminal there is nobody to tell.
-            let _ = error.print();
-            return ExitCode::from(u8::from(!is_help));
-        }
-    };
+    let (flags, warnings) =
+        match unenforced::parse::<Flags>(arguments, &serving::flags::rules(&RULES)) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                let is_help = !error.use_stderr();
+                // Without a terminal there is nobody to tell.
+                let _ = error.print();
+                return ExitCode::from(u8::from(!is_help));
+            }
+        };
     if flags
         .version
         .as_ref()
         .is_some_and(|wanted| wanted != "false")
     {
-        let _ = writeln!(std::io::stdout(), "Kubernetes {VERSION}");
+        let _ = writeln!(std::io::stdout(), "Kubernetes {}", serving::VERSION);
         return ExitCode::SUCCESS;
     }
     process::log(flags.v.max(1));
     process::run(|stop| schedule(flags, warnings, stop))
 }
 
-async fn schedule(
-    mut flags: Flags,
-    mut warnings: Warnings,
-    stop: CancellationToken,
-) -> Result<(), Failure> {
+/// Parses and checks a command line, and its config file, for a program that embeds the scheduler. Starts and logs
+/// nothing.
+///
+/// # Errors
+///
+/// A flag or the config file is invalid.
+pub fn configure(arguments: Vec<String>) -> Result<(Scheduler, Warnings), String> {
+    let parsed = unenforced::parse::<Flags>(arguments, &serving::flags::rules(&RULES));
+    let (mut flags, mut warnings) = parsed.map_err(|error| error.to_string())?;
+    let config = load(&mut flags, &mut warnings).map_err(|error| error.to_string())?;
+    Ok((Scheduler { config }, warnings))
+}
+
+/// Reads the config file, if any, and merges its election settings into the flags.
+fn load(flags: &mut Flags, warnings: &mut Warnings) -> Result<Config, ConfigError> {
     let loaded = match &flags.config {
         Some(path) => Loaded::open(path)?,
         None => Loaded::default(),
@@ -63,11 +74,23 @@ async fn schedule(
             "clientConnection.kubeconfig of the config file is used",
         );
     }
-    merge_election(&mut flags, loaded.election, &mut warnings);
+    merge_election(flags, loaded.election, warnings);
+    flags.serving.check(warnings);
+    Ok(config)
+}
+
+async fn schedule(
+    mut flags: Flags,
+    mut warnings: Warnings,
+    stop: CancellationToken,
+) -> Result<(), Failure> {
+    let config = load(&mut flags, &mut warnings)?;
     warnings.log();
     let of_file = config.kubeconfig.as_ref().map(Into::into);
     let kubeconfig = of_file.or_else(|| flags.kubeconfig.clone());
     let client = process::client(kubeconfig.as_deref(), flags.master.as_deref()).await?;
+    let _server =
+        serving::secure::start(&flags.serving, "kube-scheduler", SECURE_PORT, &stop).await?;
     let elects = flags.leader_elect.or(config.elects).unwrap_or(true);
     let scheduler: Arc<dyn Controller> = Arc::new(Scheduler { config });
     if !elects {

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::act::Actor;
 use crate::config::Config;
+use crate::metrics::{self, PendingPods};
 use crate::shared::Shared;
 use crate::state::State;
 use crate::{events, source};
@@ -63,18 +64,23 @@ impl Controller for Scheduler {
 async fn work(actor: Actor) {
     let places = Arc::new(Semaphore::new(AT_ONCE));
     let mut acting = JoinSet::new();
+    let pending = PendingPods::new();
     loop {
         while acting.try_join_next().is_some() {}
         let Ok(place) = places.clone().acquire_owned().await else {
             return;
         };
-        let (work, next) = actor
-            .shared
-            .access(|state| (state.step(Instant::now()), state.next()));
+        let started = Instant::now();
+        let (work, next) = actor.shared.access(|state| {
+            let work = state.step(started);
+            pending.set(state.queue_lengths());
+            (work, state.next())
+        });
         if let Some(work) = work {
+            metrics::decided(started);
             let actor = actor.clone();
             acting.spawn(async move {
-                actor.act(work).await;
+                actor.act(work, started).await;
                 drop(place);
             });
             // Those who follow the API server get their turn.

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::cluster_event::{ClusterEvent, Storage as Change};
 use crate::cycle::{self, FitError, Placement, Turn};
+use crate::metrics;
 use crate::plugin::volume_binding::Bindings;
 use crate::preempt::{self, Plan};
 use crate::profile::Profile;
@@ -108,6 +109,11 @@ impl State {
         self.queue.next()
     }
 
+    /// See [`Queue::lengths`].
+    pub(crate) fn queue_lengths(&self) -> [usize; 4] {
+        self.queue.lengths()
+    }
+
     fn place(&mut self, pod: &Arc<Pod>, placement: &Placement) {
         self.world.nominated.remove(&pod.uid);
         self.world.set_pod(Arc::new(pod.on(&placement.node)));
@@ -131,7 +137,9 @@ impl State {
             .find(|profile| profile.name == pod.scheduler);
         if let Some(profile) = profile.filter(|profile| profile.preempts && !self.world.is_empty())
         {
-            match preempt::plan(profile, pod, &self.world, &fit_error, &mut self.turn) {
+            let planned = preempt::plan(profile, pod, &self.world, &fit_error, &mut self.turn);
+            metrics::preempted(planned.as_ref().ok().map(|plan| plan.victims.len()));
+            match planned {
                 Ok(plan) => {
                     let (node, count) = (&plan.node, plan.victims.len());
                     fit_error.afterwards = format!(

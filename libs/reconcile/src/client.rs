@@ -7,20 +7,44 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use http::{Request, Response};
 use kube::client::Body;
 use kube::{Client, Config};
 use parking_lot::Mutex;
+use prometheus::{HistogramVec, IntCounterVec};
 use tokio::time::Instant;
 use tracing::instrument::WithSubscriber as _;
+
+use crate::metrics::{counter, histogram};
 
 /// The longest time of a request, or until the headers of a watch: the server's own limit of 60 s and a margin.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(65);
 /// A request that is given up after waiting this long, here or by its caller, discards the pool.
 const SUSPECT_AFTER: Duration = Duration::from_secs(3);
+
+static REQUESTS: LazyLock<IntCounterVec> = LazyLock::new(|| {
+    let help = "Requests to the API server, by status code, host and method.";
+    counter(
+        "rest_client_requests_total",
+        help,
+        &["code", "host", "method"],
+    )
+});
+static LATENCY: LazyLock<HistogramVec> = LazyLock::new(|| {
+    let help = "Latency of requests to the API server; of a watch, until its headers.";
+    let buckets = [
+        0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0,
+    ];
+    histogram(
+        "rest_client_request_duration_seconds",
+        help,
+        &["host", "verb"],
+        &buckets,
+    )
+});
 
 /// Makes a client for the server of `config`. It buffers all responses except watches, so it does not suit logs
 /// or other streams.
@@ -30,16 +54,20 @@ const SUSPECT_AFTER: Duration = Duration::from_secs(3);
 /// If the certificates or credentials of `config` are unusable.
 pub fn connect(config: Config) -> Result<Client, kube::Error> {
     let namespace = config.default_namespace.clone();
-    reconnecting(move || Client::try_from(config.clone()), namespace)
+    let host = config.cluster_url.authority().map(ToString::to_string);
+    let open = move || Client::try_from(config.clone());
+    reconnecting(open, namespace, host.unwrap_or_default())
 }
 
 fn reconnecting(
     open: impl Fn() -> Result<Client, kube::Error> + Send + Sync + 'static,
     namespace: String,
+    host: String,
 ) -> Result<Client, kube::Error> {
     let pool = Arc::new(Pool {
         current: Mutex::new(Some(Arc::new(open()?))),
         open: Box::new(open),
+        host,
     });
     let service = tower::service_fn(move |request| send(pool.clone(), request));
     Ok(Client::new(service, namespace))
@@ -56,6 +84,8 @@ pub(crate) fn timed_out(limit: Duration) -> kube::Error {
 struct Pool {
     open: Box<dyn Fn() -> Result<Client, kube::Error> + Send + Sync>,
     current: Mutex<Option<Arc<Client>>>,
+    /// The server's host and port, for metrics.
+    host: String,
 }
 
 impl Pool {
@@ -92,6 +122,7 @@ async fn send(pool: Arc<Pool>, request: Request<Body>) -> Result<Response<Body>,
         started: Instant::now(),
         is_answered: false,
     };
+    let method = request.method().clone();
     let exchange = exchange(&in_flight.client, request);
     let exchange = tokio::time::timeout(REQUEST_TIMEOUT, exchange);
     // kube logs every failed request at ERROR, without its path. Callers log them with context and a rate limit.
@@ -100,7 +131,14 @@ async fn send(pool: Arc<Pool>, request: Request<Body>) -> Result<Response<Body>,
     } else {
         exchange.with_subscriber(tracing::Dispatch::none()).await
     };
-    let response = response.map_err(|_| timed_out(REQUEST_TIMEOUT))??;
+    let response = response.unwrap_or_else(|_| Err(timed_out(REQUEST_TIMEOUT)));
+    let status = response.as_ref().map(Response::status).ok();
+    let code = status.as_ref().map_or("<error>", http::StatusCode::as_str);
+    let (host, method) = (in_flight.pool.host.as_str(), method.as_str());
+    REQUESTS.with_label_values(&[code, host, method]).inc();
+    let seconds = in_flight.started.elapsed().as_secs_f64();
+    LATENCY.with_label_values(&[host, method]).observe(seconds);
+    let response = response?;
     in_flight.is_answered = true;
     Ok(response)
 }

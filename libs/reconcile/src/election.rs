@@ -8,9 +8,11 @@ mod record;
 mod tests;
 
 use std::future::Future;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use kube::Client;
+use prometheus::{Gauge, GaugeVec};
 use serde_json::Value;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -19,6 +21,11 @@ use crate::call::{self, text};
 use crate::discovery::Resource;
 use crate::{Error, FailureLog};
 use record::{Decision, Observed};
+
+static IS_LEADER: LazyLock<GaugeVec> = LazyLock::new(|| {
+    let help = "1 if this process holds the named Lease, 0 if it is a candidate.";
+    crate::metrics::gauge("leader_election_master_status", help, &["name"])
+});
 
 /// A candidate's leader election configuration.
 #[derive(Clone, Debug)]
@@ -64,6 +71,7 @@ impl Election {
         Fut: Future<Output = ()>,
     {
         let (mut observed, failures) = (Observed::default(), FailureLog::default());
+        let status = Status(IS_LEADER.with_label_values(&[&self.name]));
         let acquired = tokio::select! {
             () = stop.cancelled() => false,
             () = self.acquire(client, &mut observed, &failures) => true,
@@ -76,6 +84,7 @@ impl Election {
             identity = self.identity,
             "acquired leader lease"
         );
+        status.0.set(1.0);
         let term = stop.child_token();
         let leading = std::pin::pin!(lead(term.clone()));
         let lost = tokio::select! {
@@ -84,6 +93,7 @@ impl Election {
             () = self.renew(client, &mut observed, &failures) => true,
         };
         term.cancel();
+        drop(status);
         if lost {
             tracing::warn!(
                 lease = self.name,
@@ -180,6 +190,15 @@ impl Election {
         })
         .await?;
         Ok(())
+    }
+}
+
+/// A candidate's gauge, which returns to 0 however its term ends.
+struct Status(Gauge);
+
+impl Drop for Status {
+    fn drop(&mut self) {
+        self.0.set(0.0);
     }
 }
 

@@ -8,7 +8,7 @@
 //! objects, [`discovery`] maps kinds to resources, [`call`] sends requests, [`events`] records Events, [`election`] is
 //! leader election, and [`process`] sets up standalone components. [`list_watch`] keeps informers in sync through
 //! restarts and lost connections, [`client`] does the same for single requests, and [`decode`] and [`time`] cope with
-//! extreme values.
+//! extreme values. [`metrics`] defines Prometheus metrics.
 
 pub mod call;
 pub mod client;
@@ -21,6 +21,7 @@ pub mod events;
 pub mod informer;
 pub mod limiter;
 pub mod list_watch;
+pub mod metrics;
 #[cfg(test)]
 mod mock;
 pub mod pod_resources;

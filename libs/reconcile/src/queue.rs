@@ -3,10 +3,11 @@
 //! A key that is added while a worker has it is requeued when the worker is done, so that no change is lost.
 //! Source of the rules: client-go, `util/workqueue`.
 
+mod metrics;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::convert::Infallible;
 use std::future::Future;
 use std::hash::Hash;
@@ -17,6 +18,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::limiter::{LONGEST, Limiter};
+use metrics::Metrics;
 
 /// Longer delays, which come from fields of objects, could overflow an `Instant`. The key is handled early instead.
 const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 60 * 60);
@@ -42,14 +44,16 @@ pub struct Queue<K> {
 #[derive(Debug)]
 struct State<K> {
     ready: VecDeque<K>,
-    /// In `ready`, or to be put there when its worker is done.
-    dirty: HashSet<K>,
-    active: HashSet<K>,
+    /// In `ready`, or to be put there when its worker is done; since when.
+    dirty: HashMap<K, Instant>,
+    /// Held by a worker; since when.
+    active: HashMap<K, Instant>,
     /// By the time it is due and the order of coming.
     later: BTreeMap<(Instant, u64), K>,
     due: HashMap<K, (Instant, u64)>,
     order: u64,
     limiter: Limiter<K>,
+    metrics: Option<Metrics>,
 }
 
 impl<K: Clone + Eq + Hash> Default for Queue<K> {
@@ -65,15 +69,23 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         Self {
             state: Mutex::new(State {
                 ready: VecDeque::new(),
-                dirty: HashSet::new(),
-                active: HashSet::new(),
+                dirty: HashMap::new(),
+                active: HashMap::new(),
                 later: BTreeMap::new(),
                 due: HashMap::new(),
                 order: 0,
                 limiter: Limiter::new(longest, Instant::now()),
+                metrics: None,
             }),
             wake: Notify::new(),
         }
+    }
+
+    /// Exports the `workqueue_*` metrics of a new queue under this name, which should be that of Kubernetes' queue.
+    #[must_use]
+    pub fn named(mut self, name: &'static str) -> Self {
+        self.state.get_mut().metrics = Some(Metrics::new(name));
+        self
     }
 
     /// Enqueues a key.
@@ -109,10 +121,14 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         loop {
             let next = {
                 let mut state = self.state.lock();
-                state.promote(Instant::now());
+                let now = Instant::now();
+                state.promote(now);
                 if let Some(key) = state.ready.pop_front() {
-                    state.dirty.remove(&key);
-                    state.active.insert(key.clone());
+                    let added = state.dirty.remove(&key).unwrap_or(now);
+                    state.active.insert(key.clone(), now);
+                    if let Some(metrics) = &mut state.metrics {
+                        metrics.taken(added, now);
+                    }
                     if !state.ready.is_empty() {
                         self.wake.notify_one();
                     }
@@ -136,8 +152,12 @@ impl<K: Clone + Eq + Hash> Queue<K> {
     pub fn done(&self, key: &K, next: Next) {
         {
             let mut state = self.state.lock();
-            state.active.remove(key);
-            if state.dirty.contains(key) {
+            if let Some(taken) = state.active.remove(key)
+                && let Some(metrics) = &state.metrics
+            {
+                metrics.done(taken);
+            }
+            if state.dirty.contains_key(key) {
                 state.ready.push_back(key.clone());
             }
             if next != Next::Retry {
@@ -173,15 +193,22 @@ impl<K: Clone + Eq + Hash> Queue<K> {
 
 impl<K: Clone + Eq + Hash> State<K> {
     fn add(&mut self, key: K) {
-        if !self.dirty.insert(key.clone()) {
+        if self.dirty.contains_key(&key) {
             return;
         }
-        if !self.active.contains(&key) {
+        self.dirty.insert(key.clone(), Instant::now());
+        if let Some(metrics) = &mut self.metrics {
+            metrics.added();
+        }
+        if !self.active.contains_key(&key) {
             self.ready.push_back(key);
         }
     }
 
     fn add_at(&mut self, key: K, at: Instant) {
+        if let Some(metrics) = &self.metrics {
+            metrics.delayed();
+        }
         if let Some(known) = self.due.get(&key) {
             if known.0 <= at {
                 return;

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Command, Parser};
+use clap::{Arg, ArgAction, ArgMatches, Command, Parser};
 
 use crate::{Rule, Warnings};
 
@@ -16,7 +16,9 @@ pub fn parse<P: Parser>(
     arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     rules: &[Rule],
 ) -> Result<(P, Warnings), clap::Error> {
-    let mut command = describe(P::command(), rules);
+    let undeclared = rules.iter().filter(|rule| rule.is_undeclared);
+    let undeclared = undeclared.flat_map(Rule::names).map(hidden);
+    let mut command = describe(P::command(), rules).args(undeclared);
     let matches = command.try_get_matches_from_mut(arguments)?;
     let flags = P::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
     let mut warnings = given(&matches);
@@ -29,6 +31,17 @@ pub fn parse<P: Parser>(
         }
     }
     Ok((flags, warnings))
+}
+
+/// A flag of any type: `--name`, `--name=value` and `--name value` all parse.
+fn hidden(name: &'static str) -> Arg {
+    Arg::new(name)
+        .long(name)
+        .hide(true)
+        .action(ArgAction::Append)
+        .num_args(0..=1)
+        .default_missing_value("true")
+        .allow_negative_numbers(true)
 }
 
 fn describe(command: Command, rules: &[Rule]) -> Command {

@@ -20,6 +20,8 @@ pub struct Rule {
     names: &'static str,
     instead: &'static str,
     unless: Option<&'static str>,
+    /// Whether these are flags that the role's parser does not declare.
+    is_undeclared: bool,
 }
 
 /// Declares that settings have no effect. `names` are separated by spaces: flags without their dashes, or dotted
@@ -30,8 +32,35 @@ pub const fn no_effect(names: &'static str, instead: &'static str) -> Rule {
         names,
         instead,
         unless: None,
+        is_undeclared: false,
     }
 }
+
+/// Declares flags of the original program that the role's parser lacks. [`parse`] accepts each with any value or
+/// none, warns as for [`no_effect`], and leaves them out of `--help`. The command must have no positional arguments.
+#[must_use]
+pub const fn accepted(names: &'static str, instead: &'static str) -> Rule {
+    Rule {
+        is_undeclared: true,
+        ..no_effect(names, instead)
+    }
+}
+
+/// The logging, metrics and debugging flags that the Kubernetes components have in common.
+#[rustfmt::skip]
+pub const COMPONENT_FLAGS: [Rule; 4] = [
+    accepted("logging-format", "the log is text").unless("text"),
+    accepted("log-flush-frequency log-json-info-buffer-size log-json-split-stream log-text-info-buffer-size log-text-split-stream vmodule", "the log goes unbuffered to stderr, and -v sets its level"),
+    accepted("allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version", "the set of metrics is fixed"),
+    accepted("contention-profiling", "/debug/pprof is not served").unless("false"),
+];
+
+/// The flags with which the Kubernetes components tune their API client.
+#[rustfmt::skip]
+pub const CLIENT_FLAGS: [Rule; 2] = [
+    accepted("kube-api-qps kube-api-burst", "requests to the API server are not rate-limited"),
+    accepted("kube-api-content-type", "requests and responses are JSON").unless("application/json"),
+];
 
 impl Rule {
     /// Names the value that asks for what happens anyway, and so needs no warning.

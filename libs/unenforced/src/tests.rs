@@ -65,3 +65,17 @@ fn every_field_that_is_not_read_warns_unless_it_is_unset() {
         ]
     );
 }
+
+#[test]
+fn an_accepted_flag_takes_any_form_and_is_hidden() {
+    let rules = [accepted("ink nib speed", "it is fixed").unless("false")];
+    let line = "x --ink --speed -1 --size 2 --nib=false".split(' ');
+    let (flags, warnings) = parse::<Flags>(line, &rules).unwrap();
+    assert_eq!(flags.size, "2");
+    let expected =
+        ["--ink=true", "--speed=-1"].map(|it| format!("{it} has no effect: it is fixed"));
+    assert_eq!(warnings.lines(), expected);
+    let help = parse::<Flags>(["x", "--help"], &rules).unwrap_err();
+    assert!(!help.to_string().contains("--ink"), "{help}");
+    assert!(parse::<Flags>(["x", "--inks"], &rules).is_err());
+}

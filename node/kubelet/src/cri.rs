@@ -2,13 +2,15 @@
 //!
 //! Errors keep the runtime's message, which ends up in events and in pod status.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use proto::cri;
 use proto::cri::image_service_client::ImageServiceClient;
 use proto::cri::runtime_service_client::RuntimeServiceClient;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
+
+use crate::metrics;
 
 /// The maximum size of a CRI response, in bytes, as in Kubernetes.
 const LARGEST: usize = 16 << 20;
@@ -70,7 +72,7 @@ impl Cri {
     /// The runtime's, as of all that follow.
     pub async fn version(&self) -> Result<cri::VersionResponse, Status> {
         let request = cri::VersionRequest::default();
-        let answer = within(LIMIT, self.runtime().version(request)).await?;
+        let answer = within("version", LIMIT, self.runtime().version(request)).await?;
         Ok(answer)
     }
 
@@ -82,7 +84,12 @@ impl Cri {
 
     /// The runtime's conditions, with its handlers and their features.
     pub(crate) async fn status_with_features(&self) -> Result<cri::StatusResponse, Status> {
-        within(LIMIT, self.runtime().status(cri::StatusRequest::default())).await
+        within(
+            "status",
+            LIMIT,
+            self.runtime().status(cri::StatusRequest::default()),
+        )
+        .await
     }
 
     /// Starts a pod without containers; its id.
@@ -96,7 +103,12 @@ impl Cri {
             runtime_handler: handler,
         };
         // Twice as long as others, as upstream has it: the network is made here.
-        let answer = within(LIMIT * 2, self.runtime().run_pod_sandbox(request)).await?;
+        let answer = within(
+            "run_podsandbox",
+            LIMIT * 2,
+            self.runtime().run_pod_sandbox(request),
+        )
+        .await?;
         Ok(answer.pod_sandbox_id)
     }
 
@@ -105,7 +117,14 @@ impl Cri {
         let request = cri::StopPodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
         };
-        unless_gone(within(LIMIT, self.runtime().stop_pod_sandbox(request)).await)
+        unless_gone(
+            within(
+                "stop_podsandbox",
+                LIMIT,
+                self.runtime().stop_pod_sandbox(request),
+            )
+            .await,
+        )
     }
 
     /// Removes a pod and all of its containers.
@@ -113,7 +132,14 @@ impl Cri {
         let request = cri::RemovePodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
         };
-        unless_gone(within(LIMIT, self.runtime().remove_pod_sandbox(request)).await)
+        unless_gone(
+            within(
+                "remove_podsandbox",
+                LIMIT,
+                self.runtime().remove_pod_sandbox(request),
+            )
+            .await,
+        )
     }
 
     /// Makes a container, which does not run yet; its id.
@@ -128,7 +154,12 @@ impl Cri {
             config: Some(config),
             sandbox_config: Some(sandbox_config),
         };
-        let answer = within(LIMIT, self.runtime().create_container(request)).await?;
+        let answer = within(
+            "create_container",
+            LIMIT,
+            self.runtime().create_container(request),
+        )
+        .await?;
         Ok(answer.container_id)
     }
 
@@ -137,7 +168,12 @@ impl Cri {
         let request = cri::StartContainerRequest {
             container_id: id.to_owned(),
         };
-        within(LIMIT, self.runtime().start_container(request)).await?;
+        within(
+            "start_container",
+            LIMIT,
+            self.runtime().start_container(request),
+        )
+        .await?;
         Ok(())
     }
 
@@ -148,7 +184,14 @@ impl Cri {
             timeout: grace,
         };
         let limit = SLACK + Duration::from_secs(u64::try_from(grace).unwrap_or(0));
-        unless_gone(within(limit, self.runtime().stop_container(request)).await)
+        unless_gone(
+            within(
+                "stop_container",
+                limit,
+                self.runtime().stop_container(request),
+            )
+            .await,
+        )
     }
 
     /// Removes a container that does not run.
@@ -156,7 +199,14 @@ impl Cri {
         let request = cri::RemoveContainerRequest {
             container_id: id.to_owned(),
         };
-        unless_gone(within(LIMIT, self.runtime().remove_container(request)).await)
+        unless_gone(
+            within(
+                "remove_container",
+                LIMIT,
+                self.runtime().remove_container(request),
+            )
+            .await,
+        )
     }
 
     /// Gives a running container other resources.
@@ -170,7 +220,12 @@ impl Cri {
             linux: Some(resources),
             ..cri::UpdateContainerResourcesRequest::default()
         };
-        within(LIMIT, self.runtime().update_container_resources(request)).await?;
+        within(
+            "update_container",
+            LIMIT,
+            self.runtime().update_container_resources(request),
+        )
+        .await?;
         Ok(())
     }
 
@@ -191,7 +246,7 @@ impl Cri {
         if timeout.is_zero() {
             return Ok(call.await?.into_inner());
         }
-        within(timeout + SLACK, call).await
+        within("exec_sync", timeout + SLACK, call).await
     }
 
     /// What is there of an image, if anything.
@@ -200,7 +255,7 @@ impl Cri {
             image: Some(image(name)),
             verbose: false,
         };
-        let answer = within(LIMIT, self.images().image_status(request)).await?;
+        let answer = within("image_status", LIMIT, self.images().image_status(request)).await?;
         Ok(answer.image)
     }
 }
@@ -215,13 +270,17 @@ pub fn image(name: &str) -> cri::ImageSpec {
 }
 
 async fn within<T>(
+    operation: &str,
     limit: Duration,
     call: impl Future<Output = Result<tonic::Response<T>, Status>>,
 ) -> Result<T, Status> {
-    match tokio::time::timeout(limit, call).await {
-        Ok(answer) => Ok(answer?.into_inner()),
+    let started = Instant::now();
+    let result = match tokio::time::timeout(limit, call).await {
+        Ok(answer) => answer.map(tonic::Response::into_inner),
         Err(_) => Err(Status::deadline_exceeded("context deadline exceeded")),
-    }
+    };
+    metrics::runtime_called(operation, started, result.is_err());
+    result
 }
 
 fn unless_gone<T>(answer: Result<T, Status>) -> Result<(), Status> {

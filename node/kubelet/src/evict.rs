@@ -100,6 +100,11 @@ async fn evict(shared: &Shared, workers: &Workers, free: &Free, disk: bool) {
     shared
         .events
         .pod(pod, None, EventType::Warning, REASON, message.clone());
+    crate::metrics::evicted(if disk {
+        "nodefs.available"
+    } else {
+        "memory.available"
+    });
     workers.end(pod.uid(), Failure::new(REASON, message));
 }
 

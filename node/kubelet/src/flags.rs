@@ -24,6 +24,24 @@ const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.
 #[derive(Clone, Debug, Parser)]
+// kubeadm parses the output of `--version`.
+#[command(name = "kubelet", display_name = "Kubernetes", version = crate::machine::VERSION)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    pub(crate) flags: Flags,
+    /// Kubeconfig with which to request a client certificate if --kubeconfig is missing or expired; --kubeconfig is then written
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bootstrap_kubeconfig: Option<PathBuf>,
+    /// Renew the client certificate before it expires (default: false)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) rotate_certificates: Option<bool>,
+    /// Directory for the client certificate and the self-signed serving certificate (default: pki in --root-dir)
+    #[arg(long, value_name = "DIR")]
+    pub(crate) cert_dir: Option<PathBuf>,
+}
+
+/// Node agent: runs the pods assigned to this node through a CRI container runtime.
+#[derive(Clone, Debug, Parser)]
 #[command(name = "kubelet", version = crate::machine::VERSION)]
 pub struct Flags {
     /// Kubeconfig with the API server's address and the kubelet's credentials (required)
@@ -130,6 +148,7 @@ impl Flags {
         let endpoint = self.container_runtime_endpoint.clone();
         let endpoint = endpoint
             .or_else(|| file.container_runtime_endpoint.clone())
+            .filter(|endpoint| !endpoint.is_empty())
             .unwrap_or_else(|| ENDPOINT.to_owned());
         let mut settings = Settings::new(name, endpoint);
         file.apply(&mut settings);

@@ -221,7 +221,10 @@ impl Images {
             auth,
             sandbox_config: Some(need.sandbox.clone()),
         };
-        let response = self.cri.images().pull_image(request).await?;
+        let started = std::time::Instant::now();
+        let response = self.cri.images().pull_image(request).await;
+        crate::metrics::runtime_called("pull_image", started, response.is_err());
+        let response = response?;
         let there = self.cri.image(&response.into_inner().image_ref).await?;
         there.ok_or_else(|| Status::not_found("image not found after pull"))
     }

@@ -183,7 +183,7 @@ fn info(runtime: &str) -> NodeSystemInfo {
 }
 
 /// The release of Kubernetes whose kubelet this one behaves as.
-pub const VERSION: &str = "v1.37.2";
+pub const VERSION: &str = serving::VERSION;
 
 fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(path).unwrap_or_default()

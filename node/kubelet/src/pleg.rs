@@ -38,7 +38,10 @@ pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -
         if !has_pods() {
             continue;
         }
-        match relist(cri).await {
+        let started = std::time::Instant::now();
+        let listed = relist(cri).await;
+        crate::metrics::relisted(started);
+        match listed {
             Ok(now) => {
                 let changed = now
                     .iter()

@@ -16,7 +16,7 @@ mod start;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
@@ -26,7 +26,6 @@ use reconcile::events::EventType;
 use tokio::sync::{Mutex, Notify, watch};
 use tonic::Status;
 
-use crate::evict;
 use crate::objects::Followed;
 use crate::observed::RuntimePodStatus;
 use crate::plan::{Plan, Step, plan};
@@ -38,6 +37,7 @@ use crate::status::{self, StatusInputs};
 use crate::tokens::Tokens;
 use crate::volume::external::ExternalVolumes;
 use crate::worker_state::{Failure, PodWorkerState};
+use crate::{evict, metrics};
 
 /// The retry delay after a failure that no event will wake the worker for.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -79,6 +79,7 @@ pub(crate) struct Worker {
     is_closed: bool,
     /// Held while the runtime makes something.
     making: Arc<Mutex<()>>,
+    first_seen: Instant,
 }
 
 /// What comes after a round.
@@ -118,13 +119,17 @@ impl Worker {
             resize_error: None,
             is_closed: false,
             making: Arc::default(),
+            first_seen: Instant::now(),
         }
     }
 
     /// Works until the pod is no more.
     pub(crate) async fn run(mut self) {
+        let mut is_first = true;
         loop {
+            let started = Instant::now();
             let next = self.round().await;
+            metrics::pod_synced(std::mem::take(&mut is_first), started);
             tracing::trace!(?next, "pod sync finished");
             let until = match next {
                 Next::Again => continue,
@@ -332,6 +337,9 @@ impl Worker {
             is_over,
             now: Timestamp::now(),
         });
+        if status.phase.as_deref() == Some("Running") && status.phase != previous.phase {
+            metrics::pod_running(self.first_seen);
+        }
         self.report_resize(pod, observed, previous, &mut status);
         self.shared.devices.add_health(pod.uid(), &mut status);
         evict::mark_disruption(pod, &mut status, Timestamp::now());

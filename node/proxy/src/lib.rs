@@ -17,6 +17,7 @@ mod flows;
 mod health;
 mod host;
 mod local_dns;
+mod metrics;
 mod probe;
 pub mod routes;
 mod rules;

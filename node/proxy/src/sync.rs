@@ -11,11 +11,11 @@ use nftables::Batch;
 use reconcile::informer::Key;
 use tokio::time::Instant;
 
-use crate::flows;
 use crate::health::Health;
 use crate::rules::{ServiceRules, Settings, part};
 use crate::source::{ServiceInputs, Source};
 use crate::table::State;
+use crate::{flows, metrics};
 
 /// When chains go that have become empty; see [`State::sweep`].
 const SWEEP_DELAY: Duration = Duration::from_secs(5);
@@ -45,6 +45,7 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
         let mut refused = false;
         let mut taken = Vec::new();
         for mut state in states {
+            let started = Instant::now();
             let done = write(&mut state, &facts, &settings, whole).await;
             if let Err(error) = &done {
                 if first && state.is_ipv6() {
@@ -54,6 +55,9 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
                 let family = if state.is_ipv6() { "IPv6" } else { "IPv4" };
                 failures.warn("sync the nftables rules of Services", family, error);
                 refused = true;
+            }
+            if whole || !facts.is_empty() {
+                metrics::synced(state.is_ipv6(), whole, started, done.is_ok());
             }
             taken.push(state);
         }

@@ -86,7 +86,7 @@ impl Signer {
         };
         let (certificate, key) = (read(&self.certificate)?, read(&self.key)?);
         let key = String::from_utf8(key).map_err(|error| error.to_string())?;
-        let key = KeyPair::from_pem(&key).map_err(|error| error.to_string())?;
+        let key = KeyPair::from_pem(&pki::to_pkcs8(&key)?).map_err(|error| error.to_string())?;
         let (_, certificate) =
             x509_parser::pem::parse_x509_pem(&certificate).map_err(|error| error.to_string())?;
         let authority = certificate

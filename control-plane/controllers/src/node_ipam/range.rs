@@ -14,6 +14,8 @@ pub struct Range {
     network: IpNet,
     /// The prefix length of a node CIDR.
     part: u8,
+    /// The Service CIDR, which no node CIDR may overlap.
+    services: Option<IpNet>,
 }
 
 impl FromStr for Range {
@@ -28,7 +30,11 @@ impl FromStr for Range {
                 "CIDR {text} is too small for node CIDRs of /{part}"
             ));
         }
-        Ok(Self { network, part })
+        Ok(Self {
+            network,
+            part,
+            services: None,
+        })
     }
 }
 
@@ -48,6 +54,16 @@ impl Range {
         Ok(Self { part, ..self })
     }
 
+    /// Keeps node CIDRs out of a Service CIDR; one of the other IP family changes nothing.
+    pub(crate) fn without(self, services: &str) -> Result<Self, String> {
+        let services = parse(services).ok_or_else(|| format!("invalid CIDR {services}"))?;
+        let services = Some(services).filter(|it| it.addr().is_ipv4() == self.is_ipv4());
+        Ok(Self {
+            services: services.or(self.services),
+            ..self
+        })
+    }
+
     /// Whether its addresses are those of IPv4.
     #[must_use]
     pub fn is_ipv4(&self) -> bool {
@@ -59,7 +75,11 @@ impl Range {
     pub fn free(&self, taken: &[String]) -> Option<String> {
         // Another allocator may have assigned subnets of other sizes.
         let (mut occupied, mut larger) = (HashSet::new(), Vec::new());
-        for subnet in taken.iter().filter_map(|text| parse(text)) {
+        for subnet in taken
+            .iter()
+            .filter_map(|text| parse(text))
+            .chain(self.services)
+        {
             if subnet.prefix_len() < self.part {
                 larger.push(subnet);
             } else if let Ok(enclosing) = IpNet::new(subnet.addr(), self.part) {

@@ -15,6 +15,8 @@ use crate::shared_informers::SharedInformers;
 pub trait Replicated: Kind {
     /// The controller's name.
     const LOOP: &'static str;
+    /// The name of the work queue in metrics.
+    const QUEUE: &'static str;
     /// The source component of its Events.
     const SOURCE: &'static str;
     /// Whether the status has `terminatingReplicas`.
@@ -31,6 +33,7 @@ pub trait Replicated: Kind {
 
 impl Replicated for ReplicaSet {
     const LOOP: &'static str = "replicaset-controller";
+    const QUEUE: &'static str = "replicaset";
     const SOURCE: &'static str = "replicaset-controller";
     const TELLS_TERMINATING: bool = true;
 
@@ -53,6 +56,7 @@ impl Replicated for ReplicaSet {
 
 impl Replicated for ReplicationController {
     const LOOP: &'static str = "replicationcontroller-controller";
+    const QUEUE: &'static str = "replicationmanager";
     const SOURCE: &'static str = "replication-controller";
     const TELLS_TERMINATING: bool = false;
 

@@ -82,7 +82,7 @@ impl Controller for AttributesClassProtection {
         let SharedInformers {
             claims, volumes, ..
         } = &self.informers;
-        let queue = Arc::new(Queue::default());
+        let queue = Arc::new(Queue::default().named("vacprotection"));
         let add = queue.clone();
         let _classes = self
             .classes

@@ -14,7 +14,10 @@ fn client(first: fn() -> Reply) -> (Client, Arc<AtomicUsize>) {
             _ => mock::client(|_| Reply::Body(200, "{}".to_owned())),
         })
     };
-    (reconnecting(open, "default".to_owned()).unwrap(), pools)
+    (
+        reconnecting(open, "default".to_owned(), String::new()).unwrap(),
+        pools,
+    )
 }
 
 #[tokio::test(start_paused = true)]

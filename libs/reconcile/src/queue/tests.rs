@@ -109,3 +109,38 @@ async fn an_endless_delay_does_not_overflow() {
     queue.add_after("soon", Duration::from_secs(1));
     assert_eq!(queue.take().await, "soon");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_named_queue_exports_its_metrics() {
+    let assert_has = |samples: &[(&str, u32)]| {
+        let text = prometheus::TextEncoder::new().encode_to_string(&prometheus::gather());
+        let text = text.unwrap();
+        for (name, value) in samples {
+            let line = format!("workqueue_{name}{{name=\"measured\"}} {value}\n");
+            assert!(text.contains(&line), "{line}{text}");
+        }
+    };
+    let queue = Queue::default().named("measured");
+    for key in [1, 2, 2, 3] {
+        queue.add(key);
+    }
+    let first = queue.take().await;
+    tokio::time::advance(Duration::from_secs(2)).await;
+    queue.take().await;
+    tokio::time::advance(Duration::from_secs(1)).await;
+    assert_has(&[
+        ("adds_total", 3),
+        ("depth", 1),
+        ("queue_duration_seconds_sum", 2),
+        ("unfinished_work_seconds", 4),
+        ("longest_running_processor_seconds", 3),
+    ]);
+    queue.done(&first, Next::Retry);
+    assert_has(&[
+        ("retries_total", 1),
+        ("work_duration_seconds_sum", 3),
+        ("unfinished_work_seconds", 1),
+    ]);
+    drop(queue);
+    assert_has(&[("depth", 0)]);
+}

@@ -41,6 +41,7 @@ pub struct File {
     healthz_port: Option<u16>,
     tls_cert_file: Option<PathBuf>,
     tls_private_key_file: Option<PathBuf>,
+    pub(crate) rotate_certificates: Option<bool>,
     authentication: Authentication,
     node_status_update_frequency: Option<String>,
     node_status_report_frequency: Option<String>,

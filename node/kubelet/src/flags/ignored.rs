@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::quantity::Quantity;
-use unenforced::{Rule, Warnings, no_effect};
+use unenforced::{Rule, Warnings, accepted, no_effect};
 
 use crate::settings::Settings;
 
@@ -18,7 +18,6 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("authorization.webhook.cacheUnauthorizedTTL", "a denial is cached for 30s").unless("30s"),
     no_effect("tlsMinVersion", "TLS 1.2 and 1.3 are served").unless("VersionTLS12"),
     no_effect("tlsCipherSuites", "the default AEAD cipher suites are offered"),
-    no_effect("rotateCertificates", "the client certificate of the kubeconfig is not renewed").unless("false"),
     no_effect("serverTLSBootstrap", "the serving certificate is tlsCertFile, or self-signed").unless("false"),
     no_effect("readOnlyPort", "there is no unauthenticated port").unless("0"),
     no_effect("healthzBindAddress", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
@@ -59,8 +58,52 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("runtimeRequestTimeout", "requests to the runtime time out after 2m").unless("2m0s"),
     no_effect("kubeAPIQPS kubeAPIBurst eventRecordQPS eventBurst", "requests to the API server are not rate-limited").unless("0"),
     no_effect("providerID", "the Node's spec.providerID is not set"),
+    no_effect("hairpinMode makeIPTablesUtilChains", "the pod network is left to the runtime and kube-proxy"),
     no_effect("logging", "the log is text on stderr, and -v sets its level").unless("0"),
 ];
+
+/// The flags of Kubernetes' kubelet that are accepted without effect. Most are older forms of [`FIELDS`].
+#[rustfmt::skip]
+const FLAGS: &[Rule] = &[
+    accepted("pod-infra-container-image", "the runtime chooses the sandbox image"),
+    accepted("authentication-token-webhook", "bearer tokens are always checked by a TokenReview").unless("true"),
+    accepted("authorization-mode", "every request is checked by a SubjectAccessReview").unless("Webhook"),
+    accepted("authentication-token-webhook-cache-ttl authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl", "reviews are cached for the default times"),
+    accepted("tls-min-version", "TLS 1.2 and 1.3 are served").unless("VersionTLS12"),
+    accepted("tls-cipher-suites", "the default AEAD cipher suites are offered"),
+    accepted("rotate-server-certificates", "the serving certificate is --tls-cert-file, or self-signed").unless("false"),
+    accepted("read-only-port", "there is no unauthenticated port").unless("0"),
+    accepted("healthz-bind-address", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
+    accepted("streaming-connection-idle-timeout", "the kubelet does not close idle streams"),
+    accepted("cgroup-driver", "cgroups are managed through cgroupfs").unless("cgroupfs"),
+    accepted("kubelet-cgroups runtime-cgroups system-cgroups kube-reserved-cgroup system-reserved-cgroup enforce-node-allocatable qos-reserved", "reservations lower the node's allocatable resources; no cgroup enforces them").unless("none"),
+    accepted("cpu-manager-policy cpu-manager-policy-options cpu-manager-reconcile-period reserved-cpus topology-manager-policy topology-manager-policy-options topology-manager-scope memory-manager-policy reserved-memory", "containers are not pinned to CPUs or NUMA nodes").unless("none"),
+    accepted("pod-max-pids", "the processes of a pod are not limited").unless("-1"),
+    accepted("pods-per-core", "only --max-pods limits the number of pods").unless("0"),
+    accepted("fail-swap-on fail-cgroupv1 protect-kernel-defaults", "the kubelet does not check this at start").unless("false"),
+    accepted("allowed-unsafe-sysctls", "pods with unsafe sysctls are rejected"),
+    accepted("eviction-soft eviction-soft-grace-period eviction-max-pod-grace-period eviction-minimum-reclaim", "only --eviction-hard evicts pods"),
+    accepted("eviction-pressure-transition-period image-gc-high-threshold image-gc-low-threshold minimum-image-ttl-duration container-log-max-files container-log-max-size runtime-request-timeout file-check-frequency", "the default of Kubernetes applies"),
+    accepted("sync-frequency housekeeping-interval volume-stats-agg-period", "the interval is fixed"),
+    accepted("registry-qps registry-burst serialize-image-pulls event-qps event-burst", "image pulls and events are not rate-limited").unless("false"),
+    accepted("image-service-endpoint", "images are pulled through --container-runtime-endpoint"),
+    accepted("image-credential-provider-bin-dir image-credential-provider-config", "registry credentials come from pull secrets and Docker's config.json"),
+    accepted("cloud-provider provider-id", "the Node gets neither a provider ID nor the taint of an uninitialized node"),
+    accepted("hairpin-mode make-iptables-util-chains", "the pod network is left to the runtime and kube-proxy"),
+    accepted("volume-plugin-dir", "FlexVolume drivers are not supported"),
+    accepted("oom-score-adj max-open-files", "the limits of the kubelet's process are inherited"),
+    accepted("feature-gates", "no feature can be switched on or off"),
+];
+
+/// The flags that never have an effect.
+pub(crate) fn flags() -> Vec<Rule> {
+    [
+        FLAGS,
+        &unenforced::COMPONENT_FLAGS,
+        &unenforced::CLIENT_FLAGS,
+    ]
+    .concat()
+}
 
 const SHARED_DISK: &str = "images count towards nodefs, whose thresholds apply";
 

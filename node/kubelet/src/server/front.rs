@@ -4,14 +4,13 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::{Method, Request, Response, StatusCode, Version};
-use http_body_util::Full;
+use http::request::Parts;
+use http::{Method, Request, StatusCode, Version};
 use hyper::body::Incoming;
-use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
+use serving::server::{Port, not_found, text};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
@@ -101,23 +100,12 @@ pub(super) async fn serve(
 
 /// Serves `/healthz` over plain HTTP.
 pub(super) async fn health(listener: TcpListener, stop: CancellationToken) {
-    accept(listener, &stop, |socket| async move {
-        let service = service_fn(|request: Request<Incoming>| async move {
-            let mut response = Response::new(Full::new(Bytes::from_static(b"ok")));
-            if !request.uri().path().starts_with("/healthz") {
-                response = Response::new(Full::new(Bytes::from_static(b"404 page not found\n")));
-                *response.status_mut() = StatusCode::NOT_FOUND;
-            }
-            Ok::<_, Infallible>(response)
-        });
-        let mut builder = http1::Builder::new();
-        builder
-            .timer(TokioTimer::new())
-            .header_read_timeout(HEADER_READ_TIMEOUT);
-        // Whoever asked is gone.
-        let _ = builder
-            .serve_connection(TokioIo::new(socket), service)
-            .await;
-    })
-    .await;
+    let handle = |request: Parts, _| {
+        std::future::ready(match request.uri.path().starts_with("/healthz") {
+            true => text(StatusCode::OK, "ok"),
+            false => not_found(),
+        })
+    };
+    stop.run_until_cancelled(Port::from(listener).serve(None, handle))
+        .await;
 }

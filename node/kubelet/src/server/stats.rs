@@ -104,7 +104,7 @@ pub(super) async fn cadvisor(server: &Server) -> Response {
 /// The kubelet's own metrics.
 pub(super) fn own(server: &Server) -> Response {
     let pods = server.pods.all();
-    let text = kubelet::write(&server.node, &pods, server.figures.started);
+    let text = kubelet::write(&server.node, &pods);
     metrics(text + &kubelet::terminations(&server.pods.terminations()))
 }
 

@@ -21,7 +21,7 @@ use crate::pod::{Member, PodExt};
 use crate::security::{features, propagation};
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
-use crate::{dns, hook, hosts, sandbox, security};
+use crate::{dns, hook, hosts, metrics, sandbox, security};
 
 /// The initial delay after a failed pull, after which the container is reported as waiting.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
@@ -84,6 +84,7 @@ impl Worker {
             )
         })?;
         let cri = self.shared.cri.clone();
+        metrics::starting_pod();
         let made = self.make(async move { cri.run_sandbox(config, handler).await });
         let id = made.await;
         let id = id.map_err(|error| fail("Failed to create pod sandbox", &error))?;
@@ -299,6 +300,7 @@ impl Worker {
             "Created",
             "Container created",
         );
+        metrics::starting_container(member.kind);
         let (cri, made) = (self.shared.cri.clone(), id.clone());
         let started = self.make(async move { cri.start_container(&made).await });
         started

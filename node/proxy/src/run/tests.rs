@@ -30,3 +30,55 @@ fn flags_are_upstreams() {
         assert!(parse(&[wrong]).is_err(), "{wrong}");
     }
 }
+
+fn with_file(fields: &str, flags: &[&str]) -> Result<(Proxy, Warnings), String> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let head = "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\n";
+    std::fs::write(&file, format!("{head}{fields}")).unwrap();
+    let config = format!("--config={}", file.path().display());
+    let arguments = [&["kube-proxy", &config], flags].concat();
+    configure(arguments.into_iter().map(str::to_owned).collect())
+}
+
+#[test]
+fn the_config_file_applies_unless_a_flag_is_given() {
+    let fields = "clusterCIDR: 10.244.0.0/16,fd00::/56
+hostnameOverride: file
+mode: ipvs
+iptables: {masqueradeAll: true, masqueradeBit: null, syncPeriod: 0s}
+conntrack: {maxPerCore: 0, min: 5, tcpBeLiberal: false}
+nodePortAddresses: null
+typo: 1
+";
+    let (proxy, warnings) = with_file(fields, &["--hostname-override=flag"]).unwrap();
+    assert_eq!(
+        (&*proxy.node, proxy.pods.len(), proxy.masquerade_all),
+        ("flag", 2, true)
+    );
+    let subjects = warnings
+        .lines()
+        .iter()
+        .map(|it| it.split(' ').nth(2).unwrap());
+    assert_eq!(
+        subjects.collect::<Vec<_>>(),
+        ["conntrack.min", "typo", "mode=ipvs"]
+    );
+    for (fields, cause) in [
+        ("clusterCIDR: 10.0.0.0", "clusterCIDR: "),
+        ("mode: fast", "\"fast\""),
+    ] {
+        let error = with_file(fields, &[]).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn a_bind_address_may_lack_its_port() {
+    let default = "127.0.0.1:10249".parse().unwrap();
+    let address = |text| ports::address(text, default).map(|it| it.map(|it| it.to_string()));
+    assert_eq!(address(None).unwrap().unwrap(), "127.0.0.1:10249");
+    assert_eq!(address(Some("::")).unwrap().unwrap(), "[::]:10249");
+    assert_eq!(address(Some("0.0.0.0:1")).unwrap().unwrap(), "0.0.0.0:1");
+    assert_eq!(address(Some("")), Ok(None));
+    assert!(address(Some("localhost:1")).is_err());
+}

@@ -38,3 +38,12 @@ fn the_first_free_part_is_given() {
     assert!("10.244.0.0/25".parse::<Range>().is_err());
     assert!("10.244.0.0".parse::<Range>().is_err());
 }
+
+#[test]
+fn node_cidrs_avoid_the_service_cidr() {
+    let range: Range = "10.0.0.0/16".parse().unwrap();
+    let range = range.without("10.0.0.0/23").unwrap();
+    let range = range.without("fd00::/108").unwrap();
+    assert_eq!(range.free(&[]).as_deref(), Some("10.0.2.0/24"));
+    assert!(range.without("10.0.0.0").is_err());
+}

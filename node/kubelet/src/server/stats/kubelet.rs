@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
-use osutil::process::Stat;
 
 use super::super::container::statuses;
-use super::text::{Kind, Text, seconds};
+use super::text::{Kind, Text};
 use crate::pods::Terminations;
 
 /// Renders the metrics in the Prometheus text format.
-pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String {
+pub(super) fn write(node: &str, pods: &[Arc<Pod>]) -> String {
     let mut text = Text::default();
     let help = "[ALPHA] Always 1; the label holds the node's name.";
     let mut name = text.family("kubelet_node_name", Kind::Gauge, help);
@@ -45,15 +44,9 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>], started: Timestamp) -> String
     let help = "[ALPHA] Pods whose sandbox is ready.";
     text.family("kubelet_running_pods", Kind::Gauge, help)
         .put(&[], running, None);
-    let stat = Stat::read().unwrap_or_default();
-    let cpu_nanos = u64::try_from(stat.cpu.as_nanos()).unwrap_or(u64::MAX);
-    let help = "CPU time of this process, user plus system, in seconds.";
-    let mut cpu = text.family("process_cpu_seconds_total", Kind::Counter, help);
-    cpu.put(&[], seconds(cpu_nanos), None);
-    let help = "RSS of this process, in bytes.";
-    let mut memory = text.family("process_resident_memory_bytes", Kind::Gauge, help);
-    memory.put(&[], stat.resident_bytes, None);
-    text.finish() + &self::started(started)
+    // A kube-proxy in this process has no port of its own. An API server in it exports the other components' metrics.
+    let prefixes = ["kubelet_", "kubeproxy_", "rest_client_"];
+    text.finish() + &serving::metrics::render(|name| prefixes.iter().any(|it| name.starts_with(it)))
 }
 
 /// Renders the counters of terminated containers.

@@ -13,8 +13,8 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::User;
 
-/// Those whose certificates count.
-pub(super) struct Authorities {
+/// The CAs of client certificates.
+pub struct Authorities {
     verifier: Arc<dyn ClientCertVerifier>,
     certificates: Vec<CertificateDer<'static>>,
 }
@@ -24,8 +24,11 @@ fn invalid(why: impl Display) -> io::Error {
 }
 
 impl Authorities {
-    /// Reads them from a PEM text.
-    pub(super) fn parse(pem: &str) -> io::Result<Self> {
+    /// Parses a PEM bundle.
+    ///
+    /// # Errors
+    /// It is malformed, or has no certificate.
+    pub fn parse(pem: &str) -> io::Result<Self> {
         let mut roots = RootCertStore::empty();
         let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
         let certificates: Vec<_> = certificates.collect::<Result<_, _>>().map_err(invalid)?;
@@ -41,7 +44,10 @@ impl Authorities {
     }
 
     /// Authenticates a chain, leaf first: the common name is the user, and the organizations are the groups.
-    pub(super) fn user(&self, shown: &[CertificateDer<'static>]) -> io::Result<User> {
+    ///
+    /// # Errors
+    /// The chain does not lead to one of these CAs, is expired, or names no user.
+    pub fn user(&self, shown: &[CertificateDer<'static>]) -> io::Result<User> {
         let Some((own, between)) = shown.split_first() else {
             return Err(invalid("no client certificate presented"));
         };

@@ -1,0 +1,175 @@
+//! A small HTTP server for requests without a body: its port, its accept loop and its responses.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::{Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use http::request::Parts;
+use http::{HeaderValue, Method, Request, StatusCode, Version};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use rustls::pki_types::CertificateDer;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+/// How long a client may take to send a request's headers.
+const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
+/// The interval between attempts to bind an optional port.
+const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A response with its whole body.
+pub type Response = http::Response<Full<Bytes>>;
+/// The certificates that a client presented, leaf first.
+pub type Chain = Arc<[CertificateDer<'static>]>;
+
+/// A TCP port that is bound, or is to be bound once it is free.
+#[derive(Debug)]
+pub struct Port(Result<TcpListener, SocketAddr>);
+
+impl From<TcpListener> for Port {
+    fn from(listener: TcpListener) -> Self {
+        Self(Ok(listener))
+    }
+}
+
+impl Port {
+    /// Binds the address that `setting` configures. If that fails and the port is not required, logs a warning, and
+    /// [`Self::serve`] keeps trying.
+    ///
+    /// # Errors
+    /// A required port cannot be bound.
+    pub async fn bind(
+        address: SocketAddr,
+        setting: &str,
+        is_required: bool,
+    ) -> Result<Self, String> {
+        match listen(address).await {
+            Ok(listener) => Ok(listener.into()),
+            Err(error) if is_required => Err(format!(
+                "failed to listen on {address} ({setting}): {error}"
+            )),
+            Err(error) => {
+                tracing::warn!(%address, setting, %error, "failed to listen for health checks or metrics, retrying");
+                Ok(Self(Err(address)))
+            }
+        }
+    }
+
+    /// Passes each request to `handle`, over TLS if there is an acceptor, for as long as it is polled.
+    pub async fn serve<H, F>(self, tls: Option<tls::Server>, handle: H) -> Infallible
+    where
+        H: Fn(Parts, Chain) -> F + Clone + Send + Sync + 'static,
+        F: Future<Output = Response> + Send + 'static,
+    {
+        let listener = self.listener().await;
+        let mut connections = JoinSet::new();
+        loop {
+            let accept = || listener.accept();
+            let (socket, _) = osutil::open_files::accept("health and metrics", accept).await;
+            while connections.try_join_next().is_some() {}
+            // Only an optimization.
+            let _ = socket.set_nodelay(true);
+            let (tls, handle) = (tls.clone(), handle.clone());
+            connections.spawn(async move {
+                let Some(tls) = tls else {
+                    return connection(socket, Vec::new().into(), handle).await;
+                };
+                match tls.accept(socket).await {
+                    Ok(stream) => {
+                        let chain = tls::Server::shown(&stream).into();
+                        connection(stream, chain, handle).await;
+                    }
+                    Err(rejected) => tracing::debug!(%rejected, "TLS handshake error"),
+                }
+            });
+        }
+    }
+
+    async fn listener(self) -> TcpListener {
+        let address = match self.0 {
+            Ok(listener) => return listener,
+            Err(address) => address,
+        };
+        loop {
+            tokio::time::sleep(BIND_RETRY_INTERVAL).await;
+            if let Ok(listener) = listen(address).await {
+                tracing::info!(%address, "listening for health checks or metrics");
+                return listener;
+            }
+        }
+    }
+}
+
+/// Builds a response.
+#[must_use]
+pub fn respond(code: StatusCode, media: &'static str, body: impl Into<Bytes>) -> Response {
+    let mut response = Response::new(Full::new(body.into()));
+    *response.status_mut() = code;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(media));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+}
+
+/// Builds a plain text response.
+#[must_use]
+pub fn text(code: StatusCode, body: impl Into<Bytes>) -> Response {
+    respond(code, "text/plain; charset=utf-8", body)
+}
+
+/// The response to an unknown path.
+#[must_use]
+pub fn not_found() -> Response {
+    text(StatusCode::NOT_FOUND, "404 page not found\n")
+}
+
+/// As in Go, `0.0.0.0` stands for the addresses of both IP families.
+async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let is_dual_stack = || {
+        let only_ipv6 = std::fs::read_to_string("/proc/sys/net/ipv6/bindv6only");
+        only_ipv6.is_ok_and(|value| value.trim() == "0")
+    };
+    if address.ip().is_unspecified()
+        && is_dual_stack()
+        && let Ok(listener) = TcpListener::bind((Ipv6Addr::UNSPECIFIED, address.port())).await
+    {
+        return Ok(listener);
+    }
+    TcpListener::bind(address).await
+}
+
+async fn connection<S, H, F>(stream: S, chain: Chain, handle: H)
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    H: Fn(Parts, Chain) -> F + Send + Sync + 'static,
+    F: Future<Output = Response> + Send + 'static,
+{
+    let service = service_fn(move |request: Request<Incoming>| {
+        // hyper drops the body of a response to HEAD only in HTTP/1.
+        let is_head = request.method() == Method::HEAD && request.version() == Version::HTTP_2;
+        let response = handle(request.into_parts().0, chain.clone());
+        async move {
+            let response = response.await;
+            Ok::<_, Infallible>(response.map(|body| if is_head { Full::default() } else { body }))
+        }
+    });
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_READ_TIMEOUT);
+    if let Err(error) = builder
+        .serve_connection(TokioIo::new(stream), service)
+        .await
+    {
+        tracing::debug!(%error, "failed to serve connection");
+    }
+}

@@ -1,0 +1,129 @@
+//! A client certificate with its key, and its files in the kubelet's certificate directory.
+
+use std::fs;
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
+use kube::config::AuthInfo;
+use reconcile::process::Failure;
+use serde_json::json;
+
+/// The symlink to the file with the current certificate and key.
+pub(super) const CURRENT: &str = "kubelet-client-current.pem";
+const PREFIX: &str = "kubelet-client-";
+
+/// A certificate chain and its private key.
+pub(super) struct Certificate {
+    chain: String,
+    key: String,
+    pub(super) not_before: Timestamp,
+    pub(super) not_after: Timestamp,
+}
+
+impl Certificate {
+    /// Takes the certificates of one PEM text and the key of another. Both may be the same text.
+    pub(super) fn parse(chain: &str, key: &str) -> Result<Self, Failure> {
+        let (chain, key) = (
+            blocks(chain, "CERTIFICATE-----"),
+            blocks(key, "PRIVATE KEY-----"),
+        );
+        if chain.is_empty() || key.is_empty() {
+            return Err("expected a PEM certificate and a private key".into());
+        }
+        let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes())
+            .map_err(|error| error.to_string())?;
+        let validity = pem
+            .parse_x509()
+            .map_err(|error| error.to_string())?
+            .validity()
+            .clone();
+        Ok(Self {
+            chain,
+            key,
+            not_before: Timestamp::from_second(validity.not_before.timestamp())?,
+            not_after: Timestamp::from_second(validity.not_after.timestamp())?,
+        })
+    }
+
+    /// The certificate of a kubeconfig's user, embedded or in files.
+    pub(super) fn of_kubeconfig(user: &AuthInfo) -> Result<Self, Failure> {
+        // Only serialization reveals the key.
+        let user = serde_json::to_value(user)?;
+        let read = |field: &str| -> Result<String, Failure> {
+            match (user[format!("{field}-data")].as_str(), user[field].as_str()) {
+                (Some(data), _) => Ok(String::from_utf8(STANDARD.decode(data)?)?),
+                (None, Some(path)) => Ok(fs::read_to_string(path)?),
+                (None, None) => Err(format!("the user has no {field}").into()),
+            }
+        };
+        Self::parse(&read("client-certificate")?, &read("client-key")?)
+    }
+
+    /// Reads the current certificate of a directory.
+    pub(super) fn load(dir: &Path) -> Result<Self, Failure> {
+        let pem = fs::read_to_string(dir.join(CURRENT))?;
+        Self::parse(&pem, &pem)
+    }
+
+    /// Makes this the current certificate of a directory, atomically, and removes the previous one.
+    pub(super) fn store(&self, dir: &Path) -> Result<(), Failure> {
+        let name = format!(
+            "{PREFIX}{}.pem",
+            Timestamp::now().strftime("%Y-%m-%d-%H-%M-%S")
+        );
+        let (file, current) = (dir.join(name), dir.join(CURRENT));
+        let previous = fs::read_link(&current).ok();
+        let write = || {
+            osutil::fs::create_private_dir(dir)?;
+            osutil::fs::write_private(&file, format!("{}{}", self.chain, self.key).as_bytes())?;
+            let link = dir.join(format!("{PREFIX}updated.pem"));
+            // A crash may have left it.
+            let _ = fs::remove_file(&link);
+            std::os::unix::fs::symlink(&file, &link)?;
+            fs::rename(&link, &current)?;
+            osutil::fs::sync_name(&current)
+        };
+        write().map_err(|error| format!("failed to write {}: {error}", current.display()))?;
+        let is_ours = |path: &Path| {
+            path.to_string_lossy()
+                .starts_with(&*dir.join(PREFIX).to_string_lossy())
+        };
+        if let Some(previous) = previous.filter(|previous| *previous != file && is_ours(previous)) {
+            // A leftover only takes space.
+            let _ = fs::remove_file(previous);
+        }
+        Ok(())
+    }
+
+    /// The credentials of a client that presents this certificate.
+    pub(super) fn auth_info(&self) -> serde_json::Result<AuthInfo> {
+        serde_json::from_value(json!({
+            "client-certificate-data": STANDARD.encode(&self.chain),
+            "client-key-data": STANDARD.encode(&self.key),
+        }))
+    }
+
+    /// When to renew: after 70% to 90% of the lifetime, for a `jitter` from 0 to 1, so that nodes do not renew together.
+    pub(super) fn renewal_time(&self, jitter: f64) -> Timestamp {
+        let lifetime = self.not_after.duration_since(self.not_before);
+        let time = self
+            .not_before
+            .checked_add(lifetime.mul_f64(0.7 + 0.2 * jitter));
+        time.unwrap_or(self.not_after)
+    }
+}
+
+/// The PEM blocks whose first line ends with `label`.
+fn blocks(pem: &str, label: &str) -> String {
+    let (mut found, mut is_inside) = (String::new(), false);
+    for line in pem.lines().map(str::trim) {
+        is_inside |= line.starts_with("-----BEGIN ") && line.ends_with(label);
+        if is_inside {
+            found.extend([line, "\n"]);
+        }
+        is_inside &= !line.starts_with("-----END ");
+    }
+    found
+}
