@@ -22,6 +22,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::up::cluster_cidr::ClusterCidr;
+use crate::up::flags::ServerFlags;
 use crate::up::membership::Peer;
 use crate::up::rbac;
 
@@ -29,15 +30,12 @@ use crate::up::rbac;
 pub(crate) const CONTROLLER_MANAGER: &str = "kube-controller-manager";
 /// The Lease of the scheduler.
 pub(crate) const SCHEDULER: &str = "kube-scheduler";
-/// Maximum lifetime of certificates signed for CSRs; the default of `--cluster-signing-duration`.
-const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// Returns a future that runs all controllers and the scheduler until `stop`, and then releases their Leases. `grace`
-/// is the node monitor grace period.
+/// Returns a future that runs all controllers and the scheduler until `stop`, and then releases their Leases.
 pub(crate) fn run(
     server: &Arc<Server>,
     pki: &pki::Pki,
-    (grace, pods): (Duration, ClusterCidr),
+    (flags, pods): (&ServerFlags, ClusterCidr),
     peer: Option<&Peer>,
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
@@ -56,10 +54,10 @@ pub(crate) fn run(
         signer: Some(Signer {
             certificate: authority.cert.clone(),
             key: authority.key.clone(),
-            duration: SIGNING_DURATION,
+            duration: flags.certificate_lifetime,
         }),
         nodes: node_lifecycle::Settings {
-            grace,
+            grace: flags.node_monitor_grace_period,
             ..node_lifecycle::Settings::default()
         },
         cluster_cidrs: vec![range.map_err(anyhow::Error::msg)?],

@@ -1,248 +1,165 @@
-//! `pintle join`: adds this machine to an existing cluster as a worker node, with certificates obtained through CSRs.
+//! `pintle join`: adds this machine to an existing cluster, as a node or as a further server, and runs it.
 //!
 //! ```text
-//! admin kubeconfig ─▶ CSRs, created and approved ─▶ kubelet and kube-proxy, each with its own identity
+//!                    ┌─ node token ───▶ CSRs ─▶ [approver] ─▶ certificates ─▶ node, with failover and rotation
+//! token ─▶ CA pin ─▶ ┤
+//!                    └─ server token ─▶ the cluster's files ─▶ store member ─▶ as `pintle up`
 //! ```
-//! The admin kubeconfig is needed only once; the certificates stay in the data directory.
+//! The cluster has accepted the machine before anything is written. Later starts need no token, and do not use one
+//! unless the node's certificate has expired.
+
+mod approver;
+mod connection;
+mod credentials;
+mod csr;
+mod discovery;
+mod enroll;
+mod failover;
+pub(crate) mod network;
+mod node;
+mod rotation;
+mod server;
+mod server_flags;
+pub(crate) mod servers;
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::PathBuf;
+use std::{fs, io};
 
-use anyhow::{Context, bail};
-use base64::Engine as _;
-use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
-use k8s_openapi::api::networking::v1::ServiceCIDR;
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Api, Client, Config};
-use pki::{Pair, Request};
-use reconcile::{call, informer};
-use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
-use tokio_util::sync::CancellationToken;
+use anyhow::{Context, bail, ensure};
 
-use crate::up::address::{self, Exit};
+use crate::admin::block_on;
+use crate::token::format::{Pin, Role, Token, server_url};
 use crate::up::lock::Lock;
-use crate::up::node::{self, KubeletTlsConfig};
-use crate::up::node_config::{NodeConfig, NodeFlags};
-use crate::up::service_cidr::ServiceCidr;
-use crate::up::{claim, data_dir};
-
-const CSR_PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
-/// How long to wait for an approved CSR to be signed.
-const SIGNING_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::up::{Up, data_dir, machine};
+pub(crate) use approver::start as admit_nodes;
+use server_flags::GivenServerFlags;
 
 /// The flags of `pintle join`.
 #[derive(clap::Args)]
 pub(crate) struct Join {
-    /// Admin kubeconfig, such as the admin.kubeconfig that `pintle up` writes; required only for the first join
+    /// Token from `pintle token create`; required only for the first join
+    #[arg(long, env = "PINTLE_TOKEN", hide_env_values = true)]
+    token: Option<String>,
+    /// File that holds the token, which keeps it out of the process list; takes precedence over --token
     #[arg(long)]
+    token_file: Option<PathBuf>,
+    /// Admin kubeconfig, such as the admin.kubeconfig that `pintle up` writes, to join as a node without a token
+    #[arg(long, conflicts_with_all = ["token", "token_file"])]
     kubeconfig: Option<PathBuf>,
-    /// API server URL, such as `https://10.0.0.1:6443`; overrides the one in the kubeconfig
-    #[arg(long)]
+    /// API server URL, such as `https://10.0.0.1:6443`; overrides those in the token or kubeconfig
+    #[arg(long, value_parser = server_url)]
     server: Option<String>,
-    /// Directory for the node's certificates, images, pod data and logs
-    #[arg(long, default_value = "pintle-data")]
-    data_dir: PathBuf,
+    // Before `up`, whose parser removes the flags from the matches.
     #[command(flatten)]
-    node: NodeFlags,
+    server_flags: GivenServerFlags,
+    #[command(flatten)]
+    pub(crate) up: Up,
 }
 
 impl Join {
     /// Runs until SIGTERM or SIGINT. Pods keep running afterwards.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        allocator::give_back();
-        data_dir::create(&self.data_dir)?;
-        let _lock = Lock::take(&self.data_dir)?;
-        apiserver::run::log(0);
-        let node_config = self.node.resolve(&self.data_dir)?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .build()
-            .context("failed to start the async runtime")?;
-        self.node.warn_unused(false);
-        runtime
-            .block_on(self.run_until_signal(&node_config, out))?
-            .finish()
+        let data_dir = &self.up.data_dir;
+        let is_server = crate::server::is_server(data_dir);
+        let has_joined = is_server || credentials::exist(data_dir);
+        let token = self.token(has_joined)?;
+        if let Some(token) = &token {
+            self.check_cluster(token)?;
+        }
+        if is_server {
+            return self.up.start();
+        }
+        let Some(token) = token.as_ref().filter(|it| it.role() == Role::Server) else {
+            return self.run_node(token.as_ref(), has_joined, out);
+        };
+        ensure!(
+            !has_joined,
+            "{} belongs to a node, and this is a server token: to make the machine a server, drain and delete its \
+             Node and run `pintle down --purge` first",
+            data_dir.display()
+        );
+        if !self.up.server.no_node {
+            machine::check()?;
+        }
+        block_on(server::join(&self.up, token))?;
+        self.up.start()
     }
 
-    async fn run_until_signal(
+    fn run_node(
         &self,
-        node_config: &NodeConfig,
+        token: Option<&Token>,
+        has_joined: bool,
         out: &mut dyn Write,
-    ) -> anyhow::Result<Exit> {
-        let mut terminate = signal(SignalKind::terminate())?;
-        let mut interrupt = signal(SignalKind::interrupt())?;
-        let _claim = claim::take(node_config).await?;
-        let folder = node_config.data_dir.join("pki");
-        if let Some(path) = &self.kubeconfig {
-            self.bootstrap(node_config, path, &folder).await?;
-        }
-        let kubelet = client(&folder.join("kubelet.kubeconfig")).await?;
-        let proxy = client(&folder.join("kube-proxy.kubeconfig")).await?;
-        let tls = KubeletTlsConfig {
-            cert_file: folder.join("kubelet-server.crt"),
-            key_file: folder.join("kubelet-server.key"),
-            client_ca_file: folder.join("ca.crt"),
-        };
-        let stop = CancellationToken::new();
-        let services = ServiceCidr::read(&node_config.data_dir)?;
-        let mut components = node::start(kubelet, proxy, None, &tls, node_config, services, &stop)?;
-        writeln!(out, "The node {} has joined.", node_config.name)?;
-        let ended = tokio::select! {
-            Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
-            () = address::changed(Some(node_config)) => Ok(Exit::Restart),
-            _ = terminate.recv() => Ok(Exit::Stop),
-            _ = interrupt.recv() => Ok(Exit::Stop),
-        };
-        stop.cancel();
-        while components.join_next().await.is_some() {}
-        ended
-    }
-
-    /// Obtains this node's certificates through CSRs and writes them, with kubeconfigs, to `folder`.
-    async fn bootstrap(
-        &self,
-        node_config: &NodeConfig,
-        path: &Path,
-        folder: &Path,
     ) -> anyhow::Result<()> {
-        let file = Kubeconfig::read_from(path)
-            .with_context(|| format!("failed to read {}", path.display()))?;
-        let mut config =
-            Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
-        if let Some(server) = &self.server {
-            config.cluster_url = server.parse().context("invalid --server")?;
-        }
-        let server = config.cluster_url.to_string();
-        let authorities = config.root_cert.clone().unwrap_or_default();
-        let authority: String = authorities.iter().map(|der| pem(der)).collect();
-        if authority.is_empty() {
+        let data_dir = &self.up.data_dir;
+        // Deleting the kubeconfig after the first join is good practice, and a service still names it.
+        let kubeconfig = self.kubeconfig.as_deref();
+        let kubeconfig = kubeconfig.filter(|path| !has_joined || path.exists());
+        if !has_joined && token.is_none() && kubeconfig.is_none() {
             bail!(
-                "kubeconfig {} has no CA certificate for the API server",
-                path.display()
+                "this machine has not joined a cluster yet: pass --token with the output of `pintle token create`"
             );
         }
-        let admin = reconcile::client::connect(config)?;
-        if let Some(services) = service_cidr(&admin).await? {
-            services.record(&node_config.data_dir)?;
+        ensure!(
+            !self.up.server.no_node,
+            "--no-node requires a server token: create one with `pintle token create --role server`"
+        );
+        allocator::give_back();
+        self.up.log.init();
+        self.server_flags.warn();
+        machine::check()?;
+        let lock = data_dir::exists(data_dir).then(|| Lock::take(data_dir));
+        let lock = lock.transpose()?;
+        let identity = csr::Identity {
+            name: self.up.node.name(data_dir)?,
+            address: self.up.node.address()?,
+        };
+        let server = self.server.as_deref();
+        let enrollment = match kubeconfig {
+            Some(path) => Some(block_on(enroll::as_admin(path, server, &identity))?),
+            None => block_on(enroll::if_needed(data_dir, token, &identity))?,
+        };
+        data_dir::create(data_dir)?;
+        let _lock = lock.map_or_else(|| Lock::take(data_dir), Ok)?;
+        if let Some(enrollment) = enrollment {
+            enrollment.save(data_dir)?;
         }
-        let user = format!("system:node:{}", node_config.name);
-        let nodes = Some("system:nodes");
-        let own = Request::new(&user, nodes, &[], &[])?;
-        let shown = Request::new(
-            &user,
-            nodes,
-            std::slice::from_ref(&node_config.name),
-            &[node_config.address],
-        )?;
-        let proxy = Request::new("system:kube-proxy", None, &[], &[])?;
-        let signed =
-            |request, stem, signer, usage| sign(&admin, request, folder, stem, signer, usage);
-        let own = signed(
-            own,
-            "kubelet",
-            "kube-apiserver-client-kubelet",
-            "client auth",
-        )
-        .await?;
-        signed(shown, "kubelet-server", "kubelet-serving", "server auth").await?;
-        let proxy = signed(proxy, "kube-proxy", "kube-apiserver-client", "client auth").await?;
-        osutil::fs::write_private(&folder.join("ca.crt"), authority.as_bytes())
-            .context("failed to write the CA certificate")?;
-        for (pair, user, name) in [
-            (own, &*user, "kubelet"),
-            (proxy, "system:kube-proxy", "kube-proxy"),
-        ] {
-            let text = pki::kubeconfig(&server, &authority, &pair.cert_pem, &pair.key_pem, user);
-            let path = folder.join(format!("{name}.kubeconfig"));
-            osutil::fs::write_private(&path, text.as_bytes())
-                .with_context(|| format!("failed to write {}", path.display()))?;
+        let known = servers::Known::settle(data_dir, token, server)?;
+        node::run(&self.up, known, out)
+    }
+
+    /// The token, with the URL of `--server`. Its file may have been deleted after the join.
+    fn token(&self, has_joined: bool) -> anyhow::Result<Option<Token>> {
+        let text = match &self.token_file {
+            Some(path) => match fs::read_to_string(path) {
+                Err(error) if has_joined && error.kind() == io::ErrorKind::NotFound => None,
+                text => Some(text.with_context(|| format!("failed to read {}", path.display()))?),
+            },
+            None => self.token.clone(),
+        };
+        let text = text.filter(|text| !has_joined || !text.trim().is_empty());
+        let mut token = text.as_deref().map(Token::parse).transpose()?;
+        if let (Some(token), Some(server)) = (&mut token, &self.server) {
+            token.urls = vec![server.clone()];
         }
+        Ok(token)
+    }
+
+    /// Refuses a data directory that holds the CA of another cluster.
+    fn check_cluster(&self, token: &Token) -> anyhow::Result<()> {
+        let path = self.up.data_dir.join("pki/ca.crt");
+        let failed = || format!("failed to read {}", path.display());
+        let ca = match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            ca => ca.with_context(failed)?,
+        };
+        ensure!(
+            Pin::of(&ca).with_context(failed)? == token.pin,
+            "{} belongs to another cluster than the token: choose another --data-dir, or erase this one with \
+             `pintle down --purge`",
+            self.up.data_dir.display()
+        );
         Ok(())
     }
-}
-
-/// Builds a client from a kubeconfig that an earlier join wrote.
-async fn client(path: &Path) -> anyhow::Result<Client> {
-    let file = Kubeconfig::read_from(path)
-        .context("this machine has not joined a cluster yet: pass --kubeconfig")?;
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
-    Ok(reconcile::client::connect(config)?)
-}
-
-/// The cluster's IPv4 Service CIDR, if it publishes one.
-async fn service_cidr(admin: &Client) -> anyhow::Result<Option<ServiceCidr>> {
-    let all: Api<ServiceCIDR> = Api::all(admin.clone());
-    let found = all.get_opt("kubernetes").await;
-    let found = found.context("failed to get the cluster's ServiceCIDR")?;
-    let cidrs = found
-        .and_then(|found| found.spec?.cidrs)
-        .unwrap_or_default();
-    let mut cidrs = cidrs
-        .iter()
-        .filter_map(|cidr| cidr.parse().ok().map(ServiceCidr));
-    Ok(cidrs.find(|cidr| !cidr.0.is_ipv6()))
-}
-
-/// Creates and approves a CSR, waits for its certificate, and stores the key pair as `stem` in `folder`.
-async fn sign(
-    admin: &Client,
-    request: Request,
-    folder: &Path,
-    stem: &str,
-    signer: &str,
-    usage: &str,
-) -> anyhow::Result<Pair> {
-    let text = base64::engine::general_purpose::STANDARD.encode(&request.pem);
-    let object = json!({
-        "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest",
-        "metadata": {"generateName": format!("{stem}-")},
-        "spec": {"request": text, "signerName": format!("kubernetes.io/{signer}"), "usages": ["digital signature", usage]},
-    });
-    let made = call::create(admin, CSR_PATH, &object).await?;
-    let name = made["metadata"]["name"]
-        .as_str()
-        .unwrap_or_default()
-        .to_owned();
-    // Some requests the cluster approves by itself.
-    call::edit(admin, &format!("{CSR_PATH}/{name}/approval"), |found| {
-        let conditions = found["status"]["conditions"].as_array();
-        if conditions.is_some_and(|all| all.iter().any(|one| one["type"] == "Approved")) {
-            return Ok(false);
-        }
-        found["status"]["conditions"] = json!([{
-            "type": "Approved", "status": "True", "reason": "NodeJoins",
-            "message": "This CSR was approved by pintle join.",
-        }]);
-        Ok(true)
-    })
-    .await?;
-    let all: Api<CertificateSigningRequest> = Api::all(admin.clone());
-    let certificate = |found: &CertificateSigningRequest| {
-        let status = found.status.as_ref()?;
-        status.certificate.as_ref().map(|bytes| bytes.0.clone())
-    };
-    let signed = informer::wait_for(all, &name, |found| found.and_then(certificate));
-    let signed = tokio::time::timeout(SIGNING_TIMEOUT, signed)
-        .await
-        .with_context(|| {
-            format!(
-                "timed out waiting for CSR {name} to be signed: is the controller manager running?"
-            )
-        })?;
-    Ok(request.keep(folder, stem, String::from_utf8(signed)?)?)
-}
-
-/// Encodes a DER certificate as PEM.
-fn pem(der: &[u8]) -> String {
-    let text = base64::engine::general_purpose::STANDARD.encode(der);
-    let lines: Vec<&str> = (0..text.len())
-        .step_by(64)
-        .map(|at| &text[at..text.len().min(at + 64)])
-        .collect();
-    format!(
-        "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
-        lines.join("\n")
-    )
 }

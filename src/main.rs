@@ -4,6 +4,7 @@
 //! `pintle install` creates), so that test harnesses that expect the etcd and Kubernetes binaries find them.
 
 mod admin;
+mod certificates;
 mod control_plane;
 mod down;
 mod image;
@@ -12,6 +13,7 @@ mod join;
 mod roles;
 mod server;
 mod table;
+mod token;
 mod up;
 
 use std::ffi::OsString;
@@ -42,8 +44,10 @@ enum Command {
     Install(install::Install),
     /// Run a complete Kubernetes cluster in one process
     Up(up::Up),
-    /// Join this machine to a cluster as a worker node
+    /// Join this machine to a cluster as a node or as a further server
     Join(join::Join),
+    /// Create, list and revoke the tokens with which machines join
+    Token(token::Tokens),
     /// List and remove the servers of a cluster, or recover it after losing most of them
     Server(server::Server),
     /// Stop a running `up` or `join` and all of its pods
@@ -70,6 +74,7 @@ fn main() -> ExitCode {
         Command::Up(up) => up.run(),
         Command::Install(install) => end("install", install.run(&mut std::io::stdout())),
         Command::Join(join) => end("join", join.run(&mut std::io::stdout())),
+        Command::Token(token) => end("token", token.run(&mut std::io::stdout())),
         Command::Server(server) => end("server", server.run(&mut std::io::stdout())),
         Command::Down(down) => end("down", down.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),

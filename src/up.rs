@@ -28,6 +28,7 @@ pub(crate) mod node;
 pub(crate) mod node_config;
 mod node_name;
 pub(crate) mod rbac;
+mod renewal;
 mod serve;
 pub(crate) mod service_cidr;
 pub(crate) mod storage;
@@ -53,8 +54,6 @@ use lock::Lock;
 use log::LogFlags;
 use node_config::{NodeConfig, NodeFlags};
 
-/// How often certificates are checked; those close to expiry are renewed.
-const CERT_RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long node components get at shutdown to send their last updates to the API server.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -132,7 +131,7 @@ impl Up {
         let mut running: Option<CancellationToken> = None;
         let mut components = JoinSet::new();
         let mut growing = future::pending().boxed_local();
-        let mut renewing = tokio::time::interval(CERT_RENEWAL_INTERVAL);
+        let mut renewing = tokio::time::interval(self.renewal_interval());
         let ended = loop {
             tokio::select! {
                 ended = &mut serving => return ended.map(|()| Exit::Stop),
@@ -145,7 +144,7 @@ impl Up {
                 () = &mut growing => break Ok(Exit::Restart),
                 Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
-                _ = renewing.tick() => drop(self.certificates(node_config)?),
+                _ = renewing.tick() => self.renew_certificates(node_config),
                 _ = terminate.recv() => break Ok(Exit::Stop),
                 _ = interrupt.recv() => break Ok(Exit::Stop),
             }

@@ -44,6 +44,7 @@ impl Up {
             format!("--endpoint-reconciler-type={reconciler}"),
             "--apiserver-count=1".to_owned(),
             "--type-check-admission-policies".to_owned(),
+            "--enable-bootstrap-token-auth".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),

@@ -35,10 +35,11 @@ impl Up {
             service: ServiceCidr::read(&self.data_dir)?.api_server(),
             ..pki::Names::default()
         };
-        Ok(pki::ensure(
+        Ok(pki::ensure_with_lifetime(
             &self.data_dir.join("pki"),
             &names,
             SystemTime::now(),
+            self.server.certificate_lifetime,
         )?)
     }
 }

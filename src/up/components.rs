@@ -47,9 +47,8 @@ impl Up {
             return std::future::pending().await;
         };
         let stop = CancellationToken::new();
-        let grace = self.server.node_monitor_grace_period;
         let pods = ClusterCidr::read(&self.data_dir)?;
-        let controlling = control_plane::run(&server, pki, (grace, pods), peer, &stop)?;
+        let controlling = control_plane::run(&server, pki, (&self.server, pods), peer, &stop)?;
         let controlling = tokio::spawn(controlling);
         // A shutdown waits for the components, and so for the Leases to be released.
         let released = async move {
@@ -58,6 +57,7 @@ impl Up {
         };
         let admin = rbac::client(&server, "system:apiserver", &["system:masters"]);
         usage::start(&server, &stop);
+        crate::join::admit_nodes(&server, &self.data_dir, &stop).await;
         let host = match address.ip() {
             ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
             ip => ip,

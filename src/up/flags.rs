@@ -33,6 +33,9 @@ pub(crate) struct ServerFlags {
     /// Further DNS names and IP addresses for the API server's certificate, such as a load balancer's; comma-separated or repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = parse_san)]
     pub(crate) tls_san: Vec<String>,
+    /// Lifetime of the certificates of servers, nodes and admin.kubeconfig, which are renewed after two thirds of it
+    #[arg(long, default_value = "8760h", value_parser = super::renewal::parse_lifetime)]
+    pub(crate) certificate_lifetime: Duration,
     /// Time without a heartbeat after which a node is marked unreachable
     #[arg(long, default_value = "40s", value_parser = gocompat::duration::parse_non_negative)]
     pub(crate) node_monitor_grace_period: Duration,

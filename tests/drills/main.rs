@@ -5,3 +5,6 @@
 #[path = "../operate/rig.rs"]
 mod rig;
 mod servers;
+
+mod certificates;
+mod failover;

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
 mod flags;
+mod join;
 mod rig;
 mod roles;
 mod servers;

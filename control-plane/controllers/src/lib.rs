@@ -69,7 +69,7 @@ pub mod shared_informers;
 pub mod stateful_set;
 pub mod taint_eviction;
 mod template;
-mod token_cleaner;
+pub mod token_cleaner;
 pub mod ttl_after_finished;
 pub mod volume_binder;
 pub mod volume_protection;

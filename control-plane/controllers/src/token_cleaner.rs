@@ -22,7 +22,7 @@ const MAX_WAIT: Duration = Duration::from_secs(3600);
 
 /// The token cleaner.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TokenCleaner;
+pub struct TokenCleaner;
 
 #[async_trait]
 impl Controller for TokenCleaner {

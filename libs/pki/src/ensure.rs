@@ -1,7 +1,7 @@
 //! Cluster PKI bootstrap: creates or renews all of a cluster's certificates and keys.
 
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use rcgen::KeyPair;
 
@@ -78,6 +78,20 @@ pub struct Pki {
 /// A file cannot be read or written; an authority's files are damaged or incomplete; a name cannot
 /// stand in a certificate.
 pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiError> {
+    ensure_with_lifetime(folder, names, now, leaf::VALIDITY)
+}
+
+/// As [`ensure`], with another lifetime than a year for the certificates of servers and clients. One that lasts
+/// longer is replaced.
+///
+/// # Errors
+/// Those of [`ensure`].
+pub fn ensure_with_lifetime(
+    folder: &Path,
+    names: &Names,
+    now: SystemTime,
+    lifetime: Duration,
+) -> Result<Pki, PkiError> {
     files::folder(folder)?;
     files::folder(&folder.join("etcd"))?;
     let ca = authority::ensure(folder, "ca", "kubernetes", now)?;
@@ -90,8 +104,8 @@ pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiE
         is_client: true,
         ..CertificateSpec::default()
     };
-    let of_cluster = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &ca, now);
-    let of_store = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &store, now);
+    let of_cluster = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &ca, now, lifetime);
+    let of_store = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &store, now, lifetime);
 
     let (hosts, addresses) = names.of_api_server();
     let api_server = of_cluster(CertificateSpec {
@@ -122,7 +136,7 @@ pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiE
             "kube-apiserver-kubelet-client",
             "system:masters",
         ))?,
-        front_proxy_client: leaf::ensure(folder, &front_proxy, &proxies, now)?,
+        front_proxy_client: leaf::ensure(folder, &front_proxy, &proxies, now, lifetime)?,
         admin: of_cluster(client("admin", "kubernetes-admin", "system:masters"))?,
         controller_manager: of_cluster(client(
             "controller-manager",

@@ -7,25 +7,31 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
+use crate::leaf::CLOCK_SKEW;
+
 /// The parsed fields of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct CertificateInfo {
-    pub(crate) common_name: String,
+pub struct CertificateInfo {
+    /// The subject's first common name; empty if it has none.
+    pub common_name: String,
     pub(crate) organization: Option<String>,
     /// DNS SANs, sorted.
-    pub(crate) hosts: Vec<String>,
+    pub hosts: Vec<String>,
     /// IP SANs, sorted.
-    pub(crate) addresses: Vec<IpAddr>,
+    pub addresses: Vec<IpAddr>,
     pub(crate) is_authority: bool,
     from: SystemTime,
     until: SystemTime,
     /// The subject's public key: the whole structure, DER.
-    pub(crate) public_key: Vec<u8>,
+    pub public_key: Vec<u8>,
 }
 
 impl CertificateInfo {
-    /// Parses the first certificate in a PEM text, or returns an error message.
-    pub(crate) fn of(pem: &str) -> Result<Self, String> {
+    /// Parses the first certificate in a PEM text.
+    ///
+    /// # Errors
+    /// A message, if the text does not start with a certificate.
+    pub fn of(pem: &str) -> Result<Self, String> {
         parsed(pem, |certificate| {
             let subject = certificate.subject();
             let first = |mut found: Box<dyn Iterator<Item = String> + '_>| found.next();
@@ -65,20 +71,28 @@ impl CertificateInfo {
         })
     }
 
-    /// Whether less than a third of the life remains, or it has not begun.
+    /// When it expires.
+    #[must_use]
+    pub fn not_after(&self) -> SystemTime {
+        self.until
+    }
+
+    /// When a third of its lifetime is left. The time by which certificates are backdated does not count.
+    #[must_use]
+    pub fn renewal_time(&self) -> SystemTime {
+        let whole = self.until.duration_since(self.from).unwrap_or_default();
+        self.until - whole.checked_sub(CLOCK_SKEW).unwrap_or(whole) / 3
+    }
+
+    /// Whether it is due for renewal, or not valid yet.
     pub(crate) fn is_at_end(&self, now: SystemTime) -> bool {
-        let Ok(whole) = self.until.duration_since(self.from) else {
-            return true;
-        };
-        let Ok(left) = self.until.duration_since(now) else {
-            return true;
-        };
-        left < whole / 3 || now < self.from
+        now > self.renewal_time() || now < self.from
     }
 }
 
-/// Whether the first certificate in one PEM text signed that in another.
-pub(crate) fn is_signed(pem: &str, authority: &str) -> bool {
+/// Whether the first certificate in `authority` signed the first in `pem`.
+#[must_use]
+pub fn is_signed(pem: &str, authority: &str) -> bool {
     let by = |authority: X509Certificate<'_>| {
         parsed(pem, |certificate| {
             let key = Some(authority.public_key());

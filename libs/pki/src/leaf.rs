@@ -14,8 +14,8 @@ use crate::ensure::Pair;
 use crate::inspect::{CertificateInfo, is_signed};
 use crate::{PkiError, files};
 
-/// How long a certificate of a server or client counts, as kubeadm has it.
-const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
+/// How long a certificate of a server or client counts by default, as kubeadm has it.
+pub(crate) const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 /// By how much the clocks of machines may differ.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
@@ -33,21 +33,22 @@ pub(crate) struct CertificateSpec {
 }
 
 /// Loads the certificate from its files. Issues a new one if it is missing, does not match the spec, is about to
-/// expire, or was signed by another CA.
+/// expire, lasts longer than `lifetime`, or was signed by another CA.
 pub(crate) fn ensure(
     folder: &Path,
     wanted: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
+    lifetime: Duration,
 ) -> Result<Pair, PkiError> {
     let cert = folder.join(format!("{}.crt", wanted.stem));
     let key = folder.join(format!("{}.key", wanted.stem));
     let found = files::read(&cert)?.zip(files::read(&key)?);
-    let kept = found.filter(|(cert, key)| may_stay(cert, key, wanted, authority, now));
+    let kept = found.filter(|(cert, key)| may_stay(cert, key, wanted, authority, now, lifetime));
     let (cert_pem, key_pem) = match kept {
         Some(kept) => kept,
         None => {
-            let (cert_pem, key_pem) = make(wanted, authority, now)?;
+            let (cert_pem, key_pem) = make(wanted, authority, now, lifetime)?;
             // A certificate that is there means that both are.
             files::write(&key, &key_pem)?;
             files::write(&cert, &cert_pem)?;
@@ -69,6 +70,7 @@ fn may_stay(
     wanted: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
+    lifetime: Duration,
 ) -> bool {
     let (Ok(facts), Ok(pair)) = (CertificateInfo::of(cert), KeyPair::from_pem(key)) else {
         return false;
@@ -78,6 +80,7 @@ fn may_stay(
     let mut addresses = wanted.addresses.clone();
     addresses.sort_unstable();
     !facts.is_at_end(now)
+        && facts.not_after() <= now + lifetime + CLOCK_SKEW
         && facts.common_name == wanted.common_name
         && facts.organization == wanted.organization
         && facts.hosts == hosts
@@ -90,6 +93,7 @@ fn make(
     wanted: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
+    lifetime: Duration,
 ) -> Result<(String, String), PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -100,7 +104,7 @@ fn make(
     let name = &mut params.distinguished_name;
     name.push(DnType::CommonName, &wanted.common_name);
     params.not_before = (now - CLOCK_SKEW).into();
-    params.not_after = (now + VALIDITY).into();
+    params.not_after = (now + lifetime).into();
     params.serial_number = Some(serial(wanted.stem)?);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![

@@ -24,8 +24,9 @@ mod names;
 mod request;
 mod stub;
 
-pub use ensure::{Pair, Pki, SigningKey, ensure};
+pub use ensure::{Pair, Pki, SigningKey, ensure, ensure_with_lifetime};
 pub use error::PkiError;
+pub use inspect::{CertificateInfo, is_signed};
 pub use key::to_pkcs8;
 pub use kubeconfig::kubeconfig;
 pub use names::Names;

@@ -25,6 +25,20 @@ impl Request {
         hosts: &[String],
         addresses: &[IpAddr],
     ) -> Result<Self, PkiError> {
+        Self::with_key(None, common_name, organization, hosts, addresses)
+    }
+
+    /// As [`Request::new`], but for the private key in `key_pem` if that is given.
+    ///
+    /// # Errors
+    /// The key is malformed, or a name cannot stand in a certificate.
+    pub fn with_key(
+        key_pem: Option<&str>,
+        common_name: &str,
+        organization: Option<&str>,
+        hosts: &[String],
+        addresses: &[IpAddr],
+    ) -> Result<Self, PkiError> {
         let mut params = CertificateParams::new(hosts).map_err(PkiError::make(common_name))?;
         params.distinguished_name = DistinguishedName::new();
         let name = &mut params.distinguished_name;
@@ -34,13 +48,20 @@ impl Request {
         name.push(DnType::CommonName, common_name);
         let addresses = addresses.iter().copied().map(SanType::IpAddress);
         params.subject_alt_names.extend(addresses);
-        let key = KeyPair::generate().map_err(PkiError::make(common_name))?;
+        let key = key_pem.map_or_else(KeyPair::generate, KeyPair::from_pem);
+        let key = key.map_err(PkiError::make(common_name))?;
         let made = params.serialize_request(&key);
         let made = made.and_then(|made| made.pem());
         Ok(Self {
             pem: made.map_err(PkiError::make(common_name))?,
             key_pem: key.serialize_pem(),
         })
+    }
+
+    /// The private key, in PEM.
+    #[must_use]
+    pub fn key_pem(&self) -> &str {
+        &self.key_pem
     }
 
     /// Keeps what came of it: `<folder>/<stem>.crt` and `.key`.

@@ -269,3 +269,19 @@ fn a_kubeconfig_says_what_it_was_given() {
     assert_eq!(read["contexts"][0]["context"]["user"], "a\"b: c\u{1}");
     assert_eq!(read["current-context"], read["contexts"][0]["name"]);
 }
+
+#[test]
+fn a_short_lifetime_replaces_longer_certificates_and_renews_after_two_thirds() {
+    let folder = tempfile::tempdir().unwrap();
+    let minute = Duration::from_secs(60);
+    let after = |seconds| {
+        let time = now() + Duration::from_secs(seconds);
+        crate::ensure_with_lifetime(folder.path(), &names(), time, minute).unwrap()
+    };
+    let (yearly, first) = (made(folder.path()), after(0));
+    let info = CertificateInfo::of(&first.admin.cert_pem).unwrap();
+    assert_eq!(info.not_after(), now() + minute);
+    assert_eq!(first.ca, yearly.ca);
+    assert_eq!(after(39), first);
+    assert_ne!(after(41).admin, first.admin);
+}

@@ -1,0 +1,60 @@
+//! The certificates in the data directory of a server or node, and when they expire.
+
+use std::path::Path;
+use std::time::SystemTime;
+use std::{fs, io};
+
+use anyhow::Context;
+use jiff::Timestamp;
+use pki::CertificateInfo;
+
+/// The expiry of one certificate.
+#[derive(Clone, Debug, serde::Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Expiry {
+    /// Its path below `pki/` without the extension, such as `etcd/peer`.
+    pub(crate) name: String,
+    #[serde(serialize_with = "as_text")]
+    pub(crate) expires: Timestamp,
+    /// Whether it is past the time of its renewal.
+    pub(crate) is_due: bool,
+}
+
+/// Lists the certificates of a data directory, the first to expire first.
+pub(crate) fn list(data_dir: &Path) -> anyhow::Result<Vec<Expiry>> {
+    let mut all = Vec::new();
+    for prefix in ["", "etcd/"] {
+        let folder = data_dir.join("pki").join(prefix);
+        let entries = match fs::read_dir(&folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            entries => entries.with_context(|| format!("failed to read {}", folder.display()))?,
+        };
+        for entry in entries {
+            let entry = entry?;
+            let file_name = entry.file_name();
+            let Some(stem) = file_name.to_str().and_then(|it| it.strip_suffix(".crt")) else {
+                continue;
+            };
+            let info = read(&entry.path())?;
+            all.push(Expiry {
+                name: format!("{prefix}{stem}"),
+                expires: info.not_after().try_into()?,
+                is_due: info.renewal_time() <= SystemTime::now(),
+            });
+        }
+    }
+    all.sort_by(|one, other| (one.expires, &one.name).cmp(&(other.expires, &other.name)));
+    Ok(all)
+}
+
+/// Parses the first certificate of a PEM file.
+pub(crate) fn read(path: &Path) -> anyhow::Result<CertificateInfo> {
+    let failed = || format!("failed to read {}", path.display());
+    let pem = fs::read_to_string(path).with_context(failed)?;
+    let info = CertificateInfo::of(&pem).map_err(anyhow::Error::msg);
+    info.with_context(failed)
+}
+
+fn as_text<S: serde::Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(time)
+}

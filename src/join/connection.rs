@@ -1,0 +1,53 @@
+//! Connection settings for one API server.
+
+use anyhow::Context;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use kube::config::AuthInfo;
+use kube::{Client, Config};
+use x509_parser::pem::Pem;
+
+/// A certificate and its private key, in PEM.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct KeyPair {
+    pub(super) cert: String,
+    pub(super) key: String,
+}
+
+impl KeyPair {
+    pub(super) fn auth(&self) -> AuthInfo {
+        AuthInfo {
+            client_certificate_data: Some(STANDARD.encode(&self.cert)),
+            client_key_data: Some(STANDARD.encode(&self.key).into()),
+            ..AuthInfo::default()
+        }
+    }
+
+    pub(super) fn info(&self) -> anyhow::Result<pki::CertificateInfo> {
+        pki::CertificateInfo::of(&self.cert).map_err(anyhow::Error::msg)
+    }
+}
+
+/// A client of the server at `url` that trusts only the certificates in `ca`.
+pub(super) fn connect(url: &str, ca: &str, auth: AuthInfo) -> anyhow::Result<Client> {
+    let mut config = Config::new(url.parse().with_context(|| format!("invalid URL {url}"))?);
+    let blocks = Pem::iter_from_buffer(ca.as_bytes()).map_while(Result::ok);
+    config.root_cert = Some(blocks.map(|block| block.contents).collect());
+    config.auth_info = auth;
+    // kube would resend any request after a 503 or 504, although it may have taken effect.
+    config.default_retry = false;
+    Ok(reconcile::client::connect(config)?)
+}
+
+/// Encodes a DER certificate as PEM.
+pub(super) fn pem(der: &[u8]) -> String {
+    let text = STANDARD.encode(der);
+    let lines: Vec<&str> = (0..text.len())
+        .step_by(64)
+        .map(|at| &text[at..text.len().min(at + 64)])
+        .collect();
+    format!(
+        "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
+        lines.join("\n")
+    )
+}

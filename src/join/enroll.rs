@@ -1,0 +1,134 @@
+//! Enrollment: obtains all that a node needs from its cluster, in memory, so that a refusal changes nothing on disk.
+
+use std::path::Path;
+use std::time::SystemTime;
+
+use anyhow::{Context, bail, ensure};
+use jiff::Timestamp;
+use kube::Config;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+
+use super::connection::{KeyPair, connect, pem};
+use super::credentials;
+use super::csr::{Identity, Kind, NODE_PREFIX, Requester};
+use super::discovery::{Cluster, discover};
+use super::network::Network;
+use super::servers::Known;
+use crate::token::format::Token;
+
+/// What a cluster has issued to a node.
+pub(super) struct Enrollment {
+    url: String,
+    ca: String,
+    kubelet: KeyPair,
+    proxy: KeyPair,
+    serving: KeyPair,
+    network: Network,
+}
+
+impl Enrollment {
+    /// Writes it to a locked data directory.
+    pub(super) fn save(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let Self { url, ca, .. } = self;
+        credentials::write(&credentials::ca_path(data_dir), ca)?;
+        credentials::save(data_dir, Kind::Serving, &self.serving, url, ca)?;
+        credentials::save(data_dir, Kind::Proxy, &self.proxy, url, ca)?;
+        self.network.record(data_dir)?;
+        Known::reset(data_dir, url)?;
+        credentials::save(data_dir, Kind::Kubelet, &self.kubelet, url, ca)
+    }
+}
+
+/// Enrolls with the token, unless the data directory has a valid certificate for the node.
+pub(super) async fn if_needed(
+    data_dir: &Path,
+    token: Option<&Token>,
+    node: &Identity,
+) -> anyhow::Result<Option<Enrollment>> {
+    if let Some(token) = token.filter(|_| !credentials::exist(data_dir)) {
+        return with_token(token, node, None).await.map(Some);
+    }
+    let previous = credentials::load(data_dir, Kind::Kubelet)?;
+    let info = previous.info()?;
+    let name = info.common_name.trim_start_matches(NODE_PREFIX);
+    ensure!(
+        name == node.name,
+        "{} belongs to the node {name}, not {}: pass --node-name {name}, or erase it with `pintle down --purge`",
+        data_dir.display(),
+        node.name
+    );
+    if info.not_after() > SystemTime::now() {
+        return Ok(None);
+    }
+    let expired = Timestamp::try_from(info.not_after())?;
+    let expired = format!("this node's certificate expired at {expired}");
+    let Some(token) = token else {
+        bail!(
+            "{expired}: if the clock is right, pass --token with a new token from `pintle token create`"
+        );
+    };
+    let enrollment = with_token(token, node, Some(&previous)).await;
+    enrollment.map(Some).context(expired)
+}
+
+/// Enrolls with an administrator's kubeconfig, which approves the CSRs.
+pub(super) async fn as_admin(
+    path: &Path,
+    server: Option<&str>,
+    node: &Identity,
+) -> anyhow::Result<Enrollment> {
+    let failed = || format!("failed to read {}", path.display());
+    let file = Kubeconfig::read_from(path).with_context(failed)?;
+    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
+    let mut config = config.with_context(failed)?;
+    if let Some(server) = server {
+        config.cluster_url = server.parse()?;
+    }
+    let url = config.cluster_url.to_string();
+    let authorities = config.root_cert.iter().flatten();
+    let ca: String = authorities.map(|der| pem(der)).collect();
+    ensure!(
+        !ca.is_empty(),
+        "kubeconfig {} has no CA certificate for the API server",
+        path.display()
+    );
+    let admin = Requester {
+        client: &reconcile::client::connect(config)?,
+        node,
+        is_admin: true,
+    };
+    let network = Network::fetch(admin.client, admin.client).await?;
+    Ok(Enrollment {
+        url: url.trim_end_matches('/').to_owned(),
+        ca,
+        network,
+        kubelet: admin.obtain(Kind::Kubelet, None).await?,
+        proxy: admin.obtain(Kind::Proxy, None).await?,
+        serving: admin.obtain(Kind::Serving, None).await?,
+    })
+}
+
+/// The token gets only the kubelet's certificate; the node requests the other two with that.
+async fn with_token(
+    token: &Token,
+    node: &Identity,
+    previous: Option<&KeyPair>,
+) -> anyhow::Result<Enrollment> {
+    let Cluster { url, ca, client } = discover(token).await?;
+    let requester = |client| Requester {
+        client,
+        node,
+        is_admin: false,
+    };
+    let kubelet = requester(&client).obtain(Kind::Kubelet, previous).await?;
+    let client = connect(&url, &ca, kubelet.auth())?;
+    let proxy = requester(&client).obtain(Kind::Proxy, None).await?;
+    Ok(Enrollment {
+        network: Network::fetch(&connect(&url, &ca, proxy.auth())?, &client).await?,
+        proxy,
+        serving: requester(&client).obtain(Kind::Serving, None).await?,
+        kubelet,
+        url,
+        ca,
+    })
+}

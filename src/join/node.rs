@@ -1,0 +1,131 @@
+//! Runs a node that has joined: its components, the choice of API server, and the renewal of its certificates.
+
+use std::io::Write;
+use std::path::Path;
+
+use anyhow::Context;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use kube::{Api, Client};
+use reconcile::informer::{self, Store};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio_util::sync::CancellationToken;
+
+use super::credentials;
+use super::csr::{Identity, Kind};
+use super::failover::{Connector, Failover};
+use super::rotation::{Rotation, opener};
+use super::servers::{self, Known};
+use crate::up::address::{self, Exit};
+use crate::up::node::{self, KubeletTlsConfig};
+use crate::up::node_config::NodeConfig;
+use crate::up::service_cidr::ServiceCidr;
+use crate::up::{Up, claim};
+
+/// Runs until SIGTERM or SIGINT. The caller has locked the data directory.
+pub(super) fn run(up: &Up, known: Known, out: &mut dyn Write) -> anyhow::Result<()> {
+    let node_config = up.node.resolve(&up.data_dir)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .context("failed to start the async runtime")?;
+    up.node.warn_unused(false);
+    runtime
+        .block_on(run_until_signal(&node_config, known, out))?
+        .finish()
+}
+
+async fn run_until_signal(
+    node_config: &NodeConfig,
+    known: Known,
+    out: &mut dyn Write,
+) -> anyhow::Result<Exit> {
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let _claim = claim::take(node_config).await?;
+    let data_dir = &node_config.data_dir;
+    let (kubelet, proxy) = connect(node_config, known)?;
+    let tls = KubeletTlsConfig {
+        cert_file: credentials::path(data_dir, Kind::Serving, "crt"),
+        key_file: credentials::path(data_dir, Kind::Serving, "key"),
+        client_ca_file: credentials::ca_path(data_dir),
+    };
+    let stop = CancellationToken::new();
+    let services = ServiceCidr::read(data_dir)?;
+    let mut components = node::start(kubelet, proxy, None, &tls, node_config, services, &stop)?;
+    writeln!(out, "The node {} has joined.", node_config.name)?;
+    let ended = tokio::select! {
+        Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
+        () = address::changed(Some(node_config)) => Ok(Exit::Restart),
+        _ = terminate.recv() => Ok(Exit::Stop),
+        _ = interrupt.recv() => Ok(Exit::Stop),
+    };
+    stop.cancel();
+    while components.join_next().await.is_some() {}
+    ended
+}
+
+/// Returns the kubelet's and kube-proxy's clients, and keeps them working for as long as the runtime lasts.
+fn connect(node_config: &NodeConfig, known: Known) -> anyhow::Result<(Client, Client)> {
+    let data_dir = &node_config.data_dir;
+    let ca = credentials::read(&credentials::ca_path(data_dir))?;
+    let connector = |kind| {
+        let pair = credentials::load(data_dir, kind)?;
+        anyhow::Ok(Connector::new(opener(&ca, pair)))
+    };
+    let rotation = Rotation {
+        data_dir: data_dir.clone(),
+        node: Identity {
+            name: node_config.name.clone(),
+            address: node_config.address,
+        },
+        failover: Failover::new(known),
+        kubelet: connector(Kind::Kubelet)?,
+        proxy: connector(Kind::Proxy)?,
+    };
+    let kubelet = rotation.failover.client(&rotation.kubelet);
+    let proxy = rotation.failover.client(&rotation.proxy);
+    let watcher = proxy.clone();
+    tokio::spawn(async move {
+        let failover = &rotation.failover;
+        tokio::join!(
+            rotation.run(),
+            failover.monitor(&rotation.kubelet),
+            record_servers(failover, &rotation.data_dir),
+            follow_servers(failover, watcher),
+        )
+    });
+    Ok((kubelet, proxy))
+}
+
+async fn follow_servers(failover: &Failover, client: Client) {
+    let slices: Api<EndpointSlice> = Api::namespaced(client, "default");
+    let config = informer::config().labels(servers::SELECTOR);
+    let store: Store<Vec<String>> = Store::default();
+    let extract = |slice| servers::urls(&slice);
+    let changed = tokio::sync::Notify::new();
+    let following = informer::follow(slices, config, store.clone(), extract, |_| {
+        changed.notify_one();
+    });
+    let learning = async {
+        loop {
+            changed.notified().await;
+            let slices = store.all().into_iter();
+            let urls: Vec<String> = slices.flat_map(|(_, urls)| urls.to_vec()).collect();
+            failover.learn(&urls);
+        }
+    };
+    tokio::join!(following, learning);
+}
+
+async fn record_servers(failover: &Failover, data_dir: &Path) {
+    let mut changes = failover.subscribe();
+    while changes.changed().await.is_ok() {
+        let known = changes.borrow_and_update().clone();
+        let data_dir = data_dir.to_owned();
+        // An fsync must not hold up the monitor, which shares this task.
+        let written = tokio::task::spawn_blocking(move || known.write(&data_dir)).await;
+        if let Ok(Err(error)) = written {
+            tracing::warn!(error = %format!("{error:#}"), "failed to record the API servers");
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! `pintle token` and `pintle join`.
+
+use harness::eventually;
+
+use crate::rig::{LIMIT, Machine, Network};
+
+fn create(server: &Machine, flags: &[&str]) -> String {
+    let printed = server.pintle(&[&["token", "create"], flags].concat());
+    assert_eq!(printed.lines().count(), 1, "{printed}");
+    printed.trim().to_owned()
+}
+
+fn id(token: &str) -> &str {
+    token.split('-').nth(1).unwrap()
+}
+
+fn serve(network: &Network, name: &str, flags: &[&str]) -> Machine {
+    let mut server = network.machine(name, 0);
+    let address = format!("--bind-address={}", server.address);
+    server.start(&[&["up", "--no-node", &address], flags].concat());
+    server
+}
+
+/// Checks that a join fails with one line that has `cause`, and leaves no data directory.
+#[track_caller]
+fn refused(machine: &Machine, token: &str, flags: &[&str], cause: &str) {
+    let arguments = [&["join", "--data-dir=refused", "--token", token], flags].concat();
+    let error = machine.try_pintle(&arguments).unwrap_err();
+    assert!(error.contains(cause), "{error}");
+    assert_eq!(error.lines().count(), 1, "{error}");
+    assert!(!error.contains(&token[15..]), "{error}");
+    assert!(!machine.directory().join("refused").exists());
+}
+
+/// Revokes a token, and waits until the API server's cache has noticed.
+fn revoke(server: &Machine, token: &str) {
+    server.pintle(&["token", "revoke", id(token)]);
+    let secret = format!(
+        "-n kube-system get secrets -o name --field-selector=metadata.name=bootstrap-token-{}",
+        id(token)
+    );
+    server.await_kubectl(&secret, "");
+}
+
+#[test]
+fn a_node_joins_with_a_valid_token_only() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let cidrs = [
+        "--service-cidr=10.200.0.0/16",
+        "--cluster-cidr=10.201.0.0/16",
+    ];
+    let (server, foreign) = (
+        serve(&network, "one", &cidrs),
+        serve(&network, "other", &[]),
+    );
+    let (mut node, second) = (network.machine("node", 1), network.machine("second", 1));
+    let expired = create(&server, &["--ttl=1s"]);
+    let (token, revoked) = (create(&server, &[]), create(&server, &[]));
+    let once = create(&server, &["--one-time", "--description=rack 4"]);
+    let foreign_token = create(&foreign, &[]);
+
+    revoke(&server, &revoked);
+    refused(&node, &revoked, &[], "has been revoked");
+    refused(&node, &token[..token.len() - 9], &[], "truncated");
+    refused(&node, "abcdef.0123456789abcdef", &[], "not a join token");
+    refused(
+        &node,
+        &token,
+        &["--server", &foreign.url()],
+        "another cluster",
+    );
+    refused(
+        &node,
+        &once,
+        &["--node-name=kubernetes"],
+        "belongs to a server",
+    );
+    let secret = format!(
+        "-n kube-system get secret bootstrap-token-{} --ignore-not-found",
+        id(&expired)
+    );
+    server.await_kubectl(&secret, "");
+    refused(&node, &expired, &[], "expired at");
+
+    node.start(&["join", "--token", &once, "--api-port=1"]);
+    assert!(node.log().contains("--api-port"), "{}", node.log());
+    server.await_kubectl("get nodes -o name", "node/node");
+    let record = |name: &str| std::fs::read_to_string(node.data_dir().join("pki").join(name));
+    assert_eq!(record("service-cidr").unwrap(), "10.200.0.0/16\n");
+    assert_eq!(record("cluster-cidr").unwrap(), "10.201.0.0/16\n");
+    refused(&second, &once, &[], "already been used by node");
+    refused(&second, &token, &["--node-name=node"], "already exists");
+    let listed = server.pintle(&["token", "list"]);
+    assert!(listed.contains("used by node   rack 4"), "{listed}");
+    assert_eq!(listed.lines().count(), 3, "{listed}");
+
+    node.stop();
+    let error = node.try_pintle(&["join", "--token", &foreign_token]);
+    assert!(
+        error
+            .unwrap_err()
+            .contains("pintle-data belongs to another cluster")
+    );
+    node.start(&["join", "--token", &expired]);
+}
+
+#[test]
+fn a_server_joins_once_and_a_node_moves_to_it() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let one = serve(&network, "one", &[]);
+    let (mut two, mut node) = (network.machine("two", 1), network.machine("node", 1));
+    let token = create(&one, &["--role=server", "--one-time"]);
+    let stored = one.kubectl("-n kube-system get secrets -o go-template={{range.items}}{{range.data}}{{base64decode(.)}}{{end}}{{end}}");
+    assert!(stored.contains(id(&token)) && !stored.contains("PRIVATE KEY"));
+    // A failed join does not use up the token.
+    refused(
+        &two,
+        &token,
+        &["--no-node", "--service-cidr=10.200.0.0/16"],
+        "Service CIDR",
+    );
+    two.start(&["join", "--no-node", "--token", &token]);
+    refused(&node, &token, &["--no-node"], "already been used by two");
+    revoke(&two, &token);
+    one.await_kubectl(
+        &format!(
+            "-n kube-system get secret,role,rolebinding pintle-join-{} --ignore-not-found",
+            id(&token)
+        ),
+        "",
+    );
+
+    // The node has learned of the second server, and restarts without the one that it joined by.
+    node.start(&[
+        "join",
+        "--token",
+        &create(&one, &[]),
+        "--server",
+        &one.url(),
+    ]);
+    let known = node.data_dir().join("pki/api-servers");
+    let read = || std::fs::read_to_string(&known).unwrap();
+    assert!(eventually(LIMIT, || read().contains(&two.url())));
+    node.stop();
+    two.kubectl("delete node node");
+    let block = format!(
+        "ip -n {} route add blackhole {}",
+        node.namespace, one.address
+    );
+    harness::netns::script(&block).unwrap();
+    node.respawn();
+    two.await_kubectl("get nodes -o name", "node/node");
+}
