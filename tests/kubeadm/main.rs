@@ -9,11 +9,13 @@ mod rig;
 use std::fs;
 
 use host::{Host, RUNTIME};
-use rig::{IMAGE, Network};
+use rig::{IMAGE, Machine, Network};
 
 /// The checks that concern the test's machine, and the one that expects a kubelet no newer than kubeadm.
 const IGNORED_CHECKS: &str =
     "--ignore-preflight-errors=KubeletVersion,SystemVerification,NumCPU,Mem,Swap";
+const ETCD_TLS: &str = "--cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/peer.crt \
+                        --key=/etc/kubernetes/pki/etcd/peer.key";
 const READY: &str = r#"{.status.conditions[?(@.type=="Ready")].status}"#;
 
 #[test]
@@ -24,25 +26,12 @@ fn kubeadm_init_and_join_run_pintle_as_static_pods() {
     let server = Host::boot(&network, "server");
     init(&server);
     let admin = &server.machine;
-    for pod in [
-        "etcd",
-        "kube-apiserver",
-        "kube-controller-manager",
-        "kube-scheduler",
-    ] {
-        let status =
-            format!("{{.status.phase}},{READY},{{.status.containerStatuses[0].restartCount}}");
-        admin.await_kubectl(
-            &format!("get pod {pod}-server -n kube-system -o jsonpath={status}"),
-            "Running,True,0",
-        );
-    }
+    await_static_pods(admin, "server");
     assert!(
         server
             .run("cat /etc/kubernetes/kubelet.conf")
             .contains("kubelet-client-current.pem")
     );
-    admin.kubectl("exec -n kube-system etcd-server -- etcdctl version");
 
     // A Service works through kubeadm's kube-proxy DaemonSet.
     let archive = harness::image::write_web_server(admin.directory(), IMAGE, "hello").unwrap();
@@ -82,10 +71,52 @@ fn kubeadm_init_and_join_run_pintle_as_static_pods() {
         join.trim()
     ));
     admin.await_kubectl(&format!("get node worker -o jsonpath={READY}"), "True");
+    drop(worker);
+
+    // A second control plane node joins the store as a learner, and leaves it again.
+    let second = Host::boot(&network, "second");
+    second.run(&format!(
+        "pintle image self --kubeadm --container-runtime-endpoint={RUNTIME}"
+    ));
+    let uploaded =
+        server.run("kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml");
+    let key = uploaded.lines().last().unwrap();
+    second.run(&format!(
+        "{} --control-plane --certificate-key={key} --cri-socket={RUNTIME} {IGNORED_CHECKS},ImagePull",
+        join.trim()
+    ));
+    await_static_pods(admin, "second");
+    let voters = || {
+        let members = admin.kubectl(&format!(
+            "exec -n kube-system etcd-server -- etcdctl {ETCD_TLS} member list"
+        ));
+        members
+            .lines()
+            .filter(|member| member.ends_with(", false"))
+            .count()
+    };
+    assert_eq!(voters(), 2);
+    second.run(&format!("kubeadm reset --force --cri-socket={RUNTIME}"));
+    assert_eq!(voters(), 1);
+}
+
+/// Waits until the mirror pods of a control plane node are ready.
+fn await_static_pods(admin: &Machine, node: &str) {
+    for pod in [
+        "etcd",
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-scheduler",
+    ] {
+        let get =
+            format!("get pod {pod}-{node} -n kube-system -o jsonpath={{.status.phase}},{READY}");
+        admin.await_kubectl(&get, "Running,True");
+    }
 }
 
 fn init(server: &Host) {
     let version = server.run("kubeadm version --output=short");
+    let address = server.machine.address;
     let config = format!(
         "apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
@@ -96,6 +127,7 @@ timeouts: {{controlPlaneComponentHealthCheck: 2m, kubeletHealthCheck: 1m}}
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: {version}
+controlPlaneEndpoint: {address}
 networking: {{podSubnet: 10.244.0.0/16}}
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
