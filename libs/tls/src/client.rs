@@ -88,7 +88,10 @@ impl Client {
                 true => (&settings.cert, &settings.key),
                 false => (&settings.client_cert, &settings.client_key),
             };
-            builder.with_client_cert_resolver(Keys::open(cert, key, provider)?)
+            let mut config = builder.with_client_cert_resolver(Keys::open(cert, key, provider)?);
+            // A resumed session keeps the certificate of its first handshake, even after that has been replaced.
+            config.resumption = rustls::client::Resumption::disabled();
+            config
         })
     }
 

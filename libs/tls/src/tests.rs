@@ -383,3 +383,15 @@ async fn who_does_not_speak_tls_is_told_apart() {
     assert!(error.is_end());
     assert_eq!(error.to_string(), "EOF");
 }
+
+#[tokio::test]
+async fn a_renewed_client_certificate_is_shown_at_the_next_connection() {
+    let authority = Authority::new();
+    let mut settings = authority.settings("server", "server", &["localhost"], 1);
+    settings.allowed = Allowed::CommonNames(vec!["old".to_owned()]);
+    let server = Server::new(&settings).unwrap();
+    let client = Client::new(&authority.settings("client", "old", &[], 2), Trust::Checked).unwrap();
+    assert_eq!(meet_as(&server, &client, "localhost").await, (None, None));
+    authority.sign("client", "renewed", &[], 3);
+    assert!(meet_as(&server, &client, "localhost").await.0.is_some());
+}
