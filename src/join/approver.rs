@@ -148,7 +148,10 @@ impl Approver {
             token = Some((id, secret));
         } else if application.kind != Kind::Serving {
             // A node fetches a renewed CA along with its certificates.
-            return objects::publish_ca(client).await.map(|()| None);
+            if let Err(error) = objects::publish_ca(client).await {
+                tracing::warn!("{error:#}");
+            }
+            return Ok(None);
         }
         let facts = Facts {
             ca: credentials::read(&credentials::ca_path(&self.data_dir))?,

@@ -55,7 +55,7 @@ fn a_node_joins_with_a_valid_token_only() {
         serve(&network, "one", &cidrs),
         serve(&network, "other", &[]),
     );
-    let (mut node, second) = (network.machine("node", 1), network.machine("second", 1));
+    let (mut node, mut second) = (network.machine("node", 1), network.machine("second", 1));
     let expired = create(&server, &["--ttl=1s"]);
     let (token, revoked) = (create(&server, &[]), create(&server, &[]));
     let once = create(&server, &["--one-time", "--description=rack 4"]);
@@ -104,6 +104,17 @@ fn a_node_joins_with_a_valid_token_only() {
             .contains("pintle-data belongs to another cluster")
     );
     node.start(&["join", "--token", &expired]);
+
+    // Release 565fbf1 joined with a kubeconfig, and kept no list of servers.
+    let kubeconfig = second.directory().join("copy");
+    std::fs::copy(server.data_dir().join("admin.kubeconfig"), &kubeconfig).unwrap();
+    second.start(&["join", "--kubeconfig=copy"]);
+    second.stop();
+    std::fs::remove_file(kubeconfig).unwrap();
+    std::fs::remove_file(second.data_dir().join("pki/api-servers")).unwrap();
+    server.kubectl("delete node second --ignore-not-found");
+    second.respawn();
+    server.await_kubectl("get node second -o name", "node/second");
 }
 
 #[test]
@@ -114,7 +125,7 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
     let one = serve(&network, "one", &[]);
     let (mut two, mut node) = (network.machine("two", 1), network.machine("node", 1));
     let token = create(&one, &["--role=server", "--one-time"]);
-    let stored = one.kubectl("-n kube-system get secrets -o go-template={{range.items}}{{range.data}}{{base64decode(.)}}{{end}}{{end}}");
+    let stored = one.kubectl("-n kube-system get secrets -o go-template={{range.items}}{{range.data}}{{.|base64decode}}{{end}}{{end}}");
     assert!(stored.contains(id(&token)) && !stored.contains("PRIVATE KEY"));
     // A failed join does not use up the token.
     refused(
@@ -145,6 +156,7 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
     let known = node.data_dir().join("pki/api-servers");
     let read = || std::fs::read_to_string(&known).unwrap();
     assert!(eventually(LIMIT, || read().contains(&two.url())));
+    two.await_kubectl("get nodes -o name", "node/node");
     node.stop();
     two.kubectl("delete node node");
     let block = format!(
