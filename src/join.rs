@@ -61,6 +61,7 @@ impl Join {
     /// Runs until SIGTERM or SIGINT. Pods keep running afterwards.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.up.data_dir;
+        crate::snapshot::install::recover(data_dir)?;
         let is_server = crate::server::is_server(data_dir);
         let has_joined = is_server || credentials::exist(data_dir);
         let token = self.token(has_joined)?;
@@ -82,6 +83,7 @@ impl Join {
         if !self.up.server.no_node {
             machine::check()?;
         }
+        self.up.server.snapshots.check()?;
         block_on(server::join(&self.up, token))?;
         self.up.start()
     }

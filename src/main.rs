@@ -8,10 +8,12 @@ mod certificates;
 mod control_plane;
 mod down;
 mod image;
+mod import;
 mod install;
 mod join;
 mod roles;
 mod server;
+mod snapshot;
 mod table;
 mod token;
 mod up;
@@ -54,6 +56,10 @@ enum Command {
     Down(down::Down),
     /// List, import, pull and remove container images on this machine's node
     Image(image::Image),
+    /// Back up the cluster, and restore it from a snapshot or to a point in time
+    Snapshot(snapshot::Snapshot),
+    /// Take over a kubeadm cluster from its etcd data and PKI
+    Import(import::Import),
 }
 
 fn main() -> ExitCode {
@@ -77,6 +83,8 @@ fn main() -> ExitCode {
         Command::Token(token) => end("token", token.run(&mut std::io::stdout())),
         Command::Server(server) => end("server", server.run(&mut std::io::stdout())),
         Command::Down(down) => end("down", down.run(&mut std::io::stdout())),
+        Command::Snapshot(snapshot) => end("snapshot", snapshot.run(&mut std::io::stdout())),
+        Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
     }
 }

@@ -16,10 +16,12 @@ mod components;
 pub(crate) mod container_runtime;
 pub(crate) mod data_dir;
 mod dns;
+pub(crate) mod encryption;
 mod firewall;
 pub(crate) mod flags;
 mod growth;
 pub(crate) mod identity;
+pub(crate) mod imported;
 pub(crate) mod lock;
 mod log;
 pub(crate) mod machine;
@@ -88,6 +90,8 @@ impl Up {
     pub(crate) fn start(&self) -> anyhow::Result<()> {
         allocator::give_back();
         self.log.init();
+        self.server.snapshots.check()?;
+        crate::snapshot::install::recover(&self.data_dir)?;
         let (services, pods) = self.cidrs()?;
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
@@ -97,6 +101,8 @@ impl Up {
             true => None,
             false => Some(self.node.resolve(&self.data_dir)?),
         };
+        encryption::settle(&self.data_dir)?;
+        self.server.snapshots.record(&self.data_dir)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .thread_stack_size(apiserver::run::THREAD_STACK)
             .enable_all()

@@ -6,10 +6,10 @@ use anyhow::Context;
 use apiserver::flags::Options;
 use clap::Parser as _;
 
-use super::Up;
 use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
+use super::{Up, encryption, imported};
 
 impl Up {
     pub(super) fn api_flags(
@@ -34,6 +34,7 @@ impl Up {
         let of_peer = of_peer.filter(|ip| node_config.is_none() && !ip.is_loopback());
         let of_peer = of_peer.map(|ip| format!("--advertise-address={ip}"));
         let services = ServiceCidr::read(&self.data_dir)?;
+        let encryption = encryption::file(&self.data_dir);
         let tolerated = self.server.default_toleration_seconds;
         let arguments = [
             "kube-apiserver".to_owned(),
@@ -47,7 +48,6 @@ impl Up {
             "--enable-bootstrap-token-auth".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
-            "--service-account-issuer=https://kubernetes.default.svc.cluster.local".to_owned(),
             format!("--service-cluster-ip-range={services}"),
             file("client-ca-file", &pki.ca.cert),
             file("tls-cert-file", &pki.api_server.cert),
@@ -68,6 +68,8 @@ impl Up {
             arguments
                 .into_iter()
                 .chain(of_node.into_iter().flatten())
+                .chain(encryption.map(|path| file("encryption-provider-config", &path)))
+                .chain(imported::issuer_flags(&self.data_dir)?)
                 .chain(of_peer),
         )
         .context("failed to start the API server")

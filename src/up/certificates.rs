@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use super::membership::Membership;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
-use super::{Up, machine};
+use super::{Up, imported, machine};
 
 impl Up {
     pub(super) fn certificates(
@@ -31,7 +31,11 @@ impl Up {
             node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),
             host,
             addresses,
-            hosts: self.server.tls_san.clone(),
+            hosts: [
+                self.server.tls_san.clone(),
+                imported::list(&self.data_dir, imported::API_NAMES)?,
+            ]
+            .concat(),
             service: ServiceCidr::read(&self.data_dir)?.api_server(),
             ..pki::Names::default()
         };

@@ -19,7 +19,13 @@ const REQUIRED: &[&str] = &[
     "sa.key",
 ];
 /// The files whose absence stands for a default.
-const OPTIONAL: &[&str] = &["cluster-cidr", "encryption.yaml", "service-cidr"];
+const OPTIONAL: &[&str] = &[
+    "api-names",
+    "cluster-cidr",
+    "encryption.yaml",
+    "service-account-issuers",
+    "service-cidr",
+];
 
 /// The content of the shared files, by their paths below `pki/`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +56,11 @@ impl ClusterFiles {
         self.0.get(name).map(String::as_str)
     }
 
+    /// The names and contents of all files.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, text)| (&**name, &**text))
+    }
+
     /// Checks that files from elsewhere are complete, and that this version knows them all.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         if let Some(name) = REQUIRED.iter().find(|name| self.get(name).is_none()) {
@@ -76,5 +87,11 @@ impl ClusterFiles {
             written.with_context(|| format!("failed to write {}", path.display()))?;
         }
         Ok(())
+    }
+}
+
+impl FromIterator<(String, String)> for ClusterFiles {
+    fn from_iter<T: IntoIterator<Item = (String, String)>>(files: T) -> Self {
+        Self(files.into_iter().collect())
     }
 }

@@ -16,6 +16,8 @@ use super::{container_runtime, identity, lock, membership, node_name, storage};
 
 /// Lists the entries that were there first, one on each line.
 const PREEXISTING: &str = "pintle.preexisting";
+/// Records where the server keeps its snapshots. A purge leaves the snapshots themselves.
+pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
 
 /// What Pintle creates, in the order of removal: what may hold a mount point first, so that a purge that fails on one
 /// has removed no cluster state, and the markers last, so that it can be repeated.
@@ -31,6 +33,7 @@ const ENTRIES: &[&str] = &[
     identity::NAME,
     membership::NAME,
     node_name::NAME,
+    SNAPSHOT_TARGET,
     PREEXISTING,
     lock::NAME,
 ];

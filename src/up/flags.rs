@@ -42,6 +42,8 @@ pub(crate) struct ServerFlags {
     /// Seconds before pods are evicted from an unreachable or NotReady node, unless they set their own toleration
     #[arg(long, default_value_t = 300)]
     pub(crate) default_toleration_seconds: i64,
+    #[command(flatten)]
+    pub(crate) snapshots: crate::snapshot::ScheduleFlags,
 }
 
 impl ServerFlags {

@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use rustix::process::Pid;
 
-pub(super) const NAME: &str = "pintle.lock";
+pub(crate) const NAME: &str = "pintle.lock";
 
 /// The lock on a data directory; released on drop.
 #[derive(Debug)]

@@ -6,10 +6,10 @@ use apiserver::storage::route;
 use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
-use super::Up;
 use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::store::Store;
+use super::{Up, encryption};
 use crate::server::register;
 
 impl Up {
@@ -33,10 +33,15 @@ impl Up {
                 route = self.wait_for_store(routes, peer) => route,
                 _ = stop.wait_for(|stop| *stop) => return Ok(()),
             };
+            if encryption::file(&self.data_dir).is_none() {
+                encryption::check_not_needed(&self.data_dir, route.clone()).await?;
+            }
+            let backups = self.server.snapshots.run(&self.data_dir, route.clone());
             let flags = self.api_flags(pki, node_config, peer)?;
             let api = apiserver::run::serve_on(flags, route.clone(), stop, ready);
             tokio::select! {
                 ended = api => ended.map_err(|error| anyhow!("API server failed: {error}")),
+                never = backups => match never {},
                 never = register::record_members(&self.data_dir, route), if peer.is_some() => match never {},
             }
         };

@@ -92,6 +92,8 @@ impl Up {
             format!("--initial-cluster-state={state}"),
         ];
         flags.extend(tls_flags(&self.data_dir));
+        let archive = self.server.snapshots.archive_dir(&self.data_dir);
+        flags.extend(archive.map(|dir| format!("--archive-dir={}", dir.display())));
         flags
     }
 

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
+mod backup;
+mod import;
 #[path = "../operate/rig.rs"]
 mod rig;
 mod servers;

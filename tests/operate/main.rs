@@ -4,7 +4,9 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
 mod flags;
+mod import;
 mod join;
 mod rig;
 mod roles;
 mod servers;
+mod snapshots;

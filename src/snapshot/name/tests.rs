@@ -1,0 +1,34 @@
+use super::Name;
+
+fn name(day: u8, rest: &str) -> Name {
+    Name::parse(&format!(
+        "pintle-202601{day:02}T150405.120Z-{rest}.snapshot"
+    ))
+    .unwrap()
+}
+
+#[test]
+fn only_exact_names_parse() {
+    let parsed = name(2, "manual-c-m");
+    assert_eq!(parsed.created.to_string(), "2026-01-02T15:04:05.12Z");
+    for other in [
+        "pintle-20260102T150405.120Z-scheduled-c-m-keep.snapshot",
+        "pintle-20260102T150405.120Z-scheduled-c-m.snapshot.bak",
+        "pintle-20260102T150405Z-scheduled-c-m.snapshot",
+        "pintle-20260102T150405.120Z-weekly-c-m.snapshot",
+        "backup.db",
+    ] {
+        assert_eq!(Name::parse(other), None, "{other}");
+    }
+}
+
+#[test]
+fn retention_selects_only_the_oldest_scheduled_snapshots_of_the_same_server() {
+    let own = |day| name(day, "scheduled-c-m");
+    let mut names = vec![own(5), own(3), own(6), own(4)];
+    names.extend(["manual-c-m", "scheduled-other-m", "scheduled-c-other"].map(|it| name(1, it)));
+    assert_eq!(own(6).expired(names.clone(), 2), [own(3), own(4)]);
+    assert_eq!(own(6).expired(names.clone(), 4), []);
+    // The clock was set back.
+    assert_eq!(own(3).expired(names, 2), [own(4), own(5)]);
+}

@@ -1,0 +1,85 @@
+//! The drills of docs/backup.md.
+
+use harness::eventually;
+
+use crate::rig::{IMAGE, LIMIT, Machine, Network};
+
+const RESTARTS: &str =
+    "get pod web -o jsonpath={.status.phase}/{.status.containerStatuses[0].restartCount}";
+
+fn token(server: &Machine, role: &str) -> String {
+    let token = server.pintle(&["token", "create", "--role", role]);
+    token.trim().to_owned()
+}
+
+#[test]
+fn a_cluster_is_restored_on_a_machine_with_another_address_and_its_node_comes_back() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut old, mut node) = (network.machine("old", 0), network.machine("node", 0));
+    old.start(&["up"]);
+    node.start(&["join", "--token", &token(&old, "node")]);
+    node.import_image();
+    old.await_kubectl(
+        "get serviceaccount default -o name",
+        "serviceaccount/default",
+    );
+    old.kubectl(&format!(
+        r#"run web --image={IMAGE} --overrides={{"spec":{{"nodeName":"node"}}}} -- sleep 3600"#
+    ));
+    old.await_kubectl(RESTARTS, "Running/0");
+    let file = network.directory().join("backup.snapshot");
+    old.pintle(&["snapshot", "save", file.to_str().unwrap()]);
+    old.kill();
+    old.cut_off();
+
+    let mut new = network.machine("new", 1);
+    new.pintle(&["snapshot", "restore", file.to_str().unwrap()]);
+    new.start(&["up"]);
+    new.kubectl("delete node old");
+    node.stop();
+    node.start(&["join", "--token", &token(&new, "node")]);
+    new.await_kubectl("exec web -- echo alive", "alive");
+    assert_eq!(new.kubectl(RESTARTS), "Running/0");
+    let endpoints = "get endpointslice kubernetes -o jsonpath={.endpoints[*].addresses[0]}";
+    new.await_kubectl(endpoints, &new.address.to_string());
+    // The node reaches the new server: it confirms the deletion.
+    new.kubectl("delete pod web --grace-period=1");
+}
+
+#[test]
+fn a_server_that_joined_later_restores_to_before_a_deleted_namespace_and_the_other_comes_back() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
+    let flags = [
+        "--no-node",
+        "--bind-address=0.0.0.0",
+        "--point-in-time-restore",
+    ];
+    let up = [&["up"][..], &flags].concat();
+    let join = |machine: &mut Machine, server: &Machine| {
+        machine.start(&[&["join", "--token", &token(server, "server")][..], &flags].concat());
+    };
+    one.start(&up);
+    one.kubectl("create namespace shop");
+    join(&mut two, &one);
+    assert!(eventually(LIMIT, || two
+        .pintle(&["snapshot", "list"])
+        .contains("takes any time")));
+    two.kubectl("-n shop create secret generic stock --from-literal=count=7");
+    let before = jiff::Timestamp::now().to_string();
+    two.kubectl("delete namespace shop");
+
+    one.pintle(&["down", "--purge"]);
+    two.stop();
+    let said = two.pintle(&["snapshot", "restore", "--to", &before]);
+    assert!(said.contains("pintle down --purge"), "{said}");
+    two.start(&up);
+    one.wait();
+    join(&mut one, &two);
+    one.await_kubectl("-n shop get secret stock -o jsonpath={.data.count}", "Nw==");
+    assert_eq!(two.pintle(&["server", "list"]).lines().count(), 3);
+}

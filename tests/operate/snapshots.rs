@@ -1,0 +1,206 @@
+//! `pintle snapshot`, scheduled snapshots, and the encryption of Secrets.
+
+#[path = "../../src/snapshot/s3/mock.rs"]
+mod mock;
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use harness::eventually;
+use serde_json::Value;
+
+use crate::rig::{LIMIT, Machine, Network};
+
+pub(crate) const FIXTURE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/operate/snapshots/format-1.snapshot"
+);
+const UP: [&str; 2] = ["up", "--no-node"];
+
+fn listing(machine: &Machine) -> Value {
+    serde_json::from_str(&machine.pintle(&["snapshot", "list", "-o", "json"])).unwrap()
+}
+
+/// Checks that a command fails with one line that contains `expected`.
+pub(crate) fn refused(machine: &Machine, arguments: &[&str], expected: &str) {
+    let error = machine.try_pintle(arguments).unwrap_err();
+    assert!(error.contains(expected), "{error}");
+    let messages = error.lines().filter(|line| !line.contains(" WARN "));
+    assert_eq!(messages.count(), 1, "{error}");
+}
+
+fn stored(machine: &Machine, key: &str) -> String {
+    machine.pintle(&[
+        "etcdctl",
+        "--endpoints=https://127.0.0.1:2379",
+        "--cacert=pintle-data/pki/etcd/ca.crt",
+        "--cert=pintle-data/pki/apiserver-etcd-client.crt",
+        "--key=pintle-data/pki/apiserver-etcd-client.key",
+        "get",
+        key,
+    ])
+}
+
+#[test]
+fn a_cluster_is_restored_on_a_new_machine_with_its_encrypted_secrets() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut old, mut new) = (network.machine("old", 0), network.machine("new", 1));
+    let file = network.directory().join("backup");
+    let path = file.to_str().unwrap();
+    old.start(&UP);
+    old.kubectl("create secret generic word --from-literal=word=plaintext");
+    let value = stored(&old, "/registry/secrets/default/word");
+    assert!(value.contains("k8s:enc:secretbox:v1:") && !value.contains("plaintext"));
+    assert_eq!(listing(&old)["snapshots"], serde_json::json!([]));
+    old.pintle(&["snapshot", "save", path]);
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    refused(&old, &["snapshot", "save", path], "exists already");
+    refused(&old, &["snapshot", "restore", path], "stop it first");
+    old.stop();
+    refused(&old, &["snapshot", "save"], "is the server running?");
+    refused(
+        &old,
+        &["snapshot", "restore", "--to", "10m"],
+        "--point-in-time-restore",
+    );
+    refused(&old, &["snapshot", "restore", FIXTURE], "pass --force");
+    fs::remove_file(old.data_dir().join("pki/encryption.yaml")).unwrap();
+    refused(&old, &UP, "Secrets are encrypted, but their key file");
+
+    let bytes = fs::read(&file).unwrap();
+    fs::write(new.directory().join("half"), &bytes[..bytes.len() / 2]).unwrap();
+    refused(
+        &new,
+        &["snapshot", "restore", "half"],
+        "damaged or truncated",
+    );
+    refused(
+        &new,
+        &["snapshot", "restore", "none"],
+        "there is no snapshot none",
+    );
+    assert!(!new.data_dir().exists());
+    new.pintle(&["snapshot", "restore", path]);
+    new.start(&UP);
+    let kubeconfig = old.data_dir().join("admin.kubeconfig");
+    let get = format!(
+        "--kubeconfig={} get secret word -o jsonpath={{.data.word}}",
+        kubeconfig.display()
+    );
+    assert_eq!(new.kubectl(&get), "cGxhaW50ZXh0");
+    let watch =
+        new.try_kubectl("get --raw /api/v1/secrets?watch=1&resourceVersion=100&timeoutSeconds=60");
+    assert!(
+        format!("{watch:?}").contains("too old resource version"),
+        "{watch:?}"
+    );
+    new.stop();
+
+    let said = new.pintle(&["snapshot", "restore", "--force", FIXTURE]);
+    assert!(
+        said.contains("the replaced data is in pintle-data/store/replaced/"),
+        "{said}"
+    );
+    new.start(&UP);
+    assert_eq!(
+        new.kubectl("get secret fixture -o jsonpath={.data.word}"),
+        "a2VwdA=="
+    );
+}
+
+#[test]
+fn a_cluster_is_restored_to_before_a_namespace_was_deleted() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = network.machine("one", 0);
+    let up = ["up", "--no-node", "--point-in-time-restore"];
+    server.start(&up);
+    assert!(eventually(LIMIT, || listing(&server)["restorable"][0].is_object()));
+    server.kubectl("create namespace shop");
+    let early = jiff::Timestamp::now().to_string();
+    server.kubectl("-n shop create secret generic stock");
+    let late = jiff::Timestamp::now().to_string();
+    server.kubectl("delete namespace shop --wait=false");
+    server.stop();
+    refused(
+        &server,
+        &["snapshot", "restore", "--to", "10h"],
+        "history reaches from 20",
+    );
+    // The second attempt uses the archive that the first one has set aside.
+    server.pintle(&["snapshot", "restore", "--to", &early]);
+    server.pintle(&["snapshot", "restore", "--to", &late]);
+    server.start(&up);
+    assert_eq!(
+        server.kubectl("get namespace shop -o jsonpath={.status.phase}"),
+        "Active"
+    );
+    server.kubectl("-n shop get secret stock");
+    assert!(eventually(LIMIT, || listing(&server)["restorable"][1].is_object()));
+    assert_eq!(listing(&server)["snapshots"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut server, (endpoint, bucket)) =
+        (network.machine("one", 0), mock::start_at("10.99.0.254"));
+    let credentials = network.directory().join("credentials");
+    fs::write(&credentials, mock::CREDENTIALS).unwrap();
+    let s3 = format!(
+        "--s3-endpoint={endpoint} --s3-bucket=backups --s3-prefix=site --s3-credentials-file={}",
+        credentials.display()
+    );
+    let s3: Vec<&str> = s3.split(' ').collect();
+    let other = "site/pintle-20200102T150405.000Z-scheduled-other-other.snapshot";
+    bucket.lock().objects.insert(other.to_owned(), Vec::new());
+    bucket.lock().failing = ("scheduled", 3);
+    server.start(
+        &[
+            &UP[..],
+            &["--snapshot-interval=1s", "--snapshot-retention=1"],
+            &s3,
+        ]
+        .concat(),
+    );
+    let saved = server.pintle(&["snapshot", "save"]);
+    let manual = saved.trim().rsplit_once('/').unwrap().1;
+    let scheduled = || {
+        let keys = Vec::from_iter(bucket.lock().objects.keys().cloned());
+        keys.into_iter()
+            .find(|key| key.contains("scheduled") && key != other)
+    };
+    let mut first = None;
+    let is_replaced = eventually(LIMIT, || {
+        let found = scheduled();
+        first = first.take().or(found.clone());
+        found != first
+    });
+    assert!(is_replaced);
+    server.stop();
+    let log = server.log();
+    assert!(
+        log.contains("failed to back up the cluster") && !log.contains("X-Amz"),
+        "{log}"
+    );
+    let name = first.unwrap().replace("site/", "");
+    assert!(!server.data_dir().join("snapshots").join(name).exists());
+    let listed = listing(&server);
+    let names = listed["snapshots"].as_array().unwrap().iter();
+    assert_eq!(
+        names.filter(|it| it["name"] == manual).count(),
+        2,
+        "{listed}"
+    );
+    assert!(bucket.lock().objects.contains_key(other));
+
+    let new = network.machine("new", 0);
+    new.pintle(&[&["snapshot", "restore", manual][..], &s3].concat());
+    let key = |machine: &Machine| fs::read(machine.data_dir().join("pki/sa.key")).unwrap();
+    assert!(key(&new) == key(&server));
+}
