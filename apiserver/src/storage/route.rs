@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use dial::Target;
+use dial::{Stream, Target};
 use hyper_util::rt::TokioIo;
 use tonic::transport::{Channel, Endpoint};
 use tower::ServiceExt as _;
@@ -55,7 +55,7 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
             for _ in 0..targets.len() {
                 // Also after a success: a server that hangs still accepts connections.
                 let target = &targets[next.fetch_add(1, Ordering::Relaxed) % targets.len()];
-                match tokio::time::timeout(DIAL_TIMEOUT, target.stream(tls.as_ref())).await {
+                match tokio::time::timeout(DIAL_TIMEOUT, connect(target, tls.as_ref())).await {
                     Ok(Ok(stream)) => return Ok(TokioIo::new(stream)),
                     Ok(Err(why)) => last = io::Error::other(why),
                     Err(elapsed) => last = elapsed.into(),
@@ -65,6 +65,22 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
         }
     });
     Ok(of_channel(endpoint.connect_with_connector_lazy(connector)))
+}
+
+/// Opens a connection for gRPC. etcd selects the protocol by ALPN, so TLS must offer HTTP/2.
+async fn connect(target: &Target, tls: Option<&tls::Client>) -> Result<Stream, String> {
+    let stream = target.stream(None).await?;
+    let Some(tls) = tls else {
+        return Ok(stream);
+    };
+    // As in etcd's client, a socket's file name stands for its address.
+    let (Target::Tcp(address) | Target::Unix(address)) = target;
+    let address = address.rsplit('/').next().unwrap_or(address);
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    match tls.connect(host, stream).await {
+        Ok(stream) => Ok(Box::pin(stream)),
+        Err(why) => Err(format!("authentication handshake failed: {why}")),
+    }
 }
 
 fn of_channel(channel: Channel) -> Route {
