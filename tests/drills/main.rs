@@ -4,6 +4,7 @@
 
 mod backup;
 mod import;
+mod network;
 #[path = "../operate/rig.rs"]
 mod rig;
 mod servers;

@@ -36,6 +36,8 @@ pub(crate) enum Suite {
     Drills,
     /// `kubeadm init` and `kubeadm join` with Pintle as every program (as root)
     Kubeadm,
+    /// Three servers and two nodes under load while servers fail, for `PINTLE_HA_SECONDS` or 20 minutes (as root)
+    Ha,
     /// The store's load generator, in its shortest form
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
@@ -79,6 +81,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             run_visibly(&mut test("drills")?)
         }
         Suite::Kubeadm => run_visibly(test("kubeadm")?.env("PATH", path_with_kubeadm(workspace)?)),
+        Suite::Ha => ha(workspace),
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
@@ -104,6 +107,14 @@ fn path_with_kubeadm(workspace: &Path) -> anyhow::Result<OsString> {
             .context("failed to install kubeadm: put kubeadm or micromamba on PATH")?;
     }
     Ok(std::env::join_paths(dirs)?)
+}
+
+fn ha(workspace: &Path) -> anyhow::Result<()> {
+    const SECONDS: &str = "PINTLE_HA_SECONDS";
+    let seconds = std::env::var_os(SECONDS).unwrap_or_else(|| "1200".into());
+    let mut operate = cargo_test(workspace, "operate")?;
+    operate.args(["--", "chaos::", "--nocapture"]);
+    run_visibly(operate.env(SECONDS, seconds))
 }
 
 fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {

@@ -1,0 +1,199 @@
+//! The pod network and cluster DNS on two subnets, behind host firewalls that deny by default.
+
+use harness::{eventually, output};
+use serde_json::json;
+
+use crate::rig::{IMAGE, LIMIT, Machine, Network};
+
+/// Only the API server's port is open, and packets must pass a strict reverse-path filter.
+const FIREWALL: &str = "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter
+nft -f - <<END
+table inet filter {
+  chain input {
+    type filter hook input priority 0; policy drop
+    iif lo accept; ct state established accept; tcp dport 6443 accept
+  }
+  chain forward { type filter hook forward priority 0; policy drop; }
+}
+END";
+/// Opens the store's ports, as the manual says to do while a server joins.
+const OPEN_STORE: &str = "nft insert rule inet filter input tcp dport 2379-2380 accept";
+/// Counts the bytes of a page of 2 MiB.
+const DOWNLOAD: &str = "timeout 20 wget -qO- http://$0/large | wc -c";
+const SIZE: &str = "2097152";
+const DNS_SERVERS: &str = "get endpointslices -n kube-system -l kubernetes.io/service-name=kube-dns \
+    -o jsonpath={.items[*].endpoints[*].nodeName}";
+
+#[test]
+fn pods_talk_across_subnets_and_firewalls() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
+    for machine in [&one, &two] {
+        shell(machine, FIREWALL);
+    }
+    one.start(&["up"]);
+    // This pod is older than the tunnel.
+    web(&one, &one);
+    assert_eq!(shell(&one, "ip link show type vxlan"), "");
+    two.start(&["join", "--token", &token(&one, "node")]);
+    web(&one, &two);
+    for (from, to) in [("one", "two"), ("two", "one")] {
+        await_download(&one, from, to);
+    }
+    let port = one.kubectl("get service two -o jsonpath={.spec.ports[0].nodePort}");
+    let pod = one.kubectl("get pod two -o jsonpath={.status.podIP}");
+    let download = |target: &str| format!("curl -sm 20 --noproxy '*' {target}/large | wc -c");
+    let from_router = harness::netns::script(&download(&format!("{}:{port}", one.address)));
+    assert_eq!(from_router.unwrap().trim(), SIZE);
+    assert_eq!(shell(&one, &download(&pod)), SIZE);
+
+    shell(&two, "ip link delete pintle-vxlan");
+    await_download(&one, "one", "two");
+
+    // A node serves its own pods only, and has no means to change that.
+    one.await_kubectl(DNS_SERVERS, "one");
+    for user in [
+        "system:kube-proxy",
+        "system:node:two --as-group=system:nodes",
+    ] {
+        let denied = one.try_kubectl(&format!(
+            "auth can-i create endpointslices -n kube-system --as={user}"
+        ));
+        assert!(denied.is_err(), "{user}");
+    }
+    // Either machine's process is enough for the node's pods.
+    two.kill();
+    await_name(&two, "one");
+    two.respawn();
+    one.kubectl("create service clusterip late --tcp=80");
+    // The killed process has left rules for its port, which the new one replaces once it has all names.
+    let sockets = "ss -Hlun src 10.99.1.2 | grep -o '10.99.1.2:[0-9]*' || true";
+    assert!(eventually(LIMIT, || {
+        let address = shell(&two, sockets);
+        !address.is_empty() && shell(&two, "nft list table ip kube-proxy").contains(&address)
+    }));
+    await_name(&two, "late");
+    one.kill();
+    await_name(&two, "late");
+
+    two.pintle(&["down"]);
+    let left = "ip link show type vxlan; ip route show proto 80; nft list ruleset | grep -i pintle || true";
+    assert_eq!(shell(&two, left), "");
+}
+
+#[test]
+fn servers_find_each_other_behind_firewalls_after_a_reboot() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
+    for machine in [&one, &two] {
+        shell(machine, &format!("{FIREWALL}\n{OPEN_STORE}"));
+    }
+    one.start(&["up"]);
+    two.start(&["join", "--token", &token(&one, "server")]);
+    one.await_kubectl(DNS_SERVERS, "one two");
+    for (machine, other) in [(&one, &two), (&two, &one)] {
+        let record = || std::fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
+        assert!(eventually(LIMIT, || record().contains(&other.address.to_string())));
+    }
+    for machine in [&mut one, &mut two] {
+        machine.kill();
+        machine.pintle(&["down"]);
+        shell(machine, &format!("nft flush ruleset\n{FIREWALL}"));
+    }
+    one.respawn();
+    two.respawn();
+    one.wait_until_ready();
+    two.wait_until_ready();
+}
+
+#[test]
+fn a_node_of_a_server_without_a_node_has_dns() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
+    one.start(&[
+        "up",
+        "--no-node",
+        &format!("--bind-address={}", one.address),
+    ]);
+    two.start(&["join", "--token", &token(&one, "node")]);
+    await_name(&two, "kubernetes");
+}
+
+/// Without `PINTLE_RELEASED_BINARY`, this build stands in for the release.
+#[test]
+fn a_node_of_the_last_release_has_dns() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 0));
+    if let Some(released) = std::env::var_os("PINTLE_RELEASED_BINARY") {
+        two.program = released.into();
+    }
+    one.start(&["up"]);
+    let kubeconfig = one.data_dir().join("admin.kubeconfig");
+    let kubeconfig = kubeconfig.to_str().unwrap();
+    two.start(&["join", "--kubeconfig", kubeconfig, "--server", &one.url()]);
+    await_name(&two, "kubernetes");
+}
+
+fn token(server: &Machine, role: &str) -> String {
+    let printed = server.pintle(&["token", "create", "--role", role]);
+    printed.trim().to_owned()
+}
+
+/// Starts a web server on a node, with a pod and a NodePort Service of the node's name.
+fn web(server: &Machine, node: &Machine) {
+    node.import_image();
+    let name = &node.name;
+    let serve = format!("head -c {SIZE} /dev/zero > /srv/large; exec httpd -f -p 80 -h /srv");
+    let container = json!({
+        "name": "web", "image": IMAGE, "command": ["sh", "-c", serve],
+        "readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1, "timeoutSeconds": 10},
+    });
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"app": name}},
+        "spec": {"nodeName": name, "terminationGracePeriodSeconds": 1, "containers": [container]},
+    });
+    server.await_kubectl(
+        "get serviceaccount default -o name",
+        "serviceaccount/default",
+    );
+    server.apply(&pod.to_string());
+    server.kubectl(&format!("expose pod {name} --port=80 --type=NodePort"));
+    server.kubectl(&format!(
+        "wait --for=condition=Ready --timeout=100s pod/{name}"
+    ));
+}
+
+/// Waits until one pod gets another's page by the name of its Service.
+fn await_download(server: &Machine, from: &str, to: &str) {
+    let mut last = None;
+    let is_complete = eventually(LIMIT, || {
+        let mut command = server.command(harness::peers::kubectl().unwrap());
+        command.args(["exec", from, "--", "sh", "-c", DOWNLOAD, to]);
+        let done = last.insert(output(&mut command, LIMIT).unwrap());
+        done.stdout.trim_ascii() == SIZE.as_bytes()
+    });
+    assert!(is_complete, "{from} to {to}: {last:?}");
+}
+
+/// Waits until cluster DNS resolves a Service on a machine.
+fn await_name(machine: &Machine, service: &str) {
+    let dig = format!(
+        "dig +short +time=1 +tries=1 @10.96.0.10 {service}.default.svc.cluster.local || true"
+    );
+    let is_resolved = eventually(LIMIT, || shell(machine, &dig).starts_with("10."));
+    assert!(is_resolved, "{}", shell(machine, "nft list ruleset"));
+}
+
+fn shell(machine: &Machine, script: &str) -> String {
+    let done = output(machine.command("sh").args(["-ec", script]), LIMIT).unwrap();
+    assert!(done.status.success(), "{script}: {done:?}");
+    String::from_utf8_lossy(&done.stdout).trim().to_owned()
+}
