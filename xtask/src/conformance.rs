@@ -1,16 +1,18 @@
-//! `cargo xtask conformance`: Kubernetes' own e2e suite, unchanged, against two nodes in network namespaces.
+//! `cargo xtask conformance`: Kubernetes' own e2e suite, unchanged, against nodes in network namespaces.
 //!
 //! ```text
 //! namespace of node1, 192.0.2.1                      namespace of node2, 192.0.2.2
 //! pintle up, the registry, the suite  ◀── veth ──▶   pintle join
 //! ```
 //!
-//! Neither namespace has another link, so no test can reach this machine's network.
+//! With `--ha` there are five nodes and a router; see [`topology`]. No namespace has another link, so no test can reach
+//! this machine's network.
 
 mod cluster;
 mod ginkgo;
 mod isolation;
 mod report;
+mod topology;
 
 use std::fs;
 use std::io::Write as _;
@@ -25,6 +27,7 @@ use crate::{cargo, peers, process, run_visibly, say};
 use cluster::Cluster;
 use ginkgo::{Ginkgo, Selection};
 use report::Report;
+use topology::Topology;
 
 /// Files that the nodes need, and the Debian package each comes from.
 const PACKAGES: [(&str, &str); 1] = [("/usr/sbin/ip", "iproute2")];
@@ -34,6 +37,9 @@ const PACKAGES: [(&str, &str); 1] = [("/usr/sbin/ip", "iproute2")];
 pub(crate) struct Options {
     #[command(flatten)]
     selection: Selection,
+    /// Test three servers and two nodes on two subnets, instead of one server and one node on one link
+    #[arg(long)]
+    ha: bool,
     /// Test this binary instead of a release build of the workspace
     #[arg(long, value_name = "FILE")]
     pintle: Option<PathBuf>,
@@ -89,11 +95,16 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::R
     };
 
     process::catch_interrupts()?;
+    let topology = match options.ha {
+        true => Topology::HighlyAvailable,
+        false => Topology::Pair,
+    };
     say(&format!(
-        "== starting two nodes; logs are in {}",
+        "== starting {} nodes; logs are in {}",
+        topology.machines().len(),
         directory.display()
     ))?;
-    let mut cluster = Cluster::start(pintle, &kubectl, &directory, images)?;
+    let mut cluster = Cluster::start(pintle, &kubectl, &directory, topology, images)?;
     let ginkgo = Ginkgo {
         programs: &programs,
         kubectl: &kubectl,

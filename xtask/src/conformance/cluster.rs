@@ -1,7 +1,7 @@
-//! The cluster under test: two nodes and their registry, in network namespaces.
+//! The cluster under test: its nodes and their registry, in network namespaces.
 
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -10,28 +10,26 @@ use anyhow::bail;
 use rustix::process::Signal;
 
 use super::Images;
+use super::topology::{Machine, Role, Topology};
 use crate::images::Registry;
 use crate::netns::Namespace;
 use crate::process::{Process, wait_for};
 use crate::{run_quietly, say};
 
-/// The nodes' addresses, from a range that is reserved for documentation.
-const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(192, 0, 2, 1), Ipv4Addr::new(192, 0, 2, 2)];
-/// An unassigned address. A node uses the route through it only to detect its own address.
-const GATEWAY: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 254);
-const REGISTRY: SocketAddr = SocketAddr::new(IpAddr::V4(ADDRESSES[0]), 5000);
+const REGISTRY_PORT: u16 = 5000;
 /// For a node to start, and to remove its pods.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// A running cluster. Dropping it removes everything but the logs, in the order of the fields.
 pub(super) struct Cluster {
-    worker: Node,
-    server: Node,
+    /// In the reverse order of their start: the last one has created the cluster.
+    nodes: Vec<Node>,
     _registry: Registry,
+    _router: Option<Namespace>,
 }
 
 struct Node {
-    name: &'static str,
+    machine: Machine,
     pintle: PathBuf,
     /// The run's directory.
     directory: PathBuf,
@@ -40,57 +38,84 @@ struct Node {
 }
 
 impl Cluster {
-    /// Starts the nodes, with their data and logs in `directory`, and waits until both are ready.
+    /// Starts the nodes, with their data and logs in `directory`, and waits until all are ready.
     pub(super) fn start(
         pintle: &Path,
         kubectl: &Path,
         directory: &Path,
+        topology: Topology,
         images: Images,
     ) -> anyhow::Result<Self> {
-        let server = Node::new("node1", pintle, directory)?;
-        let worker = Node::new("node2", pintle, directory)?;
-        connect([&server.namespace, &worker.namespace])?;
-        let listener = server.namespace.listen(REGISTRY)?;
+        let machines = topology.machines();
+        let nodes = machines.iter().map(|it| Node::new(*it, pintle, directory));
+        let mut nodes = nodes.collect::<anyhow::Result<Vec<Node>>>()?;
+        let namespaces: Vec<&Namespace> = nodes.iter().map(|node| &node.namespace).collect();
+        let router = topology.connect(&namespaces)?;
+        let listener =
+            namespaces[0].listen(SocketAddr::from((machines[0].address, REGISTRY_PORT)))?;
         let log = directory.join("registry.log");
         let registry = Registry::start(listener, &log, move |wanted| images.resolve(wanted))?;
         registry.write_hosts(&directory.join("certs.d"))?;
+        nodes.reverse();
         let mut cluster = Self {
-            worker,
-            server,
+            nodes,
             _registry: registry,
+            _router: router,
         };
 
-        cluster.server.start(&["up"])?;
-        cluster.wait_until_ready(kubectl, cluster.server.name)?;
-        let kubeconfig = format!("--kubeconfig={}", cluster.kubeconfig().display());
-        let url = format!("--server={}", cluster.url());
-        cluster.worker.start(&["join", &kubeconfig, &url])?;
-        cluster.wait_until_ready(kubectl, cluster.worker.name)?;
+        for index in (0..machines.len()).rev() {
+            let machine = cluster.nodes[index].machine;
+            let arguments = cluster.arguments(machine.role)?;
+            cluster.nodes[index].start(&arguments)?;
+            cluster.wait_until_ready(kubectl, machine.name)?;
+        }
         Ok(cluster)
     }
 
     /// The API server's URL, at the first node's address.
     pub(super) fn url(&self) -> String {
-        format!("https://{}:6443", ADDRESSES[0])
+        format!("https://{}:6443", self.first().machine.address)
     }
 
     /// The administrator's kubeconfig.
     pub(super) fn kubeconfig(&self) -> PathBuf {
-        self.server.data_dir().join("admin.kubeconfig")
+        self.first().data_dir().join("admin.kubeconfig")
     }
 
     /// A client's command: it runs in the first node's namespace, with the administrator's kubeconfig.
     pub(super) fn client(&self, program: &Path) -> Command {
-        let mut command = self.server.command(program);
+        let mut command = self.first().command(program);
         command.env("KUBECONFIG", self.kubeconfig());
-        command.env("KUBECACHEDIR", self.server.directory.join("kubectl-cache"));
+        command.env("KUBECACHEDIR", self.first().directory.join("kubectl-cache"));
         command
     }
 
     /// Fails if a node has exited.
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
-        self.server.check()?;
-        self.worker.check()
+        self.nodes.iter_mut().try_for_each(Node::check)
+    }
+
+    fn first(&self) -> &Node {
+        self.nodes.last().expect("every topology has a machine")
+    }
+
+    /// The command with which a machine creates or joins the cluster.
+    fn arguments(&self, role: Role) -> anyhow::Result<Vec<String>> {
+        let join = |role| {
+            let token =
+                run_quietly(&mut self.first().pintle(&["token", "create", "--role", role]))?;
+            Ok(vec!["join".to_owned(), format!("--token={}", token.trim())])
+        };
+        match role {
+            Role::First => Ok(vec!["up".to_owned()]),
+            Role::Server => join("server"),
+            Role::Node => join("node"),
+            Role::NodeByKubeconfig => Ok(vec![
+                "join".to_owned(),
+                format!("--kubeconfig={}", self.kubeconfig().display()),
+                format!("--server={}", self.url()),
+            ]),
+        }
     }
 
     fn wait_until_ready(&mut self, kubectl: &Path, node: &str) -> anyhow::Result<()> {
@@ -114,19 +139,20 @@ impl Cluster {
 }
 
 impl Node {
-    fn new(name: &'static str, pintle: &Path, directory: &Path) -> anyhow::Result<Self> {
+    fn new(machine: Machine, pintle: &Path, directory: &Path) -> anyhow::Result<Self> {
         Ok(Self {
-            name,
+            machine,
             pintle: pintle.to_owned(),
             directory: directory.to_owned(),
             process: None,
-            namespace: Namespace::create(name)?,
+            namespace: Namespace::create(machine.name)?,
         })
     }
 
-    fn start(&mut self, arguments: &[&str]) -> anyhow::Result<()> {
-        let mut command = self.pintle(arguments);
-        command.args(["--node-name", self.name, "--registry-config-dir"]);
+    fn start(&mut self, arguments: &[String]) -> anyhow::Result<()> {
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let mut command = self.pintle(&arguments);
+        command.args(["--node-name", self.machine.name, "--registry-config-dir"]);
         command.arg(self.directory.join("certs.d"));
         self.process = Some(Process::start_logged(&mut command, &self.log(""))?);
         Ok(())
@@ -138,7 +164,7 @@ impl Node {
         {
             let log = fs::read_to_string(self.log("")).unwrap_or_default();
             let last = log.lines().last().unwrap_or_default();
-            bail!("{} exited ({status}): {last}", self.name);
+            bail!("{} exited ({status}): {last}", self.machine.name);
         }
         Ok(())
     }
@@ -172,11 +198,12 @@ impl Node {
     }
 
     fn data_dir(&self) -> PathBuf {
-        self.directory.join(self.name)
+        self.directory.join(self.machine.name)
     }
 
     fn log(&self, suffix: &str) -> PathBuf {
-        self.directory.join(format!("{}{suffix}.log", self.name))
+        self.directory
+            .join(format!("{}{suffix}.log", self.machine.name))
     }
 }
 
@@ -190,21 +217,10 @@ impl Drop for Node {
         if self.data_dir().exists()
             && let Err(error) = self.purge()
         {
-            let _ = say(&format!("failed to remove {}: {error:#}", self.name));
+            let _ = say(&format!(
+                "failed to remove {}: {error:#}",
+                self.machine.name
+            ));
         }
     }
-}
-
-/// Joins the namespaces by a veth pair.
-fn connect(namespaces: [&Namespace; 2]) -> anyhow::Result<()> {
-    let peer = namespaces[1].name();
-    namespaces[0].ip(&format!(
-        "link add eth0 type veth peer name eth0 netns {peer}"
-    ))?;
-    for (namespace, address) in namespaces.into_iter().zip(ADDRESSES) {
-        namespace.ip(&format!("address add {address}/24 dev eth0"))?;
-        namespace.ip("link set eth0 up")?;
-        namespace.ip(&format!("route add default via {GATEWAY}"))?;
-    }
-    Ok(())
 }
