@@ -10,14 +10,11 @@ use apiserver::local::Local;
 use apiserver::server::Server;
 use apiserver::shared::Shared;
 use controllers::Settings;
-use controllers::certificates::Signer;
-use controllers::node_ipam::Range;
-use controllers::node_lifecycle;
+use controllers::flags::Flags;
 use controllers::service_account_token::ServiceAccountTokens;
 use kube::Client;
 use reconcile::election::Election;
 use reconcile::{Controller, supervise};
-use scheduler::Scheduler;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -25,6 +22,7 @@ use crate::up::cluster_cidr::ClusterCidr;
 use crate::up::flags::ServerFlags;
 use crate::up::membership::Peer;
 use crate::up::rbac;
+use crate::up::role_args::path_flag;
 
 /// The Lease of the controllers, in `kube-system`.
 pub(crate) const CONTROLLER_MANAGER: &str = "kube-controller-manager";
@@ -47,22 +45,23 @@ pub(crate) fn run(
     }
     let tokens = ServiceAccountTokens::new(&pki.service_account.private, &authority.cert_pem);
     let tokens: Arc<dyn Controller> = Arc::new(tokens.map_err(anyhow::Error::msg)?);
-    let range: Result<Range, String> = pods.to_string().parse();
-    let range = range.and_then(|range| range.with_part(pods.mask_size));
-    let mut settings = Settings {
-        root_ca: authority.cert_pem.clone(),
-        signer: Some(Signer {
-            certificate: authority.cert.clone(),
-            key: authority.key.clone(),
-            duration: flags.certificate_lifetime,
-        }),
-        nodes: node_lifecycle::Settings {
-            grace: flags.node_monitor_grace_period,
-            ..node_lifecycle::Settings::default()
-        },
-        cluster_cidrs: vec![range.map_err(anyhow::Error::msg)?],
-        ..Settings::default()
-    };
+    let (mut settings, enabled) = flags.roles.controllers(vec![
+        "--allocate-node-cidrs=true".to_owned(),
+        format!("--cluster-cidr={pods}"),
+        format!("--node-cidr-mask-size={}", pods.mask_size),
+        format!(
+            "--node-monitor-grace-period={}ms",
+            flags.node_monitor_grace_period.as_millis()
+        ),
+        format!(
+            "--cluster-signing-duration={}ms",
+            flags.certificate_lifetime.as_millis()
+        ),
+        path_flag("root-ca-file", &authority.cert),
+        path_flag("cluster-signing-cert-file", &authority.cert),
+        path_flag("cluster-signing-key-file", &authority.key),
+    ])?;
+    let scheduler: Arc<dyn Controller> = Arc::new(flags.roles.scheduler()?);
     if peer.is_none() {
         // There is no other API server that could still create objects in a terminating namespace.
         settings.namespace_grace = Duration::ZERO;
@@ -75,14 +74,13 @@ pub(crate) fn run(
         let client = rbac::client(&server, "system:kube-controller-manager", &[]);
         let controlling = lead(CONTROLLER_MANAGER, identity, &client, &stop, |term| {
             let tokens = supervise(vec![tokens.clone()], client.clone(), term.clone());
-            let mut tasks = start_controllers(&server, settings.clone(), &term);
+            let mut tasks = start_controllers(&server, settings.clone(), &enabled, &term);
             tasks.spawn(tokens);
             async move { while tasks.join_next().await.is_some() {} }
         });
         let client = rbac::client(&server, "system:kube-scheduler", &[]);
         let scheduling = lead(SCHEDULER, identity, &client, &stop, |term| {
-            let scheduler: Arc<dyn Controller> = Arc::new(Scheduler::default());
-            supervise(vec![scheduler], client.clone(), term)
+            supervise(vec![scheduler.clone()], client.clone(), term)
         });
         tokio::join!(controlling, scheduling);
     })
@@ -107,12 +105,16 @@ async fn lead<F: Future<Output = ()>>(
 fn start_controllers(
     server: &Arc<Server>,
     settings: Settings,
+    enabled: &Flags,
     stop: &CancellationToken,
 ) -> JoinSet<()> {
     // Upstream's controllers read as their manager, who may list and watch everything there is.
     let manager = Shared::own_user();
     let mut tasks = JoinSet::new();
     for (account, one) in controllers::all(settings) {
+        if !enabled.is_enabled(one.name()) {
+            continue;
+        }
         let mut user = User::of_service_account("kube-system", account, "");
         user.groups.push("system:authenticated".to_owned());
         let local = Local::new(server.clone(), user).with_reader(manager.clone());

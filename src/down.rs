@@ -24,6 +24,12 @@ pub(crate) struct Down {
 }
 
 impl Down {
+    /// The command without `--purge`.
+    pub(crate) fn keeping_data(data_dir: PathBuf) -> Self {
+        let purge = false;
+        Self { data_dir, purge }
+    }
+
     /// Runs the command and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let shown = self.data_dir.display();

@@ -132,7 +132,10 @@ impl Import {
             false => Digest::Ignored,
         };
         let damaged = || format!("{} is damaged, or not an etcd snapshot", path.display());
-        ensure!(digest == Digest::Required || size.is_multiple_of(512), damaged());
+        ensure!(
+            digest == Digest::Required || size.is_multiple_of(512),
+            damaged()
+        );
         snapshot::Import::open(&path, digest).with_context(damaged)
     }
 

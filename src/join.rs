@@ -31,7 +31,7 @@ use anyhow::{Context, bail, ensure};
 use crate::admin::block_on;
 use crate::token::format::{Pin, Role, Token, server_url};
 use crate::up::lock::Lock;
-use crate::up::{Up, data_dir, machine};
+use crate::up::{Up, data_dir, machine, role_args};
 pub(crate) use approver::start as admit_nodes;
 use server_flags::GivenServerFlags;
 
@@ -83,7 +83,7 @@ impl Join {
         if !self.up.server.no_node {
             machine::check()?;
         }
-        self.up.server.snapshots.check()?;
+        self.up.check_flags()?;
         block_on(server::join(&self.up, token))?;
         self.up.start()
     }
@@ -110,7 +110,8 @@ impl Join {
         allocator::give_back();
         self.up.log.init();
         self.server_flags.warn();
-        machine::check()?;
+        role_args::log(&self.up.node.roles.check()?);
+        crate::doctor::preflight(&self.up, false)?;
         let lock = data_dir::exists(data_dir).then(|| Lock::take(data_dir));
         let lock = lock.transpose()?;
         let identity = csr::Identity {
@@ -126,6 +127,9 @@ impl Join {
         let _lock = lock.map_or_else(|| Lock::take(data_dir), Ok)?;
         if let Some(enrollment) = enrollment {
             enrollment.save(data_dir)?;
+            if !has_joined {
+                crate::doctor::warn_of_clashes(&self.up);
+            }
         }
         let known = servers::Known::settle(data_dir, token, server)?;
         node::run(&self.up, known, out)

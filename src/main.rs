@@ -5,7 +5,9 @@
 
 mod admin;
 mod certificates;
+mod config;
 mod control_plane;
+mod doctor;
 mod down;
 mod image;
 mod import;
@@ -13,7 +15,9 @@ mod install;
 mod join;
 mod roles;
 mod server;
+mod service;
 mod snapshot;
+mod status;
 mod table;
 mod token;
 mod up;
@@ -23,7 +27,8 @@ use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use anyhow::Context as _;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 #[global_allocator]
 static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
@@ -52,6 +57,12 @@ enum Command {
     Token(token::Tokens),
     /// List and remove the servers of a cluster, or recover it after losing most of them
     Server(server::Server),
+    /// Install or remove the systemd service that runs `up` or `join`
+    Service(service::Service),
+    /// Show the servers, nodes, certificates and last backup of the cluster
+    Status(status::Status),
+    /// Check whether this machine can run Pintle, and say what to do if not
+    Doctor(doctor::Doctor),
     /// Stop a running `up` or `join` and all of its pods
     Down(down::Down),
     /// List, import, pull and remove container images on this machine's node
@@ -75,18 +86,44 @@ fn main() -> ExitCode {
         arguments.remove(0);
         return role.run(arguments);
     }
-    let cli = Cli::parse();
+    let cli = match parse(arguments) {
+        Ok(cli) => cli,
+        Err(error) => {
+            let _ = writeln!(std::io::stderr(), "pintle: {error:#}");
+            return ExitCode::from(2);
+        }
+    };
     match cli.command.unwrap_or(Command::Up(cli.up)) {
         Command::Up(up) => up.run(),
         Command::Install(install) => end("install", install.run(&mut std::io::stdout())),
         Command::Join(join) => end("join", join.run(&mut std::io::stdout())),
         Command::Token(token) => end("token", token.run(&mut std::io::stdout())),
         Command::Server(server) => end("server", server.run(&mut std::io::stdout())),
+        Command::Service(service) => end("service", service.run(&mut std::io::stdout())),
+        Command::Status(status) => end("status", status.run(&mut std::io::stdout())),
+        Command::Doctor(doctor) => end("doctor", doctor.run(&mut std::io::stdout())),
         Command::Down(down) => end("down", down.run(&mut std::io::stdout())),
         Command::Snapshot(snapshot) => end("snapshot", snapshot.run(&mut std::io::stdout())),
         Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
     }
+}
+
+/// The definition of the command line.
+fn command() -> clap::Command {
+    let command = Cli::command().mut_subcommands(|subcommand| match subcommand.get_name() {
+        "doctor" => doctor::hide_unused_flags(subcommand),
+        _ => subcommand,
+    });
+    config::with_flag(command)
+}
+
+/// Reads the command line and the config files. Exits after printing help or a usage error.
+fn parse(arguments: Vec<OsString>) -> anyhow::Result<Cli> {
+    service::notify::take_socket().context("failed to execute pintle again")?;
+    let (command, arguments) = config::apply(command(), arguments, service::config_files)?;
+    let matches = command.get_matches_from(arguments);
+    Ok(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
 }
 
 /// Prints a command's error, if any, and returns its exit code.

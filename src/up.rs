@@ -31,6 +31,7 @@ pub(crate) mod node_config;
 mod node_name;
 pub(crate) mod rbac;
 mod renewal;
+pub(crate) mod role_args;
 mod serve;
 pub(crate) mod service_cidr;
 pub(crate) mod storage;
@@ -90,8 +91,12 @@ impl Up {
     pub(crate) fn start(&self) -> anyhow::Result<()> {
         allocator::give_back();
         self.log.init();
-        self.server.snapshots.check()?;
+        let warnings = self.check_flags()?;
         crate::snapshot::install::recover(&self.data_dir)?;
+        // The claim reports a second node, whose ports would only be further symptoms.
+        if self.server.no_node || claim::running_node().is_none() {
+            crate::doctor::preflight(self, true)?;
+        }
         let (services, pods) = self.cidrs()?;
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
@@ -109,15 +114,24 @@ impl Up {
             .build()
             .context("failed to start the async runtime")?;
         self.node.warn_unused(self.server.no_node);
+        role_args::log(&warnings);
         runtime
             .block_on(self.run_until_signal(node_config))?
             .finish()
+    }
+
+    /// Checks the flags for snapshots and for the roles, and returns the warnings about them.
+    pub(crate) fn check_flags(&self) -> anyhow::Result<Vec<String>> {
+        self.server.snapshots.check()?;
+        Ok([self.server.roles.check()?, self.node.roles.check()?].concat())
     }
 
     async fn run_until_signal(&self, node_config: Option<NodeConfig>) -> anyhow::Result<Exit> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let node_config = node_config.as_ref();
+        let terminated = crate::service::shutdown::terminated(node_config)?;
+        tokio::pin!(terminated);
         let _claim = match node_config {
             Some(node_config) => Some(claim::take(node_config).await?),
             None => None,
@@ -151,7 +165,7 @@ impl Up {
                 Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
                 _ = renewing.tick() => self.renew_certificates(node_config),
-                _ = terminate.recv() => break Ok(Exit::Stop),
+                () = &mut terminated => break Ok(Exit::Stop),
                 _ = interrupt.recv() => break Ok(Exit::Stop),
             }
         };

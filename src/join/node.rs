@@ -15,6 +15,7 @@ use super::csr::{Identity, Kind};
 use super::failover::{Connector, Failover};
 use super::rotation::{Rotation, opener};
 use super::servers::{self, Known};
+use crate::service::{notify, shutdown};
 use crate::up::address::{self, Exit};
 use crate::up::node::{self, KubeletTlsConfig};
 use crate::up::node_config::NodeConfig;
@@ -39,7 +40,7 @@ async fn run_until_signal(
     known: Known,
     out: &mut dyn Write,
 ) -> anyhow::Result<Exit> {
-    let mut terminate = signal(SignalKind::terminate())?;
+    let terminated = shutdown::terminated(Some(node_config))?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let _claim = claim::take(node_config).await?;
     let data_dir = &node_config.data_dir;
@@ -51,12 +52,17 @@ async fn run_until_signal(
     };
     let stop = CancellationToken::new();
     let services = ServiceCidr::read(data_dir)?;
+    let ready = node_config.ready(kubelet.clone());
     let mut components = node::start(kubelet, proxy, None, &tls, node_config, services, &stop)?;
     writeln!(out, "The node {} has joined.", node_config.name)?;
+    tokio::spawn(async {
+        ready.await;
+        notify::ready();
+    });
     let ended = tokio::select! {
         Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
         () = address::changed(Some(node_config)) => Ok(Exit::Restart),
-        _ = terminate.recv() => Ok(Exit::Stop),
+        () = terminated => Ok(Exit::Stop),
         _ = interrupt.recv() => Ok(Exit::Stop),
     };
     stop.cancel();

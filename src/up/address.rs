@@ -67,7 +67,7 @@ pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
 }
 
 /// Whether an address is one of this machine's.
-fn is_assigned(address: IpAddr) -> bool {
+pub(crate) fn is_assigned(address: IpAddr) -> bool {
     let bound = UdpSocket::bind((address, 0));
     let is_gone = |error: &io::Error| error.kind() == io::ErrorKind::AddrNotAvailable;
     !bound.as_ref().is_err_and(is_gone)

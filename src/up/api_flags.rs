@@ -2,9 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::Context;
 use apiserver::flags::Options;
-use clap::Parser as _;
 
 use super::membership::Peer;
 use super::node_config::NodeConfig;
@@ -37,7 +35,6 @@ impl Up {
         let encryption = encryption::file(&self.data_dir);
         let tolerated = self.server.default_toleration_seconds;
         let arguments = [
-            "kube-apiserver".to_owned(),
             format!("--default-not-ready-toleration-seconds={tolerated}"),
             format!("--default-unreachable-toleration-seconds={tolerated}"),
             format!("--bind-address={}", self.server.listens_at(peer)),
@@ -64,14 +61,14 @@ impl Up {
             // Without a node there are no rules here by which the addresses of services lead anywhere.
             format!("--enable-aggregator-routing={}", node_config.is_none()),
         ];
-        Options::try_parse_from(
-            arguments
-                .into_iter()
-                .chain(of_node.into_iter().flatten())
-                .chain(encryption.map(|path| file("encryption-provider-config", &path)))
-                .chain(imported::issuer_flags(&self.data_dir)?)
-                .chain(of_peer),
-        )
-        .context("failed to start the API server")
+        let own = arguments
+            .into_iter()
+            .chain(of_node.into_iter().flatten())
+            .chain(encryption.map(|path| file("encryption-provider-config", &path)))
+            .chain(imported::issuer_flags(&self.data_dir)?)
+            .chain(of_peer);
+        let (options, warnings) = self.server.roles.api_server(own.collect())?;
+        super::role_args::log(&warnings);
+        Ok(options)
     }
 }

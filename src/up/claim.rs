@@ -20,6 +20,7 @@ use super::{node, teardown};
 const RECORD: &str = "claim.json";
 /// Abstract sockets belong to the network namespace.
 const SOCKET: &str = "pintle-node";
+const ANOTHER_NODE: &str = "another Pintle node is running on this machine";
 
 /// Excludes other nodes from this network namespace for as long as it lives.
 #[derive(Debug)]
@@ -44,10 +45,7 @@ pub(crate) struct Record {
 pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock> {
     let (id, data_dir) = (node_config.id, node_config.data_dir.as_path());
     let Some(lock) = NetworkLock::try_take()? else {
-        bail!(
-            "another Pintle node is running on this machine{}",
-            advice(id)
-        );
+        bail!("{ANOTHER_NODE}{}", advice(Some(id)));
     };
     if let Some(old) = Record::read(id).filter(|record| record.is_moved())
         && teardown::has_processes(id)
@@ -73,10 +71,10 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
     if teardown::foreign_pods(data_dir, id).await? > 0 {
         bail!(
             "pods of another cluster are still running on this machine{}",
-            advice(id)
+            advice(Some(id))
         );
     }
-    for (other, mut record) in neighbours(id) {
+    for (other, mut record) in neighbours(Some(id)) {
         inherit_firewall(other, id)?;
         record.netns = None;
         record.write(other)?;
@@ -88,6 +86,23 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
     };
     record.write(id)?;
     Ok(lock)
+}
+
+/// If a node is running in this network namespace, the message for another that is to start. It takes no lock.
+pub(crate) fn running_node() -> Option<String> {
+    let address = SocketAddr::from_abstract_name(SOCKET).ok()?;
+    UnixDatagram::unbound().ok()?.connect_addr(&address).ok()?;
+    Some(format!("{ANOTHER_NODE}{}", advice(None)))
+}
+
+/// The nodes that hold this network namespace by their records.
+pub(crate) fn holders() -> Vec<(NodeId, Record)> {
+    let records = NodeId::all()
+        .into_iter()
+        .filter_map(|id| Some((id, Record::read(id)?)));
+    records
+        .filter(|(_, record)| record.holds_network())
+        .collect()
 }
 
 /// The nodes, other than `current`, that were started from a directory at this path which has since gone.
@@ -143,16 +158,14 @@ impl Record {
 }
 
 /// The other nodes that hold this network namespace by their records.
-fn neighbours(id: NodeId) -> Vec<(NodeId, Record)> {
-    let others = NodeId::all().into_iter().filter(|other| *other != id);
-    let records = others.filter_map(|other| Some((other, Record::read(other)?)));
-    records
-        .filter(|(_, record)| record.holds_network())
-        .collect()
+fn neighbours(id: Option<NodeId>) -> Vec<(NodeId, Record)> {
+    let mut all = holders();
+    all.retain(|(other, _)| Some(*other) != id);
+    all
 }
 
 /// How to end the cluster that is in the way.
-fn advice(id: NodeId) -> String {
+fn advice(id: Option<NodeId>) -> String {
     let directory = match neighbours(id).first() {
         Some((_, record)) => record.data_dir.display().to_string(),
         None => "<its data directory>".to_owned(),

@@ -1,13 +1,10 @@
 //! The components that start once the API server is ready: controllers, scheduler, add-ons and this machine's node.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Context;
 use apiserver::run::Ready;
-use k8s_openapi::api::core::v1::Node;
-use kube::Api;
-use reconcile::informer::wait_for;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -19,9 +16,7 @@ use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, rbac, say, usage};
 use crate::control_plane;
-
-/// How often the start checks whether the embedded runtime listens.
-const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
+use crate::service::notify;
 
 /// Handles of the components that start after the store and the API server.
 pub(super) struct Running {
@@ -75,6 +70,7 @@ impl Up {
         let Some(node_config) = node_config else {
             super::dns::allow_nodes(&server, &stop);
             say(&format!("{greeting}    kubectl get namespaces"));
+            notify::ready();
             let mut components = JoinSet::new();
             components.spawn(released);
             return Ok(Running {
@@ -95,25 +91,14 @@ impl Up {
         let own = Some(server.clone());
         let mut components = node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?;
         components.spawn(released);
-        let client = admin.clone();
-        let name = node_config.name.clone();
-        let socket = node_config
-            .runtime
-            .is_none()
-            .then(|| node_config.id.socket());
+        let (name, ready) = (node_config.name.clone(), node_config.ready(admin.clone()));
         tokio::spawn(async move {
-            // After a restart the Node is still Ready from before, while the runtime may not listen yet.
-            while let Some(socket) = &socket
-                && tokio::net::UnixStream::connect(socket).await.is_err()
-            {
-                tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
-            }
-            let nodes: Api<Node> = Api::all(client);
-            wait_for(nodes, &name, |node| is_ready(node).then_some(())).await;
+            ready.await;
             let took = began.elapsed().as_secs_f64();
             say(&format!(
                 "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
             ));
+            notify::ready();
         });
         Ok(Running {
             stop,
@@ -121,12 +106,4 @@ impl Up {
             admin,
         })
     }
-}
-
-fn is_ready(node: Option<&Node>) -> bool {
-    let conditions = node
-        .and_then(|node| node.status.as_ref())
-        .and_then(|status| status.conditions.as_ref());
-    let mut conditions = conditions.into_iter().flatten();
-    conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::cluster_cidr::ClusterCidrFlags;
 use super::membership::{DEFAULT_STORE_PORT, Peer};
+use super::role_args::ServerArgs;
 use super::service_cidr::ServiceCidr;
 
 /// The flags that configure this machine's server.
@@ -44,6 +45,8 @@ pub(crate) struct ServerFlags {
     pub(crate) default_toleration_seconds: i64,
     #[command(flatten)]
     pub(crate) snapshots: crate::snapshot::ScheduleFlags,
+    #[command(flatten)]
+    pub(crate) roles: ServerArgs,
 }
 
 impl ServerFlags {

@@ -55,6 +55,16 @@ impl Lock {
         Self::write_pid(file)
     }
 
+    /// The process that holds the lock, as far as this one may see. It does not touch the lock, so a start at the
+    /// same moment succeeds.
+    pub(crate) fn holder(data_dir: &Path) -> Option<u32> {
+        let path = std::fs::canonicalize(data_dir.join(NAME)).ok()?;
+        let pid: u32 = std::fs::read_to_string(&path).ok()?.trim().parse().ok()?;
+        let mut descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
+        let is_open = descriptors.any(|entry| entry.path().read_link().is_ok_and(|to| to == path));
+        is_open.then_some(pid)
+    }
+
     /// Writes this process's PID into the locked file.
     fn write_pid(mut file: File) -> anyhow::Result<Self> {
         file.set_len(0)?;

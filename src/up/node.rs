@@ -9,15 +9,17 @@
 use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use apiserver::server::Server;
-use kube::Client;
-use kubelet::thresholds::{ThresholdValue, Thresholds};
+use k8s_openapi::api::core::v1::Node;
+use kube::{Api, Client};
 use proxy::Proxy;
 use proxy::firewall::Firewall;
 use proxy::routes::PodRoutes;
 use proxy::uplink::Uplink;
+use reconcile::informer::wait_for;
 use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -27,18 +29,17 @@ use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::node_name;
+use super::role_args::path_flag;
 use super::service_cidr::ServiceCidr;
 
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
 
 /// Hard eviction thresholds. The Kubernetes default of 10% free disk is more than many healthy laptops have.
-const DEFAULT_EVICTION_HARD: Thresholds = Thresholds {
-    memory: ThresholdValue::Amount(100 << 20),
-    disk: ThresholdValue::Amount(1 << 30),
-    files: ThresholdValue::Percent(1),
-    processes: ThresholdValue::Percent(5),
-};
+const DEFAULT_EVICTION_HARD: &str =
+    "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<1%,pid.available<5%";
+/// How often the start checks whether the embedded runtime listens.
+const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl NodeConfig {
     /// The CRI endpoint, in the form that the kubelet takes.
@@ -47,21 +48,56 @@ impl NodeConfig {
         self.runtime.clone().unwrap_or_else(own)
     }
 
-    fn kubelet(&self, tls: &KubeletTlsConfig, services: ServiceCidr) -> kubelet::Settings {
-        kubelet::Settings {
+    /// Returns a future that completes when the runtime listens and the Node is Ready.
+    pub(crate) fn ready(&self, client: Client) -> impl Future<Output = ()> + use<> {
+        let (name, socket) = (
+            self.name.clone(),
+            self.runtime.is_none().then(|| self.id.socket()),
+        );
+        async move {
+            // After a restart the Node is still Ready from before, while the runtime may not listen yet.
+            while let Some(socket) = &socket
+                && tokio::net::UnixStream::connect(socket).await.is_err()
+            {
+                tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
+            }
+            let nodes: Api<Node> = Api::all(client);
+            wait_for(nodes, &name, |node| is_ready(node).then_some(())).await;
+        }
+    }
+
+    fn kubelet(
+        &self,
+        tls: &KubeletTlsConfig,
+        services: ServiceCidr,
+    ) -> anyhow::Result<kubelet::Settings> {
+        let mut own = vec![
+            format!("--cluster-dns={}", services.dns()),
+            format!("--cluster-domain={ZONE}"),
+            format!("--eviction-hard={DEFAULT_EVICTION_HARD}"),
+            "--seccomp-default=true".to_owned(),
+        ];
+        own.extend(
+            self.manifests
+                .as_deref()
+                .map(|path| path_flag("pod-manifest-path", path)),
+        );
+        let mut settings = self.roles.kubelet(own)?;
+        settings
+            .certificate
+            .get_or_insert_with(|| (tls.cert_file.clone(), tls.key_file.clone()));
+        settings
+            .client_ca_file
+            .get_or_insert_with(|| tls.client_ca_file.clone());
+        Ok(kubelet::Settings {
+            node_name: self.name.clone(),
             node_ips: vec![self.address],
+            runtime_endpoint: self.endpoint(),
             root_dir: self.data_dir.join("kubelet"),
             pod_logs_dir: self.data_dir.join("logs"),
-            cluster_dns: vec![services.dns().to_string()],
-            cluster_domain: ZONE.to_owned(),
             cgroup_root: self.id.cgroup_root(),
-            eviction_hard: DEFAULT_EVICTION_HARD,
-            seccomp_default: true,
-            pod_manifest_path: self.manifests.clone(),
-            certificate: Some((tls.cert_file.clone(), tls.key_file.clone())),
-            client_ca_file: Some(tls.client_ca_file.clone()),
-            ..kubelet::Settings::new(self.name.clone(), self.endpoint())
-        }
+            ..settings
+        })
     }
 }
 
@@ -86,13 +122,18 @@ pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
     settings
 }
 
+/// The bridge that a node's pods are attached to.
+pub(crate) fn bridge(embedded: bool) -> String {
+    match embedded {
+        true => runtime::network::Settings::new("").bridge,
+        false => CNI_BRIDGE.to_owned(),
+    }
+}
+
 /// The exceptions that a node needs in the host's firewall, with the default cluster CIDR.
 pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
     Firewall {
-        interface: match embedded {
-            true => runtime::network::Settings::new("").bridge,
-            false => CNI_BRIDGE.to_owned(),
-        },
+        interface: bridge(embedded),
         cluster_cidr: ClusterCidr::default().network,
         state_dir: id.firewall_dir(),
     }
@@ -109,7 +150,6 @@ pub(crate) fn start(
     services: ServiceCidr,
     stop: &CancellationToken,
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
-    services.warn_of_clashes();
     node_name::record(&node_config.data_dir, &node_config.name)?;
     let cluster_cidr = ClusterCidr::read(&node_config.data_dir)?;
     let pods = cluster_cidr.network;
@@ -129,7 +169,11 @@ pub(crate) fn start(
         let serving = runtime::serve(settings, stop.clone());
         spawn_component(&mut components, "container runtime", serving);
     }
-    let serving = kubelet::serve(node_config.kubelet(tls, services), client, stop.clone());
+    let (settings, shutdown) = (
+        node_config.kubelet(tls, services)?,
+        node_config.shutdown.subscribe(),
+    );
+    let serving = kubelet::serve_with_shutdown(settings, client, stop.clone(), shutdown);
     spawn_component(&mut components, "kubelet", serving);
     // A server has started it before its store.
     if node_config.firewall_rules && server.is_none() {
@@ -141,12 +185,18 @@ pub(crate) fn start(
     let rules = Proxy {
         node,
         pods: vec![pods],
-        ..Proxy::default()
+        ..node_config.roles.proxy()?
     };
     let rules = rules.with_local_dns(local_dns);
     let controllers: Vec<Arc<dyn Controller>> = vec![Arc::new(rules), Arc::new(routes)];
     tokio::spawn(supervise(controllers, proxy, stop.clone()));
     Ok(components)
+}
+
+fn is_ready(node: Option<&Node>) -> bool {
+    let conditions = node.and_then(|node| node.status.as_ref()?.conditions.as_ref());
+    let mut conditions = conditions.into_iter().flatten();
+    conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
 /// Spawns a component and turns its exit into an error, which the caller ignores during shutdown.

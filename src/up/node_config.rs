@@ -2,11 +2,14 @@
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context;
+use tokio::sync::watch;
 
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
+use super::role_args::NodeArgs;
 use super::{cni, machine, node_name, storage};
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
@@ -34,6 +37,12 @@ pub(crate) struct NodeConfig {
     pub(crate) cni_conf_dir: Option<PathBuf>,
     /// The directory of static pod manifests.
     pub(crate) manifests: Option<PathBuf>,
+    /// The user's flags for the kubelet and kube-proxy.
+    pub(crate) roles: NodeArgs,
+    /// How long pods may take to stop when the machine shuts down.
+    pub(crate) shutdown_grace_period: Duration,
+    /// Has the kubelet stop all pods within a time; it drops its receiver when it has.
+    pub(crate) shutdown: watch::Sender<Option<Duration>>,
 }
 
 /// The flags that configure this machine's node.
@@ -62,6 +71,11 @@ pub(crate) struct NodeFlags {
     /// Directory of static pod manifests, which this node runs whether or not the API server is reachable
     #[arg(long, value_name = "DIR")]
     pod_manifest_path: Option<PathBuf>,
+    /// Under systemd, the longest time that pods get to stop when the machine shuts down; 0 skips their preStop hooks
+    #[arg(long, default_value = "30s", value_parser = gocompat::duration::parse_non_negative)]
+    shutdown_grace_period: Duration,
+    #[command(flatten)]
+    pub(crate) roles: NodeArgs,
 }
 
 impl NodeFlags {
@@ -89,6 +103,16 @@ impl NodeFlags {
         self.node_ip
     }
 
+    /// Whether pods run in the embedded runtime.
+    pub(crate) fn is_embedded(&self) -> bool {
+        self.container_runtime_endpoint.is_none()
+    }
+
+    /// Whether the node makes exceptions in the host's firewall.
+    pub(crate) fn adds_firewall_rules(&self) -> bool {
+        !self.no_firewall_rules
+    }
+
     /// Logs a warning for each flag that is set and has no effect.
     pub(crate) fn warn_unused(&self, no_node: bool) {
         let external = self.container_runtime_endpoint.is_some();
@@ -99,6 +123,8 @@ impl NodeFlags {
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
             ("--pod-manifest-path", self.pod_manifest_path.is_some()),
+            ("--kubelet-arg", !self.roles.kubelet_arg.is_empty()),
+            ("--kube-proxy-arg", !self.roles.kube_proxy_arg.is_empty()),
         ] {
             if no_node && is_set {
                 warnings.add(flag, "no node runs with --no-node");
@@ -159,6 +185,9 @@ impl NodeFlags {
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
             cni_conf_dir,
+            roles: self.roles.clone(),
+            shutdown_grace_period: self.shutdown_grace_period,
+            shutdown: watch::Sender::new(None),
             manifests: self
                 .pod_manifest_path
                 .as_deref()

@@ -27,13 +27,18 @@ impl Up {
         let Store {
             mut serving,
             routes,
-        } = Store::start(&self.store_flags(peer), store_stopped)?;
+        } = Store::start(
+            &self.server.roles.etcd(self.store_flags(peer)),
+            store_stopped,
+        )?;
         let api = async {
             let route = tokio::select! {
                 route = self.wait_for_store(routes, peer) => route,
                 _ = stop.wait_for(|stop| *stop) => return Ok(()),
             };
-            if encryption::file(&self.data_dir).is_none() {
+            if encryption::file(&self.data_dir).is_none()
+                && !self.server.roles.configures_encryption()
+            {
                 encryption::check_not_needed(&self.data_dir, route.clone()).await?;
             }
             let backups = self.server.snapshots.run(&self.data_dir, route.clone());

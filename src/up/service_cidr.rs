@@ -13,7 +13,7 @@ use std::{fmt, fs, io};
 use anyhow::{Context, bail};
 use nftables::Prefix;
 
-use super::machine::{self, Route};
+use super::machine::Route;
 
 const DEFAULT: &str = "10.96.0.0/12";
 /// Beside the certificates, so that a backup of those has it. Without it the default applies.
@@ -77,20 +77,6 @@ impl ServiceCidr {
     /// The cluster IP of DNS, by kubeadm's convention.
     pub(crate) fn dns(self) -> IpAddr {
         self.at(10)
-    }
-
-    /// Warns of each network of the host that overlaps.
-    pub(crate) fn warn_of_clashes(self) {
-        for Route {
-            network, interface, ..
-        } in self.clashes(&machine::routes())
-        {
-            tracing::warn!(
-                "the Service CIDR {self} overlaps the network {network} on {interface}: a Service hides the \
-                 machine there that has its cluster IP; to avoid that, create the cluster with another \
-                 `pintle up --service-cidr`"
-            );
-        }
     }
 
     /// The host's networks that overlap.

@@ -17,7 +17,7 @@ use rustix::io::Errno;
 use rustix::mount::{MountFlags, mount};
 
 /// The file that holds the file system.
-pub(super) const IMAGE: &str = "runtime.img";
+pub(crate) const IMAGE: &str = "runtime.img";
 const RUNTIME: &str = "runtime";
 /// The file system is as large as the free space at its creation, up to this.
 const MAX_SIZE: u64 = 256 << 30;

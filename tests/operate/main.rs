@@ -10,4 +10,5 @@ mod join;
 mod rig;
 mod roles;
 mod servers;
+mod service;
 mod snapshots;

@@ -70,7 +70,7 @@ mod workers;
 
 pub use clean::{clear, clear_own};
 pub use image::docker_config;
-pub use serve::{Error, serve};
+pub use serve::{Error, serve, serve_with_shutdown};
 pub use settings::Settings;
 
 #[allow(deprecated, reason = "alias of a released name")]

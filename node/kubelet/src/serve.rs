@@ -12,7 +12,7 @@ use proto::cri::{RuntimeConfig, UpdateRuntimeConfigRequest};
 use reconcile::events::EventType;
 use reconcile::informer::{self, Change, Store};
 use reconcile::queue::Queue;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::cgroup::QosWeights;
@@ -76,13 +76,32 @@ pub async fn serve(
     client: Client,
     stop: CancellationToken,
 ) -> Result<(), Error> {
+    serve_with_shutdown(settings, client, stop, watch::channel(None).1).await
+}
+
+/// As [`serve`], with graceful node shutdown: when `shutdown` yields a time limit, the kubelet stops all pods within
+/// it, and then drops the receiver.
+///
+/// # Errors
+///
+/// As [`serve`].
+pub async fn serve_with_shutdown(
+    settings: Settings,
+    client: Client,
+    stop: CancellationToken,
+    shutdown: watch::Receiver<Option<Duration>>,
+) -> Result<(), Error> {
     tokio::select! {
         () = stop.cancelled() => Ok(()),
-        ended = run(settings, client) => ended,
+        ended = run(settings, client, shutdown) => ended,
     }
 }
 
-async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
+async fn run(
+    mut settings: Settings,
+    client: Client,
+    shutdown: watch::Receiver<Option<Duration>>,
+) -> Result<(), Error> {
     for folder in [
         settings.root_dir.join("pods"),
         // Drivers' manifests require these two.
@@ -126,6 +145,7 @@ async fn run(mut settings: Settings, client: Client) -> Result<(), Error> {
     tokio::select! {
         () = serving => {}
         () = registered => {}
+        () = follow_shutdown(&workers, shutdown) => {}
         () = follow_node(&shared, nodes.clone()) => {}
         () = follow_services(&shared) => {}
         () = follow_pods(&shared, &workers, pods.clone(), &mirrors) => {}
@@ -228,6 +248,19 @@ async fn follow_node(shared: &Shared, store: Store<Node>) {
         }
     };
     tokio::join!(following, telling);
+}
+
+async fn follow_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option<Duration>>) {
+    let limit = shutdown
+        .wait_for(Option::is_some)
+        .await
+        .ok()
+        .and_then(|limit| *limit);
+    if let Some(limit) = limit {
+        workers.shut_down(limit).await;
+    }
+    drop(shutdown);
+    std::future::pending().await
 }
 
 async fn follow_device_plugins(shared: &Shared) {

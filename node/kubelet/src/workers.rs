@@ -1,7 +1,10 @@
 //! The set of pod workers: starts one for each new pod, passes updates to it, and removes it with the pod.
 
+mod shutdown;
+
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
@@ -24,6 +27,8 @@ pub(crate) struct Workers {
     /// By the ids of pods. They stay until the server has removed the pod, though the worker may be done
     /// before.
     all: Mutex<HashMap<String, Handle>>,
+    /// Whether the machine is shutting down.
+    is_shut_down: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -52,11 +57,15 @@ impl Workers {
         Self {
             shared,
             all: Mutex::default(),
+            is_shut_down: AtomicBool::new(false),
         }
     }
 
     /// The pod is there, or is other than before.
     pub(crate) fn apply(&self, pod: &Arc<Pod>) {
+        if self.is_shut_down.load(Ordering::Relaxed) {
+            return;
+        }
         let mut all = self.all.lock();
         if let Some(handle) = all.get(pod.uid()) {
             if !handle.task.is_finished() {

@@ -13,6 +13,7 @@ mod iptables;
 mod nft;
 mod placement;
 mod policy;
+mod survey;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -26,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 
 use iptables::Iptables;
 use policy::{Direction, Policy};
+pub use survey::{HostFirewall, survey};
 
 /// How often the generation of the nftables ruleset is read: one netlink request.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -157,6 +157,18 @@ impl Worker {
         cgroup::remove(&self.shared.settings, pod.uid());
     }
 
+    /// Stops the pod with its own grace period, or `limit` if that is shorter.
+    pub(crate) async fn stop_within(
+        mut self,
+        pod: &Arc<Pod>,
+        limit: Duration,
+    ) -> Result<(), Status> {
+        let observed = self.observe(pod).await?;
+        let limit = i64::try_from(limit.as_secs()).unwrap_or(i64::MAX);
+        self.stop_all(pod, &observed, Some(grace(pod).min(limit)))
+            .await
+    }
+
     /// Ends all containers of a pod, sidecars last and in the reverse of their order, then its sandboxes.
     pub(super) async fn stop_all(
         &self,

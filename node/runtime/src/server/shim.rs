@@ -1,5 +1,7 @@
 //! The shim client: starts a pod's shim and sends requests to it.
 
+mod placement;
+
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
@@ -31,7 +33,11 @@ pub(crate) enum Error {
 }
 
 /// Starts the shim of a pod, and returns its process once the pod's namespaces are there.
-pub(crate) async fn start(program: Option<&Path>, pod: &Pod) -> Result<i32, Error> {
+pub(crate) async fn start(
+    program: Option<&Path>,
+    pod: &Pod,
+    pod_cgroup: &str,
+) -> Result<i32, Error> {
     // What is in there is nobody's business.
     let mut folder = std::fs::DirBuilder::new();
     folder.recursive(true).mode(0o700).create(&pod.state)?;
@@ -55,6 +61,12 @@ pub(crate) async fn start(program: Option<&Path>, pod: &Pod) -> Result<i32, Erro
     let pid = child.id().unwrap_or_default().cast_signed();
     // Reaps it, if this server still is there when it ends.
     tokio::spawn(async move { child.wait().await });
+    // Before it starts any process. The kernel takes milliseconds to move one.
+    let pod_cgroup = pod_cgroup.to_owned();
+    let moving = tokio::task::spawn_blocking(move || placement::leave_unit(pid, &pod_cgroup));
+    if let Ok(Err(error)) = moving.await {
+        tracing::warn!(%error, "failed to move a shim to its cgroup: stopping a systemd unit may kill the pod");
+    }
     channel.send(pod, &[listener.as_fd()]).await?;
     match channel.receive::<Done>().await? {
         Some((Ok(()), _)) => Ok(pid),

@@ -1,0 +1,275 @@
+//! `pintle service`: runs `pintle up` or `pintle join` as a systemd service.
+//!
+//! Unit files are world-readable, so the flags go into a config file that only root reads. An installation that fails
+//! to start is rolled back.
+
+pub(crate) mod notify;
+mod plan;
+pub(crate) mod shutdown;
+mod systemctl;
+mod unit;
+
+use std::ffi::OsString;
+use std::fs::{self, Permissions};
+use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail, ensure};
+use indicatif::ProgressBar;
+
+use crate::down::Down;
+use crate::up::lock::Lock;
+use plan::Plan;
+use unit::{MAIN, PODS, Units};
+
+const UNIT_DIR: &str = "/etc/systemd/system";
+/// The flags that `install` was given.
+const FLAGS_FILE: &str = "/etc/pintle/service.yaml";
+/// How long `install` waits for readiness.
+const START_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The subcommand of `pintle service`.
+#[derive(clap::Args)]
+pub(crate) struct Service {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Install the service, start it, and enable it at boot; run it again to change the flags or the binary
+    Install {
+        /// Enable the service without starting or restarting it
+        #[arg(long)]
+        no_start: bool,
+        /// `up` or `join`, and its flags; the data directory defaults to ./pintle-data if that exists, else to
+        /// /var/lib/pintle [default: those of the installed service, else `up`]
+        #[arg(
+            value_name = "COMMAND",
+            trailing_var_arg = true,
+            allow_hyphen_values = true
+        )]
+        command: Vec<OsString>,
+    },
+    /// Stop the service and its pods, and remove it; the cluster's data is kept
+    Uninstall,
+    /// Stop this machine's node and its pods gracefully; the service runs this at shutdown
+    StopPods,
+}
+
+/// A file of the service, and its content; `None` if it does not exist.
+type File = (PathBuf, Option<Vec<u8>>);
+
+impl Service {
+    /// Runs the subcommand and reports on `out`.
+    pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        match &self.action {
+            Action::Install { no_start, command } => install(command, !no_start, out),
+            Action::Uninstall => uninstall(out),
+            Action::StopPods => {
+                let is_root = rustix::process::geteuid().is_root();
+                ensure!(is_root, "stopping pods requires root");
+                shutdown::stop_pods(out)
+            }
+        }
+    }
+}
+
+/// The config files of the installed service, if this process may read them.
+pub(crate) fn config_files() -> Vec<PathBuf> {
+    let is_root = rustix::process::geteuid().is_root();
+    let arguments = installed()
+        .ok()
+        .flatten()
+        .filter(|_| is_root)
+        .unwrap_or_default();
+    let files = arguments
+        .iter()
+        .filter_map(|word| word.strip_prefix("--config="));
+    files.map(PathBuf::from).collect()
+}
+
+/// The arguments of the installed service.
+fn installed() -> anyhow::Result<Option<Vec<String>>> {
+    let path = Path::new(UNIT_DIR).join(MAIN);
+    let Some(text) = read(&path)? else {
+        return Ok(None);
+    };
+    let foreign = || {
+        format!(
+            "{} was not written by Pintle: remove it first",
+            path.display()
+        )
+    };
+    unit::arguments(&String::from_utf8_lossy(&text))
+        .with_context(foreign)
+        .map(Some)
+}
+
+fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::Result<()> {
+    systemctl::check()?;
+    let installed = installed()?;
+    let plan = Plan::new(command, installed.as_deref())?;
+    let program = std::env::current_exe().context("failed to find the pintle executable")?;
+    let data_dir = plan::text(&plan.up.data_dir)?;
+    let units = Units {
+        program: plan::text(&program)?,
+        arguments: &plan.arguments,
+        data_dir,
+    };
+    let units = units.render()?;
+    // Relative paths in the flags of roles must work where the service runs.
+    std::env::set_current_dir("/").context("failed to change to /")?;
+    plan.up.check_flags()?;
+    let service = systemctl::main_pid(MAIN).filter(|pid| *pid != 0);
+    if starts {
+        if let Some(pid) = Lock::holder(&plan.up.data_dir).filter(|pid| Some(*pid) != service) {
+            bail!(
+                "{data_dir} is in use by another pintle (process {pid}): stop it first; its pods keep running"
+            );
+        }
+        if service.is_none() {
+            crate::doctor::preflight(&plan.up, plan.is_server)?;
+        }
+    }
+    let units = units.map(|(name, text)| (Path::new(UNIT_DIR).join(name), Some(text.into_bytes())));
+    let mut files: Vec<File> = units.into();
+    files.extend(
+        plan.flags
+            .map(|text| (FLAGS_FILE.into(), Some(text.into_bytes()))),
+    );
+    let before = files
+        .iter()
+        .map(|(path, _)| Ok((path.clone(), read(path)?)));
+    let before: Vec<File> = before.collect::<anyhow::Result<_>>()?;
+    let since = jiff::Timestamp::now().as_second();
+    let activated = write(&files)
+        .and_then(|()| systemctl::run(&["enable", "--quiet", MAIN]))
+        .and_then(|()| if starts { start() } else { Ok(true) });
+    let is_ready = activated.map_err(|error| {
+        let cause = systemctl::last_error(MAIN, since).unwrap_or_else(|| format!("{error:#}"));
+        match roll_back(&before, installed.is_some(), service.is_some()) {
+            Ok(()) => anyhow!("the service failed to start, and its files are as before: {cause}"),
+            Err(error) => {
+                anyhow!("the service failed to start ({cause}), and so did the rollback: {error:#}")
+            }
+        }
+    })?;
+    ensure!(
+        is_ready,
+        "the service is installed and keeps trying, but is not ready after {} s: see `journalctl -u pintle`",
+        START_TIMEOUT.as_secs()
+    );
+    match starts {
+        true => writeln!(out, "Pintle is running, and starts at boot.\n")?,
+        false => writeln!(
+            out,
+            "Pintle starts at boot, or with `systemctl restart pintle`.\n"
+        )?,
+    }
+    writeln!(
+        out,
+        "    data:   {data_dir}\n    flags:  {FLAGS_FILE}\n    log:    journalctl -u pintle"
+    )?;
+    if plan.is_server {
+        let path = plan
+            .up
+            .data_dir
+            .join("admin.kubeconfig")
+            .display()
+            .to_string();
+        let quote = if path.contains([' ', '$', '&', ';', '(']) {
+            "'"
+        } else {
+            ""
+        };
+        writeln!(out, "\n    export KUBECONFIG={quote}{path}{quote}")?;
+    }
+    Ok(())
+}
+
+/// Starts or restarts the service, and returns whether it has become ready in time.
+fn start() -> anyhow::Result<bool> {
+    let progress = ProgressBar::new_spinner().with_message("Waiting until Pintle is ready");
+    progress.enable_steady_tick(Duration::from_millis(100));
+    let started = systemctl::run_within(&["restart", MAIN], START_TIMEOUT);
+    progress.finish_and_clear();
+    started
+}
+
+fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> anyhow::Result<()> {
+    // These fail if the units were never loaded.
+    let _ = systemctl::run(&["stop", MAIN]);
+    if !was_installed {
+        let _ = systemctl::run(&["disable", "--quiet", MAIN]);
+    }
+    write(before)?;
+    if !was_installed {
+        // Without its file, the unit stops no pods.
+        let _ = systemctl::run(&["stop", PODS]);
+        let _ = systemctl::run(&["reset-failed", MAIN]);
+    }
+    match was_running {
+        true => systemctl::run(&["start", "--no-block", MAIN]),
+        false => Ok(()),
+    }
+}
+
+fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
+    systemctl::check()?;
+    let Some(arguments) = installed()? else {
+        return Ok(writeln!(out, "The service is not installed.")?);
+    };
+    // A damaged config file does not prevent the removal.
+    let data_dir = Plan::new(&[], Some(&arguments))
+        .ok()
+        .map(|plan| plan.up.data_dir);
+    systemctl::run(&["disable", "--quiet", MAIN])?;
+    systemctl::run(&["stop", MAIN, PODS])?;
+    let units = Path::new(UNIT_DIR);
+    write(&[units.join(MAIN), units.join(PODS), FLAGS_FILE.into()].map(|path| (path, None)))?;
+    let _ = systemctl::run(&["reset-failed", MAIN]);
+    writeln!(out, "The service is removed.")?;
+    if let Some(data_dir) = data_dir.filter(|path| crate::up::data_dir::exists(path)) {
+        Down::keeping_data(data_dir.clone()).run(&mut io::sink())?;
+        writeln!(
+            out,
+            "The cluster's data is kept; `pintle down --purge --data-dir {data_dir:?}` deletes it."
+        )?;
+    }
+    Ok(())
+}
+
+fn read(path: &Path) -> anyhow::Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read
+            .map(Some)
+            .with_context(|| format!("failed to read {}", path.display())),
+    }
+}
+
+/// Replaces or removes files, and has systemd read them.
+fn write(files: &[File]) -> anyhow::Result<()> {
+    for (path, content) in files {
+        let (parent, is_unit) = (osutil::fs::parent(path), path.starts_with(UNIT_DIR));
+        let change = || match content {
+            Some(content) => {
+                fs::create_dir_all(parent)?;
+                osutil::fs::write_private(path, content)?;
+                let mode = if is_unit { 0o644 } else { 0o600 };
+                fs::set_permissions(path, Permissions::from_mode(mode))
+            }
+            None if path.exists() => fs::remove_file(path),
+            None => Ok(()),
+        };
+        change().with_context(|| format!("failed to write {}", path.display()))?;
+        if content.is_none() && !is_unit {
+            // It stays if the user has files in it.
+            let _ = fs::remove_dir(parent);
+        }
+    }
+    systemctl::run(&["daemon-reload"])
+}

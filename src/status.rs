@@ -1,0 +1,252 @@
+//! `pintle status`: the state of a cluster as one of its machines sees it. It shows what it can when parts are down.
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{bail, ensure};
+use jiff::Timestamp;
+use kube::Client;
+use reconcile::call::{self, array, text};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::admin::{self, Admin};
+use crate::certificates::{self, Expiry};
+use crate::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
+use crate::server::members::{self, Role, ServerState};
+use crate::table::{self, Format};
+use crate::up::lock::Lock;
+use crate::{server, snapshot};
+
+const API_TIMEOUT: Duration = Duration::from_secs(10);
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+
+/// The flags of `pintle status`.
+#[derive(clap::Args)]
+pub(crate) struct Status {
+    #[command(flatten)]
+    admin: Admin,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
+}
+
+/// What the command prints. On a worker node only the process and the certificates are known.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Report {
+    is_server: bool,
+    pid: Option<u32>,
+    servers: Vec<ServerState>,
+    /// The holders of the Leases; none with a single server.
+    controller_manager: Option<String>,
+    scheduler: Option<String>,
+    nodes: Vec<NodeState>,
+    certificates: Vec<Expiry>,
+    last_backup: Option<Backup>,
+    problems: Vec<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct NodeState {
+    name: String,
+    is_ready: bool,
+    address: String,
+    version: String,
+}
+
+#[derive(Serialize)]
+struct Backup {
+    time: String,
+    path: PathBuf,
+}
+
+impl Status {
+    /// Prints the report, and fails if it lists a problem.
+    pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        ensure!(
+            data_dir.join("pki/ca.crt").exists(),
+            "{} is not the data directory of a server or node: pass --data-dir",
+            data_dir.display()
+        );
+        let report = admin::block_on(self.collect())?;
+        match self.output {
+            Format::Table => report.write(out)?,
+            Format::Json => table::write_json(out, &report)?,
+        }
+        match report.problems.len() {
+            0 => Ok(()),
+            1 => bail!("found 1 problem"),
+            count => bail!("found {count} problems"),
+        }
+    }
+
+    async fn collect(&self) -> anyhow::Result<Report> {
+        let data_dir = &self.admin.data_dir;
+        let mut report = Report {
+            is_server: server::is_server(data_dir),
+            pid: Lock::holder(data_dir),
+            certificates: certificates::list(data_dir)?,
+            ..Report::default()
+        };
+        if report.is_server {
+            report.last_backup = snapshot::latest(data_dir)?.map(|latest| Backup {
+                time: seconds(latest.time),
+                path: latest.path,
+            });
+            let (servers, api) =
+                tokio::join!(members::list(&self.admin), self.read_api(&mut report));
+            let errors = [servers.map(|servers| report.servers = servers), api];
+            // A stopped server explains both.
+            if report.pid.is_some() {
+                let errors = errors.into_iter().filter_map(Result::err);
+                report
+                    .problems
+                    .extend(errors.map(|error| format!("{error:#}")));
+            }
+        }
+        report.find_problems();
+        Ok(report)
+    }
+
+    async fn read_api(&self, report: &mut Report) -> anyhow::Result<()> {
+        let client = self.admin.api().await?;
+        let read = async {
+            let nodes = call::list(&client, "/api/v1/nodes").await?;
+            report.nodes = nodes.iter().map(NodeState::of).collect();
+            report.controller_manager = holder(&client, CONTROLLER_MANAGER).await?;
+            report.scheduler = holder(&client, SCHEDULER).await?;
+            Ok::<(), reconcile::Error>(())
+        };
+        let read = call::within(API_TIMEOUT, read).await;
+        read.map_err(|error| {
+            anyhow::anyhow!("failed to read from this server's API server: {error}")
+        })
+    }
+}
+
+impl Report {
+    fn find_problems(&mut self) {
+        let problems = &mut self.problems;
+        if self.pid.is_none() {
+            problems.push("pintle is not running on this machine".to_owned());
+        }
+        let has_leader = self
+            .servers
+            .iter()
+            .any(|server| server.role == Role::Leader);
+        if !self.servers.is_empty() && !has_leader {
+            problems.push("the store has no leader: start the missing servers, or see `pintle server recover`".to_owned());
+        }
+        for server in &self.servers {
+            let name = Some(&server.name).filter(|name| !name.is_empty());
+            let name = name.unwrap_or(&server.id);
+            match server.role {
+                Role::Unreachable => problems.push(format!(
+                    "server {name} is unreachable: start it, or run `pintle server remove {name}`"
+                )),
+                Role::Learner => problems.push(format!("server {name} has not finished joining")),
+                Role::Leader | Role::Follower | Role::Candidate => {}
+            }
+            problems.extend(
+                server
+                    .errors
+                    .iter()
+                    .map(|error| format!("server {name}: {error}")),
+            );
+        }
+        let not_ready = self.nodes.iter().filter(|node| !node.is_ready);
+        problems.extend(not_ready.map(|node| format!("node {} is not ready", node.name)));
+        let expired = self
+            .certificates
+            .iter()
+            .filter(|it| it.expires < Timestamp::now());
+        problems.extend(expired.map(|it| format!("certificate {} has expired", it.name)));
+    }
+
+    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        let kind = if self.is_server {
+            "server"
+        } else {
+            "worker node"
+        };
+        let process = self.pid.map_or_else(
+            || "stopped".to_owned(),
+            |pid| format!("running (process {pid})"),
+        );
+        let mut lines = vec![("This machine", format!("{kind}, {process}"))];
+        lines.extend(
+            self.controller_manager
+                .clone()
+                .map(|name| ("Controllers on", name)),
+        );
+        lines.extend(self.scheduler.clone().map(|name| ("Scheduler on", name)));
+        if let Some(first) = self.certificates.first() {
+            let due = if first.is_due {
+                ", due for renewal"
+            } else {
+                ""
+            };
+            lines.push((
+                "Certificates",
+                format!(
+                    "valid until {} ({}){due}",
+                    seconds(first.expires),
+                    first.name
+                ),
+            ));
+        }
+        if self.is_server {
+            let backup = self.last_backup.as_ref();
+            let backup = backup.map(|it| format!("{} ({})", it.time, it.path.display()));
+            lines.push(("Last backup", backup.unwrap_or_else(|| "none".to_owned())));
+        }
+        for (label, value) in lines {
+            writeln!(out, "{:16}{value}", format!("{label}:"))?;
+        }
+        if !self.servers.is_empty() {
+            writeln!(out)?;
+            members::write_table(out, &self.servers)?;
+        }
+        if !self.nodes.is_empty() {
+            writeln!(out)?;
+            let rows = self.nodes.iter().map(|node| {
+                let status = if node.is_ready { "Ready" } else { "NotReady" };
+                [&node.name, status, &node.address, &node.version].map(str::to_owned)
+            });
+            table::write(out, ["NODE", "STATUS", "ADDRESS", "VERSION"], rows)?;
+        }
+        if !self.problems.is_empty() {
+            writeln!(out, "\nProblems:\n- {}", self.problems.join("\n- "))?;
+        }
+        Ok(())
+    }
+}
+
+impl NodeState {
+    fn of(node: &Value) -> Self {
+        let of_type =
+            |pointer: &str, kind: &str| array(node, pointer).iter().find(|it| it["type"] == kind);
+        let address = of_type("/status/addresses", "InternalIP");
+        Self {
+            name: text(node, "/metadata/name").to_owned(),
+            is_ready: of_type("/status/conditions", "Ready")
+                .is_some_and(|it| it["status"] == "True"),
+            address: address.map_or("", |it| text(it, "/address")).to_owned(),
+            version: text(node, "/status/nodeInfo/kubeletVersion").to_owned(),
+        }
+    }
+}
+
+async fn holder(client: &Client, lease: &str) -> Result<Option<String>, reconcile::Error> {
+    let lease = call::find(client, LEASES, lease).await?;
+    let holder = lease.map(|lease| text(&lease, "/spec/holderIdentity").to_owned());
+    Ok(holder.filter(|holder| !holder.is_empty()))
+}
+
+fn seconds(time: Timestamp) -> String {
+    format!("{time:.0}")
+}
