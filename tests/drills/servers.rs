@@ -72,6 +72,8 @@ fn a_dead_server_is_replaced() {
     one.kill();
     one.cut_off();
     controllers_run(&two, "while-dead");
+    let error = two.try_pintle(&["status"]).unwrap_err();
+    assert_eq!(error, "pintle status: found 1 problem\n");
     assert_ne!(two.kubectl(LEASE_HOLDER), "one");
 
     let mut new = network.machine("one", 1);
@@ -200,4 +202,36 @@ fn three_servers_are_upgraded_one_by_one() {
         assert_eq!(names.matches("/write-").count(), written);
     }
     controllers_run(&servers[0], "upgraded");
+}
+
+#[test]
+fn a_cluster_of_the_last_release_grows_to_three_servers() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut one = network.machine("one", 0);
+    let archive = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/fixtures/565fbf1/golden-cluster.tar.xz"
+    );
+    assert!(
+        one.command("tar")
+            .args(["-xJf", archive])
+            .status()
+            .unwrap()
+            .success()
+    );
+    one.start(&["up", "--no-node", "--bind-address=0.0.0.0"]);
+    let list = "-n golden get configmaps,secrets,deployments,statefulsets,services -o jsonpath={.items[*].metadata.uid}";
+    let objects = one.kubectl(list);
+    assert!(objects.split(' ').count() > 5, "{objects}");
+    let arguments = joining(&one);
+    let mut others = [network.machine("two", 0), network.machine("three", 1)];
+    others.iter_mut().for_each(|it| it.start(&strs(&arguments)));
+    await_voters(&one, &["one", "three", "two"]);
+    one.stop();
+    for other in &others {
+        other.await_kubectl(list, &objects);
+    }
+    controllers_run(&others[1], "grown");
 }

@@ -452,6 +452,24 @@ async fn another_url_is_tried_when_one_fails() {
 }
 
 #[tokio::test]
+async fn a_member_that_lags_behind_a_move_uses_the_url_of_the_handshake() {
+    let (a, b) = (Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0));
+    let old = vec!["http://127.0.0.1:0".to_owned()];
+    a.peers.set_members(&[(1, vec![a.url()]), (2, old.clone())]);
+    b.knows(&[&a]);
+    until("a reaches b", || a.peers.active_since(2).is_some()).await;
+    // It replays further changes that still have the old URL.
+    a.peers.set_members(&[(1, vec![a.url()]), (2, old)]);
+    until("b receives a message", || {
+        a.peers.send(2, vec![heartbeat(1)]);
+        b.received() > 0
+    })
+    .await;
+    a.stop().await;
+    b.stop().await;
+}
+
+#[tokio::test]
 async fn a_member_may_move() {
     let (a, b) = pair().await;
     let moved = Node::start(CLUSTER, 2, 0);
