@@ -17,12 +17,27 @@ config file fields that are accepted without effect.
 ";
 
 /// The commands in the configuration reference.
-const COMMANDS: [&str; 15] = [
+const COMMANDS: &[&str] = &[
     "up",
     "join",
+    "token create",
+    "token list",
+    "token revoke",
+    "server list",
+    "server remove",
+    "server recover",
+    "service install",
+    "service uninstall",
+    "status",
+    "doctor",
+    "snapshot save",
+    "snapshot list",
+    "snapshot restore",
+    "import",
     "down",
     "image",
     "image import",
+    "image self",
     "install",
     "kube-apiserver",
     "kube-controller-manager",
