@@ -93,8 +93,11 @@ impl Lane {
             let lost = {
                 let moved = async {
                     // The link is held by this task, so its sender cannot be gone.
-                    let is_other =
-                        |now: &Arc<[Url]>| url.as_ref().is_none_or(|url| !now.contains(url));
+                    // A new first URL is the cluster's, and goes before that of a handshake.
+                    let is_other = |now: &Arc<[Url]>| {
+                        now.first().is_some_and(|first| !known.contains(first))
+                            || url.as_ref().is_none_or(|url| !now.contains(url))
+                    };
                     let _ = urls.wait_for(is_other).await;
                     Lost::Moved
                 };
@@ -139,7 +142,11 @@ impl Lane {
             }
             match lost {
                 // Neither is a failure of the other side.
-                Lost::Moved | Lost::Heard => {
+                Lost::Moved => {
+                    (pause, attempt) = (BACKOFF_MIN, 0);
+                    continue;
+                }
+                Lost::Heard => {
                     pause = BACKOFF_MIN;
                     continue;
                 }

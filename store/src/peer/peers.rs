@@ -112,8 +112,8 @@ struct Entry {
     is_remote: bool,
     /// Its URLs in the cluster's state.
     urls: Vec<String>,
-    /// Further URLs from its latest handshake. A member that lags behind a change of them could otherwise never
-    /// respond, and so never learn of the change.
+    /// The URLs of its latest handshake. A member that lags behind a change of them, or replays the log from before
+    /// the change, could otherwise never respond, and so never learn of the change.
     claimed: Vec<String>,
     lanes: [AbortHandle; 2],
 }
@@ -242,8 +242,7 @@ impl Peers {
     /// A member has opened a stream to this one.
     pub(super) fn heard(&self, id: u64, urls: &[String]) {
         if let Some(entry) = self.links.write().get_mut(&id) {
-            let claimed = urls.iter().filter(|url| !entry.urls.contains(url));
-            entry.claimed = claimed.cloned().collect();
+            entry.claimed = urls.to_vec();
             entry.link.set_urls(entry.all_urls());
             entry.link.heard.send_replace(());
             return;
@@ -308,7 +307,7 @@ impl Peers {
                 link,
                 is_remote,
                 urls: urls.to_vec(),
-                claimed: Vec::new(),
+                claimed: if is_remote { urls.to_vec() } else { Vec::new() },
                 lanes,
             };
             links.insert(id, entry);

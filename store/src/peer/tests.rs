@@ -470,6 +470,22 @@ async fn a_member_that_lags_behind_a_move_uses_the_url_of_the_handshake() {
 }
 
 #[tokio::test]
+async fn a_member_that_replays_an_old_url_keeps_the_url_of_the_handshake() {
+    let (a, b) = pair().await;
+    let old = vec!["http://127.0.0.1:0".to_owned()];
+    a.peers.set_members(&[(1, vec![a.url()]), (2, old)]);
+    // Lets the lanes see the change.
+    tokio::task::yield_now().await;
+    until("b receives a message", || {
+        a.peers.send(2, vec![heartbeat(1)]);
+        b.received() > 0
+    })
+    .await;
+    a.stop().await;
+    b.stop().await;
+}
+
+#[tokio::test]
 async fn a_member_may_move() {
     let (a, b) = pair().await;
     let moved = Node::start(CLUSTER, 2, 0);
