@@ -24,6 +24,8 @@ use crate::token::objects::CA_PATH;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a server may lag behind the one on which the token was created.
 const RBAC_DELAY: Duration = Duration::from_secs(2);
+/// How long a server may be unreachable: the first one restarts when a second one joins.
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A verified server that accepts the token.
@@ -50,16 +52,21 @@ pub(super) async fn discover(token: &Token) -> anyhow::Result<Cluster> {
     bail!("{}", failures.join("; "))
 }
 
-/// Sends a request, and again for a short time while it is forbidden.
+/// Sends a request, and again for a short time while it is forbidden or the server is restarting.
 pub(super) async fn when_authorized<F>(request: impl Fn() -> F) -> Result<Value, Error>
 where
     F: Future<Output = Result<Value, Error>>,
 {
-    let deadline = Instant::now() + RBAC_DELAY;
+    let start = Instant::now();
     loop {
-        match call::within(TIMEOUT, request()).await {
-            Err(error) if error.code() == Some(403) && Instant::now() < deadline => {}
-            response => return response,
+        let response = call::within(TIMEOUT, request()).await;
+        let limit = match response.as_ref().map_err(Error::code) {
+            Err(Some(403)) => RBAC_DELAY,
+            Err(None | Some(503)) => RESTART_DELAY,
+            _ => return response,
+        };
+        if start.elapsed() >= limit {
+            return response;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -23,11 +23,14 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Requests the URL of a store member, and waits for it.
 pub(super) async fn request(client: &Client) -> anyhow::Result<String> {
     let deadline = Instant::now() + TIMEOUT;
-    // An interrupted join may have left an outdated response.
-    if let Err(error) = call::delete(client, &path(), &json!({})).await
+    // An interrupted join may have left an outdated response. Another join may be restarting the server.
+    while let Err(error) = call::delete(client, &path(), &json!({})).await
         && !error.is_not_found()
     {
-        return Err(error).context("failed to reach the API server");
+        if matches!(error.code(), Some(..500)) || Instant::now() >= deadline {
+            return Err(error).context("failed to reach the API server");
+        }
+        sleep(POLL_INTERVAL).await;
     }
     let url = loop {
         // The server restarts meanwhile, so errors are expected.
