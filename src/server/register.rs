@@ -77,7 +77,7 @@ pub(crate) async fn record_members(data_dir: &Path, local: Route) -> Infallible 
             let recorded = record(data_dir, &list);
             failures.track(
                 "record the servers in",
-                &data_dir.display().to_string(),
+                data_dir.display().to_string(),
                 &recorded,
             );
         }

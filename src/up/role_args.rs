@@ -237,12 +237,15 @@ pub(crate) fn log(warnings: &[String]) {
     }
 }
 
+/// Turns a role's command line into its configuration.
+type Parser<T> = fn(Vec<String>) -> Result<(T, Warnings), String>;
+
 /// Runs a role's parser.
 fn parse<T>(
     role: &str,
     own: Vec<String>,
     given: &[RoleArg],
-    configure: fn(Vec<String>) -> Result<(T, Warnings), String>,
+    configure: Parser<T>,
 ) -> anyhow::Result<(T, Vec<String>)> {
     refused::check(role, given)?;
     let mut arguments = merge(own, given);

@@ -1,6 +1,10 @@
 //! The manual's operating drills, each from start to end. `cargo xtask test drills` runs them, as root.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(
+    clippy::print_stdout,
+    reason = "figures and the logs of failed tests are printed"
+)]
 
 mod backup;
 mod import;

@@ -1,6 +1,10 @@
 //! The real kubeadm sets up a cluster of which every program is Pintle. `cargo xtask test kubeadm` runs it, as root.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(
+    clippy::print_stdout,
+    reason = "figures and the logs of failed tests are printed"
+)]
 
 mod host;
 #[path = "../operate/rig.rs"]

@@ -4,8 +4,6 @@
 //! The gate injects each kind of fault once and asserts no durations. With `PINTLE_HA_SECONDS`, which `cargo xtask test
 //! ha` sets, faults go on for that long, and the limits on durations apply. `PINTLE_HA_SEED` selects their order.
 
-#![allow(clippy::print_stdout, reason = "the figures are part of the result")]
-
 mod api;
 mod cluster;
 mod pods;

@@ -2,6 +2,10 @@
 //! the `node` suite.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(
+    clippy::print_stdout,
+    reason = "figures and the logs of failed tests are printed"
+)]
 
 mod chaos;
 mod flags;

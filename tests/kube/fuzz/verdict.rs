@@ -73,6 +73,8 @@ fn is_told(request: &Request, reply: &Reply) -> bool {
         500 if text.contains("InternalError") => false,
         500 if request.is_strategic() || names_no_resource(request) => true,
         500 if text.contains("strconv.ParseUint") || text.contains("content is not a list") => true,
+        // kube-apiserver returns the validation errors of a Binding without a status code.
+        500 if request.path.contains("/binding") && text.contains("target.") => true,
         500 => text.contains("resourceVersion should not be set on objects to be created"),
         503 => is_proxied(request),
         504 => text.contains("Too large resource version"),
