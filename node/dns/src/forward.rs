@@ -23,6 +23,7 @@ use hickory_server::proto::rr::Record;
 use parking_lot::Mutex;
 use reconcile::FailureLog;
 
+use crate::config::Config;
 use cache::Cache;
 pub(crate) use exchange::PAYLOAD;
 use resolv::Servers;
@@ -61,6 +62,7 @@ type Question = (Query, bool);
 /// The caching forwarder for names outside the cluster domain.
 pub(crate) struct Forwarder {
     servers: Servers,
+    config: Mutex<Config>,
     /// The server that responded last, which is tried first.
     preferred: AtomicUsize,
     failures: FailureLog,
@@ -73,6 +75,7 @@ impl Forwarder {
     pub(crate) fn new(file: PathBuf, own: Vec<IpAddr>) -> Self {
         Self {
             servers: Servers::new(file, own),
+            config: Mutex::default(),
             preferred: AtomicUsize::new(0),
             failures: FailureLog::default(),
             cache: Mutex::default(),
@@ -80,10 +83,22 @@ impl Forwarder {
         }
     }
 
+    /// Replaces the configuration, and forgets what was resolved under another one.
+    pub(crate) fn configure(&self, config: Config) {
+        let mut current = self.config.lock();
+        if *current != config {
+            *current = config;
+            *self.cache.lock() = Cache::default();
+        }
+    }
+
     /// Resolves a query from the cache or upstream.
     pub(crate) async fn resolve(self: &Arc<Self>, query: &Query, signed: bool) -> Reply {
         let mut query = query.clone();
         query.name = query.name.to_lowercase();
+        if let Some(reply) = self.config.lock().host(&query) {
+            return reply;
+        }
         let question = (query, signed);
         if let Some(reply) = self.cache.lock().get(&question) {
             return reply;
@@ -118,7 +133,8 @@ impl Forwarder {
 
     /// Tries the servers in turn until one responds: each at least once, and at least two attempts in total.
     async fn exchange(&self, (query, signed): &Question) -> Reply {
-        let servers: Vec<SocketAddr> = self.servers.now();
+        let configured = self.config.lock().servers(&query.name);
+        let servers: Vec<SocketAddr> = configured.unwrap_or_else(|| self.servers.now());
         let mut last = Reply::of(ResponseCode::ServFail);
         let first = self.preferred.load(Ordering::Relaxed);
         for attempt in 0..servers.len().max(2) {

@@ -8,6 +8,7 @@
 //! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
 //! expect. Queries are served from memory and never cause a request to the API server.
 
+mod config;
 mod forward;
 mod model;
 mod node;
@@ -55,7 +56,7 @@ impl Controller for Dns {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let publisher = &client;
-        let announce = |ports, source: Arc<Source>| async move {
+        let announce = |ports, source: Arc<Source>, _| async move {
             publish::keep(publisher, self, ports, &source.published).await;
         };
         let ended = self.serve(&client, &stop, announce).await;
@@ -72,7 +73,7 @@ impl Dns {
         &self,
         client: &Client,
         stop: &CancellationToken,
-        announce: impl FnOnce(Ports, Arc<Source>) -> F,
+        announce: impl FnOnce(Ports, Arc<Source>, Arc<Forwarder>) -> F,
     ) -> Result<(), Error> {
         let wrong =
             |error| Error::Malformed(format!("invalid cluster domain {:?}: {error}", self.zone));
@@ -82,12 +83,12 @@ impl Dns {
         let serving = async {
             // Before, names that exist would be denied.
             source.synced().await;
-            let (mut server, ports) = serve::start(self.listen, source.clone(), forwarder)
+            let (mut server, ports) = serve::start(self.listen, source.clone(), forwarder.clone())
                 .await
                 .map_err(|error| {
                     Error::Malformed(format!("failed to listen on {}: {error}", self.listen))
                 })?;
-            let publishing = announce(ports, source.clone());
+            let publishing = announce(ports, source.clone(), forwarder);
             let served = tokio::select! {
                 ended = server.block_until_done() => ended,
                 () = publishing => Ok(()),

@@ -11,7 +11,7 @@ use kube::Client;
 use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
-use crate::{Dns, Ports, publish};
+use crate::{Dns, Ports, config, publish};
 
 /// A DNS server that reports its ports instead of relying on the Service's endpoints.
 pub struct NodeDns {
@@ -42,15 +42,18 @@ impl Controller for NodeDns {
         "dns"
     }
 
-    /// `client` must be allowed to list and watch Services, EndpointSlices and Namespaces, and to get Nodes.
+    /// `client` must be allowed to list and watch Services, EndpointSlices, Namespaces and the ConfigMap `kube-dns`,
+    /// and to get Nodes.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let (dns, reader) = (&self.dns, &client);
-        let announce = |ports, source: Arc<crate::Source>| async move {
+        let announce = |ports, source: Arc<crate::Source>, forwarder: Arc<crate::Forwarder>| async move {
             (self.report)(Some(ports));
+            let configuring = config::follow(reader, &dns.node, &forwarder);
             let Some(publisher) = &self.publisher else {
-                return std::future::pending().await;
+                return configuring.await;
             };
             tokio::join!(
+                configuring,
                 publish::keep(publisher, dns, ports, &source.published),
                 publish::prune(publisher, reader, dns, &source),
             );

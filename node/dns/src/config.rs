@@ -1,0 +1,200 @@
+//! The ConfigMap `kube-dns` in `kube-system`: stub domains, upstream servers and extra hosts.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use hickory_server::proto::op::{Query, ResponseCode};
+use hickory_server::proto::rr::{Name, RData, Record};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{Api, Client};
+use reconcile::events::{EventType, Recorder};
+use reconcile::informer::{self, Change, Store};
+
+use crate::forward::{Forwarder, Reply};
+use crate::publish::{NAME, NAMESPACE};
+
+const DNS_PORT: u16 = 53;
+/// The TTL of extra hosts, in seconds.
+const TTL: u32 = 30;
+
+/// How names outside the cluster domain are resolved.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Config {
+    stub_domains: Vec<(Name, Vec<SocketAddr>)>,
+    upstreams: Vec<SocketAddr>,
+    hosts: BTreeMap<Name, Vec<IpAddr>>,
+}
+
+impl Config {
+    fn parse(data: &BTreeMap<String, String>) -> Result<Self, String> {
+        let mut config = Self::default();
+        for (key, text) in data.iter().filter(|(_, text)| !text.trim().is_empty()) {
+            let parsed = config.parse_key(key, text);
+            parsed.map_err(|cause| format!("{key}: {cause}"))?;
+        }
+        Ok(config)
+    }
+
+    fn parse_key(&mut self, key: &str, text: &str) -> Result<(), String> {
+        match key {
+            "stubDomains" => {
+                let domains: BTreeMap<String, Vec<String>> =
+                    serde_json::from_str(text).map_err(|error| error.to_string())?;
+                for (domain, servers) in domains {
+                    if servers.is_empty() {
+                        return Err(format!("{domain:?} has no server"));
+                    }
+                    let entry = (parse_name(&domain)?, parse_servers(&servers)?);
+                    self.stub_domains.push(entry);
+                }
+            }
+            "upstreamNameservers" => {
+                let servers: Vec<String> =
+                    serde_json::from_str(text).map_err(|error| error.to_string())?;
+                self.upstreams = parse_servers(&servers)?;
+            }
+            "hosts" => {
+                for line in text.lines() {
+                    let mut words = line
+                        .split('#')
+                        .next()
+                        .unwrap_or_default()
+                        .split_whitespace();
+                    let Some(address) = words.next() else {
+                        continue;
+                    };
+                    let invalid = |_| format!("{address:?} is not an IP address");
+                    let address: IpAddr = address.parse().map_err(invalid)?;
+                    for name in words {
+                        let addresses = self.hosts.entry(parse_name(name)?).or_default();
+                        addresses.push(address);
+                    }
+                }
+            }
+            _ => {
+                return Err(
+                    "unknown key; expected stubDomains, upstreamNameservers or hosts".to_owned(),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// The servers for a name, or `None` for those of the node.
+    pub(crate) fn servers(&self, name: &Name) -> Option<Vec<SocketAddr>> {
+        let stubs = self.stub_domains.iter();
+        let stubs = stubs.filter(|(domain, _)| domain.zone_of(name));
+        let closest = stubs.max_by_key(|(domain, _)| domain.num_labels());
+        let servers = closest.map_or(&self.upstreams, |(_, servers)| servers);
+        (!servers.is_empty()).then(|| servers.clone())
+    }
+
+    /// The response for an extra host.
+    pub(crate) fn host(&self, query: &Query) -> Option<Reply> {
+        let addresses = self.hosts.get(&query.name)?.iter();
+        let data = addresses.map(|address| RData::from(*address));
+        let answers = data
+            .filter(|data| data.record_type() == query.query_type)
+            .map(|data| Record::from_rdata(query.name.clone(), TTL, data));
+        Some(Reply {
+            answers: answers.collect(),
+            ..Reply::of(ResponseCode::NoError)
+        })
+    }
+}
+
+fn parse_name(text: &str) -> Result<Name, String> {
+    let name = Name::from_ascii(text).map_err(|_| format!("{text:?} is not a domain name"))?;
+    let mut name = name.to_lowercase();
+    name.set_fqdn(true);
+    Ok(name)
+}
+
+fn parse_servers(texts: &[String]) -> Result<Vec<SocketAddr>, String> {
+    let parse = |text: &String| {
+        let bare = text.parse().map(|ip| SocketAddr::new(ip, DNS_PORT));
+        bare.or_else(|_| text.parse())
+            .map_err(|_| format!("{text:?} is not an IP address with an optional port"))
+    };
+    texts.iter().map(parse).collect()
+}
+
+/// Applies the ConfigMap to the forwarder for as long as it is polled. An invalid one gets an Event and changes nothing.
+pub(crate) async fn follow(client: &Client, node: &str, forwarder: &Forwarder) {
+    let api: Api<ConfigMap> = Api::namespaced(client.clone(), NAMESPACE);
+    let config = informer::config().fields(&format!("metadata.name={NAME}"));
+    let apply = |change: Change<ConfigMap>| match change {
+        Change::Applied(_, map) => match Config::parse(&map.data.clone().unwrap_or_default()) {
+            Ok(config) => forwarder.configure(config),
+            Err(cause) => {
+                tracing::warn!(cause, "failed to apply ConfigMap {NAMESPACE}/{NAME}");
+                let events = Recorder::on_node(client, "dns", node);
+                events.record(&*map, EventType::Warning, "InvalidConfiguration", cause);
+            }
+        },
+        Change::Deleted(..) => forwarder.configure(Config::default()),
+        Change::Synced => {}
+    };
+    informer::follow(api, config, Store::default(), |map| map, apply).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use hickory_server::proto::rr::RecordType;
+
+    use super::*;
+
+    fn parse(entries: &[(&str, &str)]) -> Result<Config, String> {
+        let data = entries
+            .iter()
+            .map(|(key, text)| ((*key).into(), (*text).into()));
+        Config::parse(&data.collect())
+    }
+
+    #[test]
+    fn the_closest_stub_domain_wins_over_upstreams() {
+        let stubs = r#"{"Corp.example": ["10.0.0.1"], "lab.corp.example.": ["10.0.0.2:5353"]}"#;
+        let upstreams = r#"["192.0.2.9"]"#;
+        let config = parse(&[("stubDomains", stubs), ("upstreamNameservers", upstreams)]).unwrap();
+        let server = |name| config.servers(&parse_name(name).unwrap()).unwrap()[0].to_string();
+        assert_eq!(server("a.corp.example"), "10.0.0.1:53");
+        assert_eq!(server("a.lab.corp.example"), "10.0.0.2:5353");
+        assert_eq!(server("notcorp.example"), "192.0.2.9:53");
+        assert_eq!(Config::default().servers(&Name::root()), None);
+    }
+
+    #[test]
+    fn a_host_has_only_the_records_of_its_family() {
+        let config =
+            parse(&[("hosts", "# office\r\n192.0.2.7 NAS nas.example # disk\r\n")]).unwrap();
+        let query = |name, kind| {
+            let mut query = Query::default();
+            (query.name, query.query_type) = (parse_name(name).unwrap(), kind);
+            config.host(&query).map(|reply| reply.answers.len())
+        };
+        assert_eq!(query("nas", RecordType::A), Some(1));
+        assert_eq!(query("nas.example", RecordType::AAAA), Some(0));
+        assert_eq!(query("disk", RecordType::A), None);
+    }
+
+    #[test]
+    fn errors_name_the_key_and_the_value() {
+        for (key, text, cause) in [
+            (
+                "hosts",
+                "nas 192.0.2.7",
+                "hosts: \"nas\" is not an IP address",
+            ),
+            (
+                "upstreamNameservers",
+                r#"["dns.example"]"#,
+                "\"dns.example\"",
+            ),
+            ("stubDomains", r#"{"corp": []}"#, "has no server"),
+            ("Corefile", ".:53 {}", "Corefile: unknown key"),
+        ] {
+            let error = parse(&[(key, text)]).unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}
