@@ -29,6 +29,7 @@ mod evict;
 mod expand;
 pub mod flags;
 mod hook;
+mod hooks;
 pub mod hosts;
 mod image;
 pub mod machine;
@@ -69,8 +70,9 @@ pub mod worker_state;
 mod workers;
 
 pub use clean::{clear, clear_own};
+pub use hooks::Hooks;
 pub use image::docker_config;
-pub use serve::{Error, serve, serve_with_shutdown};
+pub use serve::{Error, serve, serve_with_hooks, serve_with_shutdown};
 pub use settings::Settings;
 
 #[allow(deprecated, reason = "alias of a released name")]

@@ -1,12 +1,29 @@
 //! A read-only view of this node's pods, for the kubelet's HTTP server.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
 
 /// Numbers of terminated containers, by container type, exit code and reason.
 pub type Terminations = BTreeMap<(&'static str, i32, String), u64>;
+
+/// A PVC that a pod has mounted.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct MountedClaim {
+    /// The namespace of the claim and the pod.
+    pub namespace: String,
+    /// The claim's name.
+    pub name: String,
+    /// The pod's UID.
+    pub pod_uid: String,
+    /// The name of the volume in the pod.
+    pub volume: String,
+    /// Where it is mounted on the node.
+    pub path: PathBuf,
+}
 
 /// The pods that this node runs, with the status that the kubelet knows, which is at least as new as what
 /// the API server has. Containers are found by the ids in it.
@@ -20,5 +37,10 @@ pub trait Pods: Send + Sync + 'static {
     /// Returns how many containers have terminated since the kubelet started.
     fn terminations(&self) -> Terminations {
         Terminations::new()
+    }
+
+    /// Returns the PVCs that the pods have mounted.
+    fn claims(&self) -> Vec<MountedClaim> {
+        Vec::new()
     }
 }

@@ -20,6 +20,7 @@ use crate::cri::Cri;
 use crate::csi::{self, Csi};
 use crate::devices::{self, DeviceManager};
 use crate::events::Recorder;
+use crate::hooks::{Hooks, NoHooks};
 use crate::image::Images;
 use crate::machine::Machine;
 use crate::objects::{Collection, Objects};
@@ -91,9 +92,24 @@ pub async fn serve_with_shutdown(
     stop: CancellationToken,
     shutdown: watch::Receiver<Option<Duration>>,
 ) -> Result<(), Error> {
+    serve_with_hooks(settings, client, stop, shutdown, Arc::new(NoHooks)).await
+}
+
+/// As [`serve_with_shutdown`], with further steps in the start of pods.
+///
+/// # Errors
+///
+/// As [`serve`].
+pub async fn serve_with_hooks(
+    settings: Settings,
+    client: Client,
+    stop: CancellationToken,
+    shutdown: watch::Receiver<Option<Duration>>,
+    hooks: Arc<dyn Hooks>,
+) -> Result<(), Error> {
     tokio::select! {
         () = stop.cancelled() => Ok(()),
-        ended = run(settings, client, shutdown) => ended,
+        ended = run(settings, client, shutdown, hooks) => ended,
     }
 }
 
@@ -101,6 +117,7 @@ async fn run(
     mut settings: Settings,
     client: Client,
     shutdown: watch::Receiver<Option<Duration>>,
+    hooks: Arc<dyn Hooks>,
 ) -> Result<(), Error> {
     for folder in [
         settings.root_dir.join("pods"),
@@ -121,7 +138,7 @@ async fn run(
         source,
     })?;
     let (runtime, version) = version(&cri, endpoint).await;
-    let shared = Arc::new(share(settings, client, cri, runtime, &version));
+    let shared = Arc::new(share(settings, client, cri, runtime, &version, hooks));
     let nodes = shared.nodes.clone();
     let pods: Store<Pod> = Store::default();
     let mirrors = Notify::new();
@@ -177,7 +194,14 @@ async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
     }
 }
 
-fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version: &str) -> Shared {
+fn share(
+    settings: Settings,
+    client: Client,
+    cri: Cri,
+    runtime: String,
+    version: &str,
+    hooks: Arc<dyn Hooks>,
+) -> Shared {
     let events = Recorder::start(client.clone(), &settings.node_name);
     let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
     Shared {
@@ -200,6 +224,7 @@ fn share(settings: Settings, client: Client, cri: Cri, runtime: String, version:
         cri,
         runtime,
         events,
+        hooks,
     }
 }
 

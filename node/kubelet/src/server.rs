@@ -142,7 +142,7 @@ impl Server {
                 "checkpointing of containers is not supported",
             )),
             Ok(Route::Summary) => stats::summary(self, parts.uri.query()).await,
-            Ok(Route::Metrics) => Ok(stats::own(self)),
+            Ok(Route::Metrics) => Ok(stats::own(self).await),
             Ok(Route::Resource) => Ok(stats::resource(self).await),
             Ok(Route::Cadvisor) => Ok(stats::cadvisor(self).await),
             Ok(Route::Probes) => Ok(stats::probes(self)),

@@ -14,6 +14,7 @@ use crate::cri::Cri;
 use crate::csi::Csi;
 use crate::devices::DeviceManager;
 use crate::events::Recorder;
+use crate::hooks::Hooks;
 use crate::image::Images;
 use crate::machine::Machine;
 use crate::objects::{Collection, Objects};
@@ -41,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) devices: Arc<DeviceManager>,
     /// The CPU weights of the QoS cgroups.
     pub(crate) qos: QosWeights,
+    /// The extensions of an embedding program.
+    pub(crate) hooks: Arc<dyn Hooks>,
     /// The event recorder.
     pub(crate) events: Recorder,
     /// Finds and pulls images.

@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::pod::PodExt;
-use crate::pods::{Pods, Terminations};
+use crate::pods::{MountedClaim, Pods, Terminations};
 
 /// This node's pods and their latest statuses, by UID.
 #[derive(Debug, Default)]
@@ -28,6 +28,7 @@ struct Entry {
     version: u64,
     /// The last version that the server has.
     written: watch::Sender<u64>,
+    claims: Vec<MountedClaim>,
 }
 
 impl Table {
@@ -49,9 +50,17 @@ impl Table {
                     server: pod.status.clone(),
                     version: 0,
                     written: watch::Sender::new(0),
+                    claims: Vec::new(),
                 };
                 entries.insert(pod.uid().to_owned(), entry);
             }
+        }
+    }
+
+    /// Records the PVCs that a pod has mounted.
+    pub(crate) fn set_claims(&self, uid: &str, claims: Vec<MountedClaim>) {
+        if let Some(entry) = self.entries.write().get_mut(uid) {
+            entry.claims = claims;
         }
     }
 
@@ -115,6 +124,11 @@ impl Table {
 }
 
 impl Pods for Table {
+    fn claims(&self) -> Vec<MountedClaim> {
+        let entries = self.entries.read();
+        entries.values().flat_map(|it| it.claims.clone()).collect()
+    }
+
     fn terminations(&self) -> Terminations {
         self.terminations.lock().clone()
     }

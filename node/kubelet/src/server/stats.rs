@@ -14,6 +14,7 @@ mod pods;
 mod resource;
 mod summary;
 mod text;
+mod volumes;
 
 use std::time::Instant;
 
@@ -68,14 +69,11 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
         false => pods::images(server).await,
     };
     let rate = server.figures.rate(node.cpu);
-    Ok(json(&summary::write(
-        &server.node,
-        &node,
-        rate,
-        &pods,
-        images.as_ref(),
-        is_short,
-    )))
+    let mut summary = summary::write(&server.node, &node, rate, &pods, images.as_ref(), is_short);
+    if !is_short {
+        summary::add_volumes(&mut summary, node.time, &volumes::measure(server).await);
+    }
+    Ok(json(&summary))
 }
 
 /// The metrics that metrics-server reads.
@@ -102,9 +100,10 @@ pub(super) async fn cadvisor(server: &Server) -> Response {
 }
 
 /// The kubelet's own metrics.
-pub(super) fn own(server: &Server) -> Response {
+pub(super) async fn own(server: &Server) -> Response {
     let pods = server.pods.all();
-    let text = kubelet::write(&server.node, &pods);
+    let text =
+        kubelet::write(&server.node, &pods) + &volumes::metrics(&volumes::measure(server).await);
     metrics(text + &kubelet::terminations(&server.pods.terminations()))
 }
 

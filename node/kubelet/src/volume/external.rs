@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
-use kube::{Api, Client};
+use kube::Api;
 use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 use tokio::sync::Notify;
@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 use super::{VolumeLocation, VolumeLocations};
 use crate::csi::{self, Mounter, Spec};
 use crate::pod::PodExt;
+use crate::pods::MountedClaim;
 use crate::shared::Shared;
 
 /// The state of a pod's external volumes, by the names of its volumes.
@@ -59,6 +60,7 @@ impl ExternalVolumes {
             warn_of_other_root(shared, pod);
         }
         let (mut locations, mut is_complete) = (Locations::default(), true);
+        let mut claims = Vec::new();
         for volume in pod.spec().volumes.as_deref().unwrap_or_default() {
             let name = volume.name.clone();
             let fail =
@@ -71,7 +73,7 @@ impl ExternalVolumes {
                 (Some(source), ..) => source.clone(),
                 (_, Some(inline), _) => Source::Csi(Box::new(Spec::inline(pod, &name, inline))),
                 (.., Some(claim)) => {
-                    let resolved = resolve(&shared.client, pod, volume, &claim).await;
+                    let resolved = resolve(shared, pod, volume, &claim).await;
                     resolved.map_err(|cause| fail(&cause))?
                 }
                 _ => continue,
@@ -79,6 +81,7 @@ impl ExternalVolumes {
             self.resolved.insert(name.clone(), source.clone());
             let path = match source {
                 Source::Directory(path) => {
+                    claims.extend(mounted_claim(pod, volume, &path));
                     locations.directories.insert(name, Ok(path));
                     continue;
                 }
@@ -94,15 +97,18 @@ impl ExternalVolumes {
                     mounter.sync()
                 }
             };
+            claims.extend(path.iter().filter_map(|it| mounted_claim(pod, volume, it)));
             is_complete &= path.is_some();
             let location = path.map(|path| (name, VolumeLocation::Path(path)));
             locations.ready.extend(location);
         }
+        shared.table.set_claims(pod.uid(), claims);
         Ok(is_complete.then_some(locations))
     }
 
     /// Releases the CSI volumes of a pod whose containers have stopped. A failure is recorded as an Event.
     pub(crate) async fn tear_down(&mut self, shared: &Shared, pod: &Pod) -> std::io::Result<()> {
+        shared.table.set_claims(pod.uid(), Vec::new());
         let mounters = std::mem::take(&mut self.mounters);
         futures::future::join_all(mounters.into_values().map(Mounter::stop)).await;
         csi::tear_down(shared, pod.uid()).await.map_err(|message| {
@@ -129,13 +135,23 @@ fn claim_name(pod: &Pod, volume: &Volume) -> Option<String> {
     }
 }
 
+fn mounted_claim(pod: &Pod, volume: &Volume, path: &Path) -> Option<MountedClaim> {
+    Some(MountedClaim {
+        name: claim_name(pod, volume)?,
+        namespace: pod.namespace().to_owned(),
+        pod_uid: pod.uid().to_owned(),
+        volume: volume.name.clone(),
+        path: path.to_owned(),
+    })
+}
+
 async fn resolve(
-    client: &Client,
+    shared: &Shared,
     pod: &Pod,
     volume: &Volume,
     name: &str,
 ) -> Result<Source, String> {
-    let namespace = pod.namespace();
+    let (client, namespace) = (&shared.client, pod.namespace());
     let claims: Api<Lenient<PersistentVolumeClaim>> = Api::namespaced(client.clone(), namespace);
     let claim = claims.get(name).await;
     let Lenient(claim) =
@@ -153,7 +169,7 @@ async fn resolve(
     let volumes: Api<Lenient<PersistentVolume>> = Api::all(client.clone());
     let found = volumes.get(&bound).await;
     let found = found.map_err(|error| format!("error getting PV {bound}: {error}"))?;
-    let spec = found.0.spec.unwrap_or_default();
+    let spec = found.0.spec.clone().unwrap_or_default();
     // Anybody can write a volume's name into a PVC.
     if spec.claim_ref.as_ref().and_then(|it| it.uid.as_ref()) != claim.metadata.uid.as_ref() {
         return Err(unbound());
@@ -164,6 +180,11 @@ async fn resolve(
     let mut same = volumes.filter(|other| claim_name(pod, other).as_deref() == Some(name));
     if let Some(csi) = Spec::persistent(&bound, &spec, name, same.all(is_read_only)) {
         return Ok(Source::Csi(Box::new(csi)));
+    }
+    if spec.local.is_some()
+        && let Some(path) = shared.hooks.prepare_volume(pod, &found.0).await?
+    {
+        return Ok(Source::Directory(path));
     }
     let path = match (spec.local, spec.host_path) {
         (Some(local), _) if Path::new(&local.path).exists() => PathBuf::from(local.path),

@@ -19,6 +19,7 @@ use crate::observed::{RuntimePodStatus, attempt};
 use crate::plan::{Cause, back_off_key};
 use crate::pod::{Member, PodExt};
 use crate::security::{features, propagation};
+use crate::static_pods::is_static;
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
 use crate::{dns, hook, hosts, metrics, sandbox, security};
@@ -145,6 +146,7 @@ impl Worker {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
+        self.prepare_network(pod, observed).await?;
         if let Some(exit) = after_exit {
             let key = back_off_key(&member);
             self.memory.back_offs.count(&key, exit, Timestamp::now());
@@ -176,6 +178,30 @@ impl Worker {
                 Err(retry.unwrap_or_else(|| after(pause)))
             }
         }
+    }
+
+    /// Runs the network hook, unless the sandbox already has containers.
+    async fn prepare_network(
+        &self,
+        pod: &Pod,
+        observed: &RuntimePodStatus,
+    ) -> Result<(), Timestamp> {
+        let is_new = observed.sandboxes.first().is_some_and(|sandbox| {
+            observed
+                .containers
+                .iter()
+                .all(|it| it.sandbox != sandbox.id)
+        });
+        if !is_new || pod.is_host_network() || is_static(pod) {
+            return Ok(());
+        }
+        let ips = observed.ips();
+        let prepared = self.shared.hooks.prepare_network(pod, &ips).await;
+        prepared.map_err(|message| {
+            let events = &self.shared.events;
+            events.pod(pod, None, EventType::Warning, "NetworkNotReady", message);
+            after(INITIAL_BACKOFF)
+        })
     }
 
     async fn try_start(

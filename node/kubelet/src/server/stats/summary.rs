@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::node::{Disk, Interface, Node};
 use super::pods::{Container, Pod, number};
+use super::volumes::Usage;
 
 /// Writes it, without disks and networks if it `is_short`.
 pub(super) fn write(
@@ -48,6 +49,25 @@ pub(super) fn write(
     let mut summary = json!({"node": own, "pods": pods});
     prune(&mut summary);
     summary
+}
+
+/// Adds the usage of their PVCs to the pods of a summary.
+pub(super) fn add_volumes(summary: &mut Value, time: Timestamp, usages: &[Usage]) {
+    for pod in summary["pods"].as_array_mut().into_iter().flatten() {
+        let own = usages
+            .iter()
+            .filter(|(claim, _)| pod["podRef"]["uid"] == claim.pod_uid);
+        let volumes = own.map(|(claim, usage)| {
+            let mut volume = disk(&shown(time), usage, usage.used);
+            volume["name"] = json!(claim.volume);
+            volume["pvcRef"] = json!({"name": claim.name, "namespace": claim.namespace});
+            volume
+        });
+        let volumes: Vec<Value> = volumes.collect();
+        if !volumes.is_empty() {
+            pod["volume"] = volumes.into();
+        }
+    }
 }
 
 /// Drops what is not known.
