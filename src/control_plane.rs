@@ -18,6 +18,7 @@ use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::up::addons::controllers::Controllers;
 use crate::up::cluster_cidr::ClusterCidr;
 use crate::up::flags::ServerFlags;
 use crate::up::membership::Peer;
@@ -35,6 +36,7 @@ pub(crate) fn run(
     pki: &pki::Pki,
     (flags, pods): (&ServerFlags, ClusterCidr),
     peer: Option<&Peer>,
+    addons: Arc<Controllers>,
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
     let authority = &pki.ca;
@@ -76,6 +78,7 @@ pub(crate) fn run(
             let tokens = supervise(vec![tokens.clone()], client.clone(), term.clone());
             let mut tasks = start_controllers(&server, settings.clone(), &enabled, &term);
             tasks.spawn(tokens);
+            tasks.spawn(addons.clone().lead(term));
             async move { while tasks.join_next().await.is_some() {} }
         });
         let client = rbac::client(&server, "system:kube-scheduler", &[]);

@@ -158,15 +158,24 @@ async fn import(
     name: &str,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
+    for reference in import_archive(channel, file, name).await? {
+        writeln!(out, "{reference}")?;
+    }
+    Ok(())
+}
+
+/// Imports an archive and returns the names of its images.
+pub(crate) async fn import_archive(
+    channel: &Channel,
+    file: &Path,
+    name: &str,
+) -> anyhow::Result<Vec<String>> {
     let path = std::fs::canonicalize(file)
         .with_context(|| format!("failed to find {}", file.display()))?;
     let (path, name) = (path.display().to_string(), name.to_owned());
     let mut archives = ArchivesClient::new(channel.clone());
     let response = archives.import(ImportRequest { path, name }).await;
-    for reference in response.map_err(runtime_error)?.into_inner().references {
-        writeln!(out, "{reference}")?;
-    }
-    Ok(())
+    Ok(response.map_err(runtime_error)?.into_inner().references)
 }
 
 fn spec(reference: &str) -> ImageSpec {

@@ -5,6 +5,7 @@
 //!                                                                       admin.kubeconfig, this machine as a node
 //! ```
 
+pub(crate) mod addons;
 pub(crate) mod address;
 mod api_flags;
 mod certificates;
@@ -21,6 +22,7 @@ mod firewall;
 pub(crate) mod flags;
 mod growth;
 pub(crate) mod identity;
+mod images_dir;
 pub(crate) mod imported;
 pub(crate) mod lock;
 mod log;
@@ -106,6 +108,7 @@ impl Up {
             true => None,
             false => Some(self.node.resolve(&self.data_dir)?),
         };
+        addons::settle(&self.data_dir)?;
         encryption::settle(&self.data_dir)?;
         self.server.snapshots.record(&self.data_dir)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -123,6 +126,7 @@ impl Up {
     /// Checks the flags for snapshots and for the roles, and returns the warnings about them.
     pub(crate) fn check_flags(&self) -> anyhow::Result<Vec<String>> {
         self.server.snapshots.check()?;
+        self.server.addons.check()?;
         Ok([self.server.roles.check()?, self.node.roles.check()?].concat())
     }
 

@@ -34,6 +34,9 @@ pub struct Options {
     /// Write status.typeChecking of ValidatingAdmissionPolicies, as Kubernetes' controller manager does
     #[arg(long)]
     pub(crate) type_check_admission_policies: bool,
+    /// Whether the nodes enforce NetworkPolicies, so that writing one gets no warning.
+    #[arg(skip)]
+    pub enforces_network_policy: bool,
     /// External authenticators and authorizers.
     #[command(flatten)]
     pub auth: auth::AuthFlags,
@@ -50,6 +53,7 @@ impl From<Flags> for Options {
             apiserver_count: 1,
             production: production::ProductionFlags::default(),
             type_check_admission_policies: false,
+            enforces_network_policy: false,
             auth: auth::AuthFlags::default(),
             admission_control_config_file: None,
         }

@@ -187,7 +187,7 @@ pub async fn serve_on(
         &flags.service_cluster_ip_range,
         &flags.service_node_port_range,
     )?;
-    let shared = Shared::new(
+    let mut shared = Shared::new(
         gate.clone(),
         admission,
         ranges,
@@ -196,6 +196,7 @@ pub async fn serve_on(
         Limits::new(&flags),
         metrics,
     );
+    shared.enforces_network_policy = options.enforces_network_policy;
     let shared = Arc::new(shared.with_runtime_config(production.runtime_config));
     let auditor = production.filters.auditor.clone();
     plugin_config.finish(&shared.webhooks)?;

@@ -45,6 +45,7 @@ pub struct Shared {
     /// What the calls of admission and conversion webhooks share.
     pub(crate) webhooks: webhook_endpoint::Settings,
     pub(crate) runtime_config: RuntimeConfig,
+    pub(crate) enforces_network_policy: bool,
     served: watch::Sender<Arc<Served>>,
 }
 
@@ -83,6 +84,7 @@ impl Shared {
             components: Components::default(),
             lists: Budget::default(),
             runtime_config: RuntimeConfig::default(),
+            enforces_network_policy: false,
             served: watch::Sender::new(Arc::new(Served::builtin())),
         }
     }

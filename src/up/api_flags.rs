@@ -4,6 +4,7 @@ use std::path::Path;
 
 use apiserver::flags::Options;
 
+use super::addons::Addon;
 use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
@@ -67,8 +68,10 @@ impl Up {
             .chain(encryption.map(|path| file("encryption-provider-config", &path)))
             .chain(imported::issuer_flags(&self.data_dir)?)
             .chain(of_peer);
-        let (options, warnings) = self.server.roles.api_server(own.collect())?;
+        let (mut options, warnings) = self.server.roles.api_server(own.collect())?;
         super::role_args::log(&warnings);
+        let addons = self.server.addons.enabled(&self.data_dir);
+        options.enforces_network_policy = addons.has(Addon::NetworkPolicy);
         Ok(options)
     }
 }

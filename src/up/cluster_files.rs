@@ -20,6 +20,7 @@ const REQUIRED: &[&str] = &[
 ];
 /// The files whose absence stands for a default.
 const OPTIONAL: &[&str] = &[
+    "addons",
     "api-names",
     "cluster-cidr",
     "encryption.yaml",

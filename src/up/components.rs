@@ -1,17 +1,21 @@
 //! The components that start once the API server is ready: controllers, scheduler, add-ons and this machine's node.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Instant;
 
+use addons::annotations::NodeAnnotations;
 use anyhow::Context;
 use apiserver::run::Ready;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::addons::controllers::Controllers;
+use super::addons::{Addon, agents};
 use super::cluster_cidr::ClusterCidr;
 use super::membership::Peer;
-use super::node::{self, KubeletTlsConfig};
+use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, rbac, say, usage};
@@ -43,14 +47,28 @@ impl Up {
         };
         let stop = CancellationToken::new();
         let pods = ClusterCidr::read(&self.data_dir)?;
-        let controlling = control_plane::run(&server, pki, (&self.server, pods), peer, &stop)?;
+        let admin = rbac::client(&server, "system:apiserver", &["system:masters"]);
+        let enabled = self.server.addons.enabled(&self.data_dir);
+        let privileged = rbac::client(&server, "system:pintle-addons", &["system:masters"]);
+        let addons = Arc::new(Controllers::new(privileged.clone(), enabled.clone()));
+        let annotations = NodeAnnotations::default();
+        let mut ports = self.server.ports();
+        ports.extend(node_config.map(NodeConfig::kubelet_port).transpose()?);
+        let manifests = self.server.addons.manifests(&self.data_dir);
+        addons.start(
+            node_config.map(|_| annotations.clone()),
+            ports,
+            manifests,
+            &stop,
+        );
+        let flags = (&self.server, pods);
+        let controlling = control_plane::run(&server, pki, flags, peer, addons.clone(), &stop)?;
         let controlling = tokio::spawn(controlling);
         // A shutdown waits for the components, and so for the Leases to be released.
         let released = async move {
             let _ = controlling.await;
             anyhow::anyhow!("controller manager and scheduler exited")
         };
-        let admin = rbac::client(&server, "system:apiserver", &["system:masters"]);
         usage::start(&server, &stop);
         crate::join::admit_nodes(&server, &self.data_dir, &stop).await;
         let host = match address.ip() {
@@ -69,6 +87,7 @@ impl Up {
         );
         let Some(node_config) = node_config else {
             super::dns::allow_nodes(&server, &stop);
+            addons.installed().await;
             say(&format!("{greeting}    kubectl get namespaces"));
             notify::ready();
             let mut components = JoinSet::new();
@@ -88,12 +107,18 @@ impl Up {
         let kubelet = rbac::client(&server, &user, &["system:nodes"]);
         let proxy = rbac::client(&server, "system:kube-proxy", &[]);
         let services = ServiceCidr::read(&self.data_dir)?;
-        let own = Some(server.clone());
+        let agents = agents::Context {
+            client: privileged,
+            annotations,
+            may_enforce_policies: enabled.has(Addon::NetworkPolicy),
+            reserved_ports: self.server.ports(),
+        };
+        let own = Some(OwnServer { server, agents });
         let mut components = node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?;
         components.spawn(released);
         let (name, ready) = (node_config.name.clone(), node_config.ready(admin.clone()));
         tokio::spawn(async move {
-            ready.await;
+            tokio::join!(ready, addons.installed());
             let took = began.elapsed().as_secs_f64();
             say(&format!(
                 "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."

@@ -25,6 +25,7 @@ const ENTRIES: &[&str] = &[
     "kubelet",
     "runtime",
     storage::IMAGE,
+    super::addons::agents::VOLUMES,
     "logs",
     "store",
     "admin.kubeconfig",
@@ -43,6 +44,12 @@ pub(crate) fn exists(path: &Path) -> bool {
     // A backup may leave the lock file out. A CA alone proves nothing: other programs have a `pki/ca.crt`, too.
     let has = |name: &str| path.join(name).exists();
     has(lock::NAME) || has(container_runtime::NAME) || (has("store/member") && has("pki/ca.crt"))
+}
+
+/// Whether a server that starts on a directory creates a cluster.
+pub(super) fn is_new_cluster(path: &Path) -> bool {
+    // A server that joins or is restored has the cluster's service account key before it has a store.
+    !path.join("store/member").exists() && !path.join("pki/sa.key").exists()
 }
 
 /// Creates the directory for its owner only, or notes what an existing one already holds.

@@ -61,7 +61,7 @@ pub(super) fn start(
     receiver
 }
 
-/// On a server without a node: creates the role that the DNS servers of joined nodes need.
+/// On a server without a node: creates the roles that joined nodes need.
 pub(super) fn allow_nodes(server: &Arc<Server>, stop: &CancellationToken) {
     let (server, stop) = (server.clone(), stop.clone());
     tokio::spawn(async move { stop.run_until_cancelled(grant(&server, false)).await });
@@ -71,7 +71,7 @@ pub(super) fn allow_nodes(server: &Arc<Server>, stop: &CancellationToken) {
 async fn grant(server: &Arc<Server>, publishes: bool) -> Option<Client> {
     let failures = FailureLog::default();
     loop {
-        let granted = match rbac::node_dns(server).await {
+        let granted = match rbac::nodes(server).await {
             Ok(()) if publishes => rbac::dns(server).await.map(Some),
             other => other.map(|()| None),
         };

@@ -16,9 +16,7 @@ const FILE: &str = "pki/encryption.yaml";
 
 /// Generates the EncryptionConfiguration if the cluster is new.
 pub(super) fn settle(data_dir: &Path) -> anyhow::Result<()> {
-    // A server that joins or is restored has the cluster's service account key before it has a store.
-    let is_present = |name: &&str| data_dir.join(name).exists();
-    if ["store/member", "pki/sa.key", FILE].iter().any(is_present) {
+    if !super::data_dir::is_new_cluster(data_dir) || data_dir.join(FILE).exists() {
         return Ok(());
     }
     let path = data_dir.join(FILE);

@@ -44,12 +44,23 @@ pub(crate) struct ServerFlags {
     #[arg(long, default_value_t = 300)]
     pub(crate) default_toleration_seconds: i64,
     #[command(flatten)]
+    pub(crate) addons: super::addons::AddonFlags,
+    #[command(flatten)]
     pub(crate) snapshots: crate::snapshot::ScheduleFlags,
     #[command(flatten)]
     pub(crate) roles: ServerArgs,
 }
 
 impl ServerFlags {
+    /// The TCP ports that a server may open, at once or when a second one joins.
+    pub(crate) fn ports(&self) -> Vec<u16> {
+        let peer_port = self.peer_port.or(self.store_port.checked_add(1));
+        [self.api_port, self.store_port]
+            .into_iter()
+            .chain(peer_port)
+            .collect()
+    }
+
     /// Where the API server listens.
     pub(crate) fn listens_at(&self, peer: Option<&Peer>) -> IpAddr {
         let is_alone = peer.is_none_or(|peer| peer.address.ip().is_loopback());

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use addons::annotations::NodeAnnotations;
 use anyhow::{Context, anyhow};
 use apiserver::server::Server;
 use k8s_openapi::api::core::v1::Node;
@@ -24,6 +25,7 @@ use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::addons::agents;
 use super::cluster_cidr::ClusterCidr;
 use super::dns::{self, ZONE};
 use super::identity::NodeId;
@@ -39,7 +41,7 @@ const CNI_BRIDGE: &str = "cni0";
 const DEFAULT_EVICTION_HARD: &str =
     "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<1%,pid.available<5%";
 /// How often the start checks whether the embedded runtime listens.
-const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
+pub(super) const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl NodeConfig {
     /// The CRI endpoint, in the form that the kubelet takes.
@@ -64,6 +66,11 @@ impl NodeConfig {
             let nodes: Api<Node> = Api::all(client);
             wait_for(nodes, &name, |node| is_ready(node).then_some(())).await;
         }
+    }
+
+    /// The kubelet's HTTPS port.
+    pub(crate) fn kubelet_port(&self) -> anyhow::Result<u16> {
+        Ok(self.roles.kubelet(Vec::new())?.port)
     }
 
     fn kubelet(
@@ -112,6 +119,12 @@ pub(crate) struct KubeletTlsConfig {
     pub(crate) client_ca_file: PathBuf,
 }
 
+/// The server that runs in a node's process.
+pub(crate) struct OwnServer {
+    pub(crate) server: Arc<Server>,
+    pub(crate) agents: agents::Context,
+}
+
 /// The settings of a node's embedded runtime, with the built-in bridge.
 pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
     let mut settings =
@@ -139,12 +152,12 @@ pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
     }
 }
 
-/// Starts the node's components with the kubelet's and kube-proxy's clients; `server` is the API server in this
-/// process, if there is one. The returned set yields an error for the runtime or the kubelet when it exits.
+/// Starts the node's components with the kubelet's and kube-proxy's clients. The returned set
+/// yields an error for the runtime or the kubelet when it exits.
 pub(crate) fn start(
     client: Client,
     proxy: Client,
-    server: Option<Arc<Server>>,
+    own: Option<OwnServer>,
     tls: &KubeletTlsConfig,
     node_config: &NodeConfig,
     services: ServiceCidr,
@@ -168,12 +181,25 @@ pub(crate) fn start(
         settings.network.cni_conf_dir = node_config.cni_conf_dir.clone().unwrap_or_default();
         let serving = runtime::serve(settings, stop.clone());
         spawn_component(&mut components, "container runtime", serving);
+        if let Some(directory) = node_config.images.clone() {
+            let importing = super::images_dir::follow(directory, node_config.endpoint());
+            tokio::spawn(stop.clone().run_until_cancelled_owned(importing));
+        }
     }
     let (settings, shutdown) = (
         node_config.kubelet(tls, services)?,
         node_config.shutdown.subscribe(),
     );
-    let serving = kubelet::serve_with_shutdown(settings, client, stop.clone(), shutdown);
+    let (server, context) = own.map(|it| (it.server, it.agents)).unzip();
+    let mut context = context.unwrap_or_else(|| agents::Context {
+        client: proxy.clone(),
+        annotations: NodeAnnotations::default(),
+        may_enforce_policies: true,
+        reserved_ports: Vec::new(),
+    });
+    context.reserved_ports.push(settings.port);
+    let hooks = agents::start(context, client.clone(), node_config, services, stop);
+    let serving = kubelet::serve_with_hooks(settings, client, stop.clone(), shutdown, hooks);
     spawn_component(&mut components, "kubelet", serving);
     // A server has started it before its store.
     if node_config.firewall_rules && server.is_none() {

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::role_args::NodeArgs;
-use super::{cni, machine, node_name, storage};
+use super::{addons, cni, machine, node_name, storage};
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 
@@ -37,6 +37,8 @@ pub(crate) struct NodeConfig {
     pub(crate) cni_conf_dir: Option<PathBuf>,
     /// The directory of static pod manifests.
     pub(crate) manifests: Option<PathBuf>,
+    /// The directory of image archives.
+    pub(crate) images: Option<PathBuf>,
     /// The user's flags for the kubelet and kube-proxy.
     pub(crate) roles: NodeArgs,
     /// How long pods may take to stop when the machine shuts down.
@@ -71,6 +73,9 @@ pub(crate) struct NodeFlags {
     /// Directory of static pod manifests, which this node runs whether or not the API server is reachable
     #[arg(long, value_name = "DIR")]
     pod_manifest_path: Option<PathBuf>,
+    /// Directory of image archives to import at start and when they change [default: images in the data directory, if it exists]
+    #[arg(long, value_name = "DIR")]
+    images_dir: Option<PathBuf>,
     /// Under systemd, the longest time that pods get to stop when the machine shuts down; 0 skips their preStop hooks
     #[arg(long, default_value = "30s", value_parser = gocompat::duration::parse_non_negative)]
     shutdown_grace_period: Duration,
@@ -123,6 +128,7 @@ impl NodeFlags {
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
             ("--pod-manifest-path", self.pod_manifest_path.is_some()),
+            ("--images-dir", self.images_dir.is_some()),
             ("--kubelet-arg", !self.roles.kubelet_arg.is_empty()),
             ("--kube-proxy-arg", !self.roles.kube_proxy_arg.is_empty()),
         ] {
@@ -133,6 +139,7 @@ impl NodeFlags {
         for (flag, is_set) in [
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
+            ("--images-dir", self.images_dir.is_some()),
         ] {
             if !no_node && external && is_set {
                 warnings.add(flag, "an external runtime has its own configuration");
@@ -157,6 +164,7 @@ impl NodeFlags {
     /// This machine does not meet a node's requirements; the error names the missing one.
     pub(crate) fn resolve(&self, data_dir: &Path) -> anyhow::Result<NodeConfig> {
         machine::check()?;
+        addons::check_directory("--images-dir", self.images_dir.as_deref())?;
         let absolute = |path: &Path| {
             std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))
         };
@@ -181,6 +189,7 @@ impl NodeFlags {
             address_detected: self.node_ip.is_none(),
             id,
             firewall_rules: !self.no_firewall_rules,
+            images: addons::directory(self.images_dir.as_deref(), data_dir.join("images")),
             data_dir,
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,

@@ -22,6 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const DNS: &str = "system:dns";
 /// The role that a node's DNS server needs beyond kube-proxy's, whose identity it shares.
 const NODE_DNS: &str = "system:node-dns";
+/// The role that a node's add-on agents need beyond kube-proxy's, whose identity they share.
+const NODE_ADDONS: &str = "system:node-addons";
 /// The role and the user of the `metrics.k8s.io` server.
 const USAGE: &str = "system:resource-metrics";
 
@@ -58,13 +60,22 @@ pub(crate) async fn dns(server: &Arc<Server>) -> Result<Client, Error> {
     granted(server, DNS, DNS, &rules).await
 }
 
-/// Lets the DNS server of every node read Namespaces.
+/// Lets the DNS server and the add-on agents of every node read what they act on.
 ///
 /// # Errors
-/// The ClusterRole or its binding cannot be created.
-pub(crate) async fn node_dns(server: &Arc<Server>) -> Result<(), Error> {
-    let rules = [rule("", &["namespaces"], &["list", "watch"])];
-    let client = granted(server, NODE_DNS, "system:kube-proxy", &rules);
+/// A ClusterRole or its binding cannot be created.
+pub(crate) async fn nodes(server: &Arc<Server>) -> Result<(), Error> {
+    let read = ["list", "watch"];
+    let rules = [rule("", &["namespaces"], &read)];
+    granted(server, NODE_DNS, "system:kube-proxy", &rules).await?;
+    let mut settings = rule("", &["configmaps"], &read);
+    settings["resourceNames"] = json!(["kube-dns", addons::switches::NAME]);
+    let rules = [
+        rule("networking.k8s.io", &["networkpolicies"], &read),
+        rule("", &["persistentvolumes", "pods"], &read),
+        settings,
+    ];
+    let client = granted(server, NODE_ADDONS, "system:kube-proxy", &rules);
     client.await.map(drop)
 }
 

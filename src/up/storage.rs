@@ -7,10 +7,10 @@ use std::ffi::CString;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
+use addons::ext4;
 use anyhow::{Context, bail};
 use osutil::fs::create_private_dir;
 use rustix::io::Errno;
@@ -23,8 +23,6 @@ const RUNTIME: &str = "runtime";
 const MAX_SIZE: u64 = 256 << 30;
 /// What is left of that space for the store and for logs.
 const MARGIN: u64 = 256 << 20;
-/// A file of this size shows whether files can have holes.
-const SPARSE_PROBE: u64 = 16 << 20;
 
 /// Ensures that containers can run from `data_dir`.
 ///
@@ -84,11 +82,7 @@ pub(crate) fn attach(data_dir: &Path) -> anyhow::Result<()> {
     if sys::fs::is_mount_point(&runtime)? {
         return Ok(());
     }
-    // mount(8) reuses the file's loop device if another mount namespace has one, and frees it with the last unmount.
-    let mut command = Command::new("mount");
-    command.args(["-t", "ext4", "-o", "loop,discard,noinit_itable"]);
-    run(command.arg(&image).arg(&runtime))
-        .with_context(|| format!("failed to mount {}", image.display()))?;
+    ext4::mount(&image, &runtime)?;
     Ok(fs::set_permissions(
         &runtime,
         Permissions::from_mode(0o700),
@@ -140,39 +134,5 @@ fn create(image: &Path) -> anyhow::Result<()> {
     let disk = rustix::fs::statvfs(osutil::fs::parent(image))?;
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     let staged = image.with_file_name(RUNTIME).join(IMAGE);
-    let format = || {
-        let file = File::create(&staged)?;
-        file.set_permissions(Permissions::from_mode(0o600))?;
-        file.set_len(SPARSE_PROBE)?;
-        if file.metadata()?.blocks() * 512 >= SPARSE_PROBE {
-            bail!("the file system has no sparse files");
-        }
-        file.set_len(free.saturating_sub(MARGIN).min(MAX_SIZE))?;
-        let mut command = Command::new("mkfs.ext4");
-        command.args([
-            "-q",
-            "-F",
-            "-m0",
-            "-E",
-            "lazy_itable_init=1,lazy_journal_init=1",
-        ]);
-        run(command.arg(&staged))?;
-        Ok(fs::rename(&staged, image)?)
-    };
-    format().inspect_err(|_| drop(fs::remove_file(&staged)))
-}
-
-fn run(command: &mut Command) -> anyhow::Result<()> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    // `su` without a login shell has no sbin on its PATH.
-    let mut path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
-    path.push(":/usr/sbin:/sbin");
-    let output = command.env("PATH", path).stdin(Stdio::null()).output();
-    let output = output.with_context(|| format!("failed to run {program}"))?;
-    if !output.status.success() {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        let cause = stderr.lines().next().unwrap_or_default();
-        bail!("{program} failed with {}: {cause}", output.status);
-    }
-    Ok(())
+    ext4::create(image, &staged, free.saturating_sub(MARGIN).min(MAX_SIZE))
 }

@@ -59,6 +59,7 @@ pub(crate) async fn node(
         "kubelet/plugins",
         "runtime/pods",
         "runtime/containers",
+        super::addons::agents::VOLUMES,
     ] {
         sys::mount::unmount_below(&data_dir.join(directory))?;
     }
@@ -90,6 +91,8 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
     {
         bridge.clear().await?;
         proxy::cleanup().context("failed to remove the rules of Services")?;
+        addons::network_policy::cleanup()
+            .context("failed to remove the rules of NetworkPolicies")?;
         let routes = proxy::routes::clear().await;
         routes.context("failed to remove the routes to pods")?;
         let bridges = [true, false].map(|embedded| node::firewall(id, embedded).interface);

@@ -7,6 +7,7 @@
     reason = "figures and the logs of failed tests are printed"
 )]
 
+mod addons;
 mod chaos;
 mod flags;
 mod import;

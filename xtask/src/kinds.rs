@@ -1,5 +1,7 @@
-//! `cargo xtask kinds`: the tables of Kubernetes' built-in kinds, distilled from upstream's Go modules.
-//! Not part of the gate: the tables change only when the version of Kubernetes does.
+//! `cargo xtask kinds`: the tables of Kubernetes' built-in kinds and Gateway API's CRDs, distilled from upstream's Go
+//! modules. Not part of the gate: they change only with upstream's versions.
+
+mod crds;
 
 use std::fs;
 use std::path::Path;
@@ -17,6 +19,8 @@ const MADE: [(&str, &str); 3] = [
     ("resources", "libs/api/src/schema/resources.txt"),
 ];
 
+const CRDS: &str = "node/gateway/src/crds.json";
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Module {
@@ -25,6 +29,16 @@ struct Module {
 
 /// Writes them.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    let peer = workspace.join("tests/peers/gateway");
+    let downloaded = go(
+        &peer,
+        &["mod", "download", "-json", "sigs.k8s.io/gateway-api"],
+    )?;
+    let module: Module =
+        serde_json::from_slice(&downloaded).context("failed to read go's output")?;
+    let crds = crds::distill(&Path::new(&module.dir).join("config/crd/standard"))?;
+    fs::write(workspace.join(CRDS), crds).with_context(|| format!("failed to write {CRDS}"))?;
+
     let program = workspace.join("xtask/kinds");
     let downloaded = go(&program, &["mod", "download", "-json", KUBERNETES])?;
     let module: Module = serde_json::from_slice(&downloaded).context("read what go downloaded")?;

@@ -35,7 +35,7 @@ const NO_SELINUX: &str = "the built-in container runtime applies no SELinux labe
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic"),
+    (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic without the network-policy add-on"),
     (Kind("networking.k8s.io", "ServiceCIDR"), "", |it| it["metadata"]["name"] != "kubernetes",
         "cluster IPs are allocated only from --service-cluster-ip-range"),
     (Kind(RESOURCE, "DeviceClass"), "", any, NO_DRA),
@@ -75,7 +75,8 @@ fn has_bandwidth_annotation(annotations: &Value) -> bool {
 pub(super) fn warn(ctx: &RequestContext, object: &Value) {
     let endpoint = &ctx.endpoint;
     let is_spec = matches!(&*ctx.info.subresource, "" | "ephemeralcontainers");
-    if is_spec && endpoint.custom.is_none() {
+    let is_enforced = ctx.shared.enforces_network_policy && &*endpoint.kind == "NetworkPolicy";
+    if is_spec && !is_enforced && endpoint.custom.is_none() {
         for warning in warnings(&endpoint.group, &endpoint.kind, object) {
             ctx.warn(warning);
         }

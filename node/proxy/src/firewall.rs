@@ -39,8 +39,9 @@ const QUIET_FAILURES: u32 = 3;
 const BACKOFF_POLLS: u64 = 15;
 /// Attempts between repeated warnings.
 const WARN_EVERY: u32 = 20;
-/// The tables of this crate, which are no firewalls.
-const OWN_TABLES: [&str; 3] = [
+/// Pintle's tables, which are no firewalls.
+const OWN_TABLES: [&str; 4] = [
+    "pintle-policy",
     crate::table::NAME,
     crate::uplink::TABLE,
     crate::routes::VXLAN_DEVICE,

@@ -50,6 +50,6 @@ fn every_write_of_an_unenforced_kind_warns() {
     }
     let policy = "networkpolicy/sample";
     let printed = cluster.kubectl(&["label", "-n", "writes", policy, "a=b"]);
-    let warning = "Warning: NetworkPolicy is not enforced by Pintle: the built-in pod network allows all traffic";
+    let warning = "Warning: NetworkPolicy is not enforced by Pintle: the built-in pod network allows all traffic without the network-policy add-on";
     assert!(printed.ends_with(warning), "{printed}");
 }

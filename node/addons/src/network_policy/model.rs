@@ -1,0 +1,178 @@
+//! NetworkPolicies and Pods, reduced to what decides about traffic.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use api::selector::LabelSelector;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use nftables::Prefix;
+use reconcile::informer::Key;
+use serde_json::json;
+
+pub(super) type Labels = BTreeMap<String, String>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct PodInfo {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) uid: String,
+    pub(super) node: String,
+    pub(super) labels: Labels,
+    /// Empty if it has ended, or uses the host's network.
+    pub(super) ips: Vec<IpAddr>,
+    /// Name, protocol and number of its named ports.
+    pub(super) ports: Vec<(String, u8, u16)>,
+}
+
+impl PodInfo {
+    pub(super) fn of(pod: Pod) -> Self {
+        let (spec, status) = (pod.spec.unwrap_or_default(), pod.status.unwrap_or_default());
+        let has_ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
+        let ips = status
+            .pod_ips
+            .filter(|_| !has_ended && spec.host_network != Some(true));
+        let containers = spec
+            .containers
+            .iter()
+            .chain(spec.init_containers.iter().flatten());
+        let ports = containers.flat_map(|it| it.ports.iter().flatten());
+        let ports = ports.filter_map(|port| {
+            let number = u16::try_from(port.container_port).ok()?;
+            Some((
+                port.name.clone()?,
+                protocol(port.protocol.as_deref()),
+                number,
+            ))
+        });
+        Self {
+            ips: ips
+                .iter()
+                .flatten()
+                .filter_map(|it| it.ip.parse().ok())
+                .collect(),
+            ports: ports.collect(),
+            namespace: pod.metadata.namespace.unwrap_or_default(),
+            name: pod.metadata.name.unwrap_or_default(),
+            uid: pod.metadata.uid.unwrap_or_default(),
+            labels: pod.metadata.labels.unwrap_or_default(),
+            node: spec.node_name.unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn key(&self) -> Key {
+        Key {
+            namespace: self.namespace.clone(),
+            name: self.name.clone(),
+        }
+    }
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) struct Policy {
+    pub(super) generation: i64,
+    pub(super) pods: LabelSelector,
+    /// `None` if the policy does not isolate this direction.
+    pub(super) ingress: Option<Vec<PolicyRule>>,
+    pub(super) egress: Option<Vec<PolicyRule>>,
+}
+
+/// Allows traffic that matches both lists. `None` matches everything.
+#[derive(Debug, PartialEq)]
+pub(super) struct PolicyRule {
+    pub(super) peers: Option<Vec<Peer>>,
+    pub(super) ports: Option<Vec<Port>>,
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Peer {
+    Pods {
+        /// `None` for the policy's own namespace.
+        namespaces: Option<LabelSelector>,
+        pods: LabelSelector,
+    },
+    Block {
+        cidr: Prefix,
+        except: Vec<Prefix>,
+    },
+}
+
+/// Ports of one protocol.
+#[derive(Debug, PartialEq)]
+pub(super) enum Port {
+    Range(u8, u16, u16),
+    Named(u8, String),
+}
+
+impl Policy {
+    pub(super) fn of(policy: NetworkPolicy) -> Self {
+        let spec = policy.spec.unwrap_or_default();
+        let types = spec.policy_types.unwrap_or_default();
+        let has = |direction: &str| types.iter().any(|it| it == direction);
+        let ingress = spec.ingress.into_iter().flatten();
+        let egress = spec.egress.into_iter().flatten();
+        Self {
+            generation: policy.metadata.generation.unwrap_or_default(),
+            pods: selector(&spec.pod_selector.unwrap_or_default()),
+            ingress: has("Ingress").then(|| ingress.map(|it| rule(it.from, it.ports)).collect()),
+            egress: has("Egress").then(|| egress.map(|it| rule(it.to, it.ports)).collect()),
+        }
+    }
+}
+
+/// What does not parse allows nothing.
+fn rule(
+    peers: Option<Vec<NetworkPolicyPeer>>,
+    ports: Option<Vec<NetworkPolicyPort>>,
+) -> PolicyRule {
+    let peers = peers.filter(|it| !it.is_empty());
+    let ports = ports.filter(|it| !it.is_empty());
+    PolicyRule {
+        peers: peers.map(|all| all.into_iter().filter_map(peer).collect()),
+        ports: ports.map(|all| all.into_iter().filter_map(port).collect()),
+    }
+}
+
+fn peer(peer: NetworkPolicyPeer) -> Option<Peer> {
+    if let Some(block) = peer.ip_block {
+        let except = block.except.iter().flatten().map(|it| it.parse().ok());
+        return Some(Peer::Block {
+            cidr: block.cidr.parse().ok()?,
+            except: except.collect::<Option<_>>()?,
+        });
+    }
+    Some(Peer::Pods {
+        namespaces: peer.namespace_selector.as_ref().map(selector),
+        pods: selector(&peer.pod_selector.unwrap_or_default()),
+    })
+}
+
+fn port(port: NetworkPolicyPort) -> Option<Port> {
+    let protocol = protocol(port.protocol.as_deref());
+    Some(match port.port {
+        None => Port::Range(protocol, 0, u16::MAX),
+        Some(IntOrString::String(name)) => Port::Named(protocol, name),
+        Some(IntOrString::Int(first)) => {
+            let last = port.end_port.unwrap_or(first);
+            Port::Range(protocol, first.try_into().ok()?, last.try_into().ok()?)
+        }
+    })
+}
+
+fn protocol(name: Option<&str>) -> u8 {
+    match name {
+        Some("UDP") => nftables::UDP,
+        Some("SCTP") => nftables::SCTP,
+        _ => nftables::TCP,
+    }
+}
+
+fn selector(selector: &meta::LabelSelector) -> LabelSelector {
+    LabelSelector::from_object(&json!(selector)).unwrap_or_else(|_| LabelSelector::nothing())
+}
+
+pub(super) fn selects(selector: &LabelSelector, labels: &Labels) -> bool {
+    selector.matches(|key| labels.get(key).map(String::as_str))
+}

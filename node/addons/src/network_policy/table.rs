@@ -1,0 +1,177 @@
+//! Renders a [`Ruleset`] as one nftables transaction for each IP family.
+//!
+//! ```text
+//! forward, input ─▶ map by source ──────▶ egress-<pod IP> ──▶ egress-policy-N … ─▶ drop
+//! forward ────────▶ map by destination ─▶ ingress-<pod IP> ─▶ ingress-policy-N … ─▶ drop
+//! ```
+//! Each direction has its own base chain, so a packet must be accepted by both. They run after Services' DNAT.
+//! Traffic from the node itself, such as probes, passes neither.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use nftables::expression::Comparison;
+use nftables::{
+    Batch, Chain, Element, Family, Field, Hook, Prefix, Rule, Set, SetUse, Table, Type, Value,
+    Verdict, priority,
+};
+
+use super::ruleset::{Allowed, DNS_PORT, Resolved, Ruleset};
+
+const NAME: &str = "pintle-policy";
+/// Neighbor discovery needs it.
+const ICMPV6: u8 = 58;
+
+pub(super) fn table(ipv6: bool) -> Table {
+    Table::new(if ipv6 { Family::Ip6 } else { Family::Ip }, NAME)
+}
+
+/// Replaces the table, or removes it if there is nothing to enforce.
+pub(super) fn batch(ruleset: &Ruleset, ipv6: bool) -> Batch {
+    let mut writer = Writer::new(ipv6);
+    writer.batch.remove_table(&writer.table);
+    if ruleset.is_empty() {
+        return writer.batch;
+    }
+    writer.batch.add_table(&writer.table);
+    let (source, destination) = (writer.source, writer.destination);
+    writer.direction("egress", &ruleset.egress, destination);
+    writer.direction("ingress", &ruleset.ingress, source);
+    for (name, hook, map, pod) in [
+        ("forward-egress", Hook::Forward, "egress", source),
+        ("input-egress", Hook::Input, "egress", source),
+        ("forward-ingress", Hook::Forward, "ingress", destination),
+    ] {
+        let Writer { batch, table, .. } = &mut writer;
+        batch.add_chain(table, &Chain::filter(name, hook, priority::FILTER));
+        let known = Rule::new().has(Field::State, Field::ESTABLISHED | Field::RELATED);
+        batch.add_rule(table, name, &known.accept());
+        batch.add_rule(table, name, &Rule::new().verdict_by(&[pod], map));
+    }
+    if ipv6 {
+        writer.block_link_local();
+    }
+    writer.batch
+}
+
+struct Writer {
+    batch: Batch,
+    table: Table,
+    ipv6: bool,
+    address: Type,
+    source: Field,
+    destination: Field,
+}
+
+impl Writer {
+    fn new(ipv6: bool) -> Self {
+        let (address, source, destination) = match ipv6 {
+            true => (Type::Ip6, Field::Ip6Source, Field::Ip6Destination),
+            false => (Type::Ip4, Field::Ip4Source, Field::Ip4Destination),
+        };
+        let (batch, table) = (Batch::default(), table(ipv6));
+        Self {
+            batch,
+            table,
+            ipv6,
+            address,
+            source,
+            destination,
+        }
+    }
+
+    /// Adds the chains of policies and pods, and the map named `direction` that leads to them.
+    fn direction(&mut self, direction: &str, policies: &[Resolved], peer: Field) {
+        let mut pods: BTreeMap<IpAddr, Vec<Rule>> = BTreeMap::new();
+        for (number, policy) in policies.iter().enumerate() {
+            let chain = format!("{direction}-policy-{number}");
+            self.batch.add_chain(&self.table, &Chain::new(&chain));
+            for (index, allowed) in policy.allowed.iter().enumerate() {
+                self.allow(&chain, &format!("{chain}-peers-{index}"), allowed, peer);
+            }
+            let jump = Rule::new().jump(chain).comment(policy.policy.to_string());
+            for ip in policy
+                .isolated
+                .iter()
+                .filter(|ip| ip.is_ipv6() == self.ipv6)
+            {
+                pods.entry(*ip).or_default().push(jump.clone());
+            }
+        }
+        let mut elements = Vec::new();
+        for (ip, jumps) in pods {
+            let chain = format!("{direction}-{ip}").replace(':', "-");
+            self.batch.add_chain(&self.table, &Chain::new(&chain));
+            for rule in jumps.iter().chain([&Rule::new().count().drop()]) {
+                self.batch.add_rule(&self.table, &chain, rule);
+            }
+            elements.push(Element::new(ip).to(Verdict::Goto(chain)));
+        }
+        let map = Set::verdicts(direction, &[self.address]);
+        self.batch.add_set(&self.table, &map);
+        self.batch.add_elements(&self.table, &map, &elements);
+    }
+
+    fn allow(&mut self, chain: &str, set_name: &str, allowed: &Allowed, peer: Field) {
+        let mut from_peer = Rule::new();
+        if let Some(ranges) = &allowed.peers {
+            let ranges = ranges.iter().filter(|it| it.0 == self.ipv6);
+            let range = |it: &(_, u128, u128)| Element::range(self.value(it.1), self.value(it.2));
+            let elements: Vec<Element> = ranges.map(range).collect();
+            let set = Set::new(set_name, &[self.address]).intervals();
+            self.batch.add_set(&self.table, &set);
+            self.batch.add_elements(&self.table, &set, &elements);
+            from_peer = from_peer.is_in(&[peer], set_name);
+        }
+        let mut rules = Vec::new();
+        if allowed.ports.is_none() {
+            rules.push(from_peer.clone());
+        }
+        for &(protocol, first, last) in allowed.ports.iter().flatten() {
+            let rule = from_peer.clone().is(Field::Protocol, protocol);
+            let rule = rule.compare(Field::DestinationPort, Comparison::AtLeast, first);
+            rules.push(rule.compare(Field::DestinationPort, Comparison::AtMost, last));
+        }
+        let named = allowed
+            .named
+            .iter()
+            .filter(|it| it.0.is_ipv6() == self.ipv6);
+        let named: Vec<Element> = named.map(|it| Element::new(*it)).collect();
+        if !named.is_empty() {
+            let set = Set::new("", &[self.address, Type::Protocol, Type::Port]);
+            let fields = [self.destination, Field::Protocol, Field::DestinationPort];
+            rules.push(from_peer.is_in(&fields, SetUse::Inline(Box::new(set), named)));
+        }
+        let original = match self.ipv6 {
+            true => Field::OriginalDestination6,
+            false => Field::OriginalDestination4,
+        };
+        for &(ip, protocol) in allowed.dns.iter().filter(|it| it.0.is_ipv6() == self.ipv6) {
+            let rule = Rule::new().is(Field::Protocol, protocol).is(original, ip);
+            rules.push(rule.is(Field::OriginalPort, DNS_PORT));
+        }
+        for rule in rules {
+            self.batch.add_rule(&self.table, chain, &rule.accept());
+        }
+    }
+
+    /// Pods on one bridge could bypass their policies with link-local addresses, which no pod's status lists.
+    fn block_link_local(&mut self) {
+        let link_local = Prefix::new(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0).into(), 10);
+        let Ok(link_local) = link_local else { return };
+        for bridge in ["pintle0", "cni0"] {
+            let rule = Rule::new().is(Field::InputInterface, Value::interface(bridge));
+            let rule = rule.to(&link_local).is_not(Field::Protocol, ICMPV6).drop();
+            for chain in ["forward-ingress", "input-egress"] {
+                self.batch.add_rule(&self.table, chain, &rule);
+            }
+        }
+    }
+
+    fn value(&self, number: u128) -> Value {
+        match u32::try_from(number) {
+            Ok(number) if !self.ipv6 => Ipv4Addr::from_bits(number).into(),
+            _ => Ipv6Addr::from_bits(number).into(),
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Backends: the endpoints of a Service's port. They change without a new routing table.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
+
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use kube::ResourceExt as _;
+use parking_lot::RwLock;
+use reconcile::informer::Key;
+
+/// A TCP port of a Service.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct PortInfo {
+    pub(crate) name: String,
+    pub(crate) number: i32,
+    pub(crate) app_protocol: String,
+}
+
+/// The TCP ports of a Service. An ExternalName Service has none: it would let a route reach any host as the server.
+pub(crate) fn ports(service: Service) -> Vec<PortInfo> {
+    let spec = service
+        .spec
+        .filter(|it| it.type_.as_deref() != Some("ExternalName"));
+    let ports = spec.and_then(|it| it.ports).into_iter().flatten();
+    let ports = ports.filter(|it| it.protocol.as_deref().is_none_or(|it| it == "TCP"));
+    let info = ports.map(|port| PortInfo {
+        name: port.name.unwrap_or_default(),
+        number: port.port,
+        app_protocol: port.app_protocol.unwrap_or_default(),
+    });
+    info.collect()
+}
+
+/// An EndpointSlice.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Slice {
+    service: String,
+    ports: Vec<(String, u16)>,
+    /// The endpoints that serve, and whether each is ready.
+    endpoints: Vec<(IpAddr, bool)>,
+}
+
+impl Slice {
+    pub(crate) fn of(slice: EndpointSlice) -> Self {
+        let service = slice.labels().get("kubernetes.io/service-name").cloned();
+        let ports = slice.ports.into_iter().flatten();
+        let ports =
+            ports.filter_map(|it| Some((it.name.unwrap_or_default(), it.port?.try_into().ok()?)));
+        // The "names" of an FQDN slice are not checked for loopback addresses.
+        let endpoints = slice.endpoints.filter(|_| slice.address_type != "FQDN");
+        let endpoints = endpoints.into_iter().flatten().filter_map(|endpoint| {
+            let conditions = endpoint.conditions.unwrap_or_default();
+            let is_ready = conditions.ready != Some(false);
+            let ip = endpoint.addresses.first()?.parse().ok()?;
+            (is_ready || conditions.serving == Some(true)).then_some((ip, is_ready))
+        });
+        Self {
+            service: service.unwrap_or_default(),
+            ports: ports.collect(),
+            endpoints: endpoints.collect(),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Backend {
+    /// The endpoints speak HTTP/2 without TLS.
+    pub(crate) is_http2: bool,
+    endpoints: RwLock<Vec<SocketAddr>>,
+    turn: AtomicUsize,
+}
+
+impl Backend {
+    /// The next endpoint in turn, preferably not one that has `failed`.
+    pub(crate) fn next(&self, failed: &[SocketAddr]) -> Option<SocketAddr> {
+        let endpoints = self.endpoints.read();
+        let start = self
+            .turn
+            .fetch_add(1, Ordering::Relaxed)
+            .checked_rem(endpoints.len())?;
+        let mut all = endpoints[start..].iter().chain(&endpoints[..start]);
+        Some(
+            *all.find(|it| !failed.contains(it))
+                .unwrap_or(&endpoints[start]),
+        )
+    }
+}
+
+/// The backends that tables refer to, by Service, then by the port's name and protocol.
+#[derive(Default)]
+pub(crate) struct Backends(BTreeMap<Key, Vec<(String, Weak<Backend>)>>);
+
+impl Backends {
+    pub(crate) fn get(&mut self, service: &Key, port: &str, is_http2: bool) -> Arc<Backend> {
+        let known = self
+            .0
+            .get(service)
+            .into_iter()
+            .flatten()
+            .filter(|it| it.0 == port);
+        if let Some(found) = known
+            .filter_map(|it| it.1.upgrade())
+            .find(|it| it.is_http2 == is_http2)
+        {
+            return found;
+        }
+        let backend = Arc::new(Backend {
+            is_http2,
+            ..Backend::default()
+        });
+        let ports = self.0.entry(service.clone()).or_default();
+        ports.push((port.to_owned(), Arc::downgrade(&backend)));
+        backend
+    }
+
+    /// Forgets those that no table uses.
+    pub(crate) fn prune(&mut self) {
+        self.0.retain(|_, ports| {
+            ports.retain(|it| it.1.strong_count() > 0);
+            !ports.is_empty()
+        });
+    }
+
+    /// Sets the ready endpoints, or the terminating ones that still serve if none is ready.
+    pub(crate) fn refresh(&self, slices: &[(Key, Arc<Slice>)]) {
+        let mut by_service: BTreeMap<(&str, &str), Vec<&Slice>> = BTreeMap::new();
+        for (key, slice) in slices {
+            by_service
+                .entry((&key.namespace, &slice.service))
+                .or_default()
+                .push(slice);
+        }
+        for (service, ports) in &self.0 {
+            let slices = by_service.get(&(&service.namespace, &service.name));
+            for (name, backend) in ports {
+                let mut found = Vec::new();
+                for slice in slices.into_iter().flatten() {
+                    for (_, port) in slice.ports.iter().filter(|it| it.0 == *name) {
+                        found.extend(
+                            slice
+                                .endpoints
+                                .iter()
+                                .map(|it| (SocketAddr::new(it.0, *port), it.1)),
+                        );
+                    }
+                }
+                let has_ready = found.iter().any(|it| it.1);
+                let usable = found.into_iter().filter(|it| it.1 || !has_ready);
+                let mut endpoints: Vec<SocketAddr> = usable.map(|it| it.0).collect();
+                endpoints.sort_unstable();
+                endpoints.dedup();
+                if let Some(backend) = backend.upgrade() {
+                    *backend.endpoints.write() = endpoints;
+                }
+            }
+        }
+    }
+}

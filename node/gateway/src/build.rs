@@ -1,0 +1,114 @@
+//! Builds the routing table from a snapshot, and decides what each object's status says. An invalid object affects no
+//! other, and of two in conflict the older wins.
+
+mod ingresses;
+mod listeners;
+mod references;
+mod routes;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use reconcile::informer::Key;
+
+use crate::backend::Backends;
+use crate::objects::gateway::{Gateway, GatewayClass};
+use crate::objects::ingress::Ingress;
+use crate::objects::route::{Route, RouteKind};
+use crate::objects::{Object, Problem};
+use crate::source::Snapshot;
+use crate::table::Table;
+
+/// What the status of the objects should say, apart from addresses.
+#[derive(Default)]
+pub(crate) struct Outcome {
+    pub(crate) classes: Vec<(Key, Arc<Object<GatewayClass>>, Option<Problem>)>,
+    pub(crate) gateways: BTreeMap<Key, GatewayOutcome>,
+    pub(crate) routes: Vec<RouteOutcome>,
+    pub(crate) ingresses: Vec<IngressOutcome>,
+}
+
+pub(crate) struct GatewayOutcome {
+    pub(crate) object: Arc<Object<Gateway>>,
+    pub(crate) rejected: Option<Problem>,
+    /// In the order of the spec.
+    pub(crate) listeners: Vec<ListenerOutcome>,
+}
+
+#[derive(Default)]
+pub(crate) struct ListenerOutcome {
+    pub(crate) kinds: Vec<RouteKind>,
+    pub(crate) attached_routes: u32,
+    pub(crate) rejected: Option<Problem>,
+    pub(crate) conflict: Option<Problem>,
+    pub(crate) unresolved: Option<Problem>,
+    /// Whether it is in the table.
+    pub(crate) is_served: bool,
+}
+
+#[derive(Clone, PartialEq)]
+pub(crate) struct RouteOutcome {
+    pub(crate) key: Key,
+    pub(crate) object: Arc<Object<Route>>,
+    /// The indices of the parents that are Pintle's Gateways, and why each does not accept the route.
+    pub(crate) parents: Vec<(usize, Option<Problem>)>,
+    pub(crate) unresolved: Option<Problem>,
+}
+
+pub(crate) struct IngressOutcome {
+    pub(crate) key: Key,
+    pub(crate) object: Arc<Object<Ingress>>,
+    pub(crate) ports: Vec<u16>,
+    pub(crate) problems: Vec<Problem>,
+}
+
+struct Builder<'a> {
+    snapshot: &'a Snapshot,
+    backends: &'a mut Backends,
+    table: Table,
+    outcome: Outcome,
+}
+
+pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Outcome) {
+    backends.prune();
+    let (table, outcome) = (Table::default(), Outcome::default());
+    let mut builder = Builder {
+        snapshot,
+        backends,
+        table,
+        outcome,
+    };
+    for (key, class) in &snapshot.classes {
+        let rejected = class.spec.parameters_ref.as_ref().map(|_| no_parameters());
+        builder
+            .outcome
+            .classes
+            .push((key.clone(), class.clone(), rejected));
+    }
+    for (key, gateway) in oldest_first(&snapshot.gateways) {
+        builder.add_gateway(key, gateway);
+    }
+    for (key, route) in oldest_first(snapshot.routes.iter().map(|it| (&it.0, &it.1))) {
+        builder.add_route(key, route);
+    }
+    for (key, ingress) in oldest_first(&snapshot.ingresses) {
+        builder.add_ingress(key, ingress);
+    }
+    builder.table.finish();
+    (builder.table, builder.outcome)
+}
+
+type Keyed<'a, S> = (&'a Key, &'a Arc<Object<S>>);
+
+/// Objects of the same age stay in the order of their keys.
+fn oldest_first<'a, S>(objects: impl IntoIterator<Item = Keyed<'a, S>>) -> Vec<Keyed<'a, S>> {
+    let mut objects: Vec<_> = objects.into_iter().collect();
+    objects.sort_by_cached_key(|it| it.1.meta.created);
+    objects
+}
+
+fn no_parameters() -> Problem {
+    Problem::new("InvalidParameters", "parametersRef is not supported")
+}

@@ -1,0 +1,156 @@
+//! Attaches HTTPRoutes and GRPCRoutes to listeners.
+
+use std::sync::Arc;
+
+use api::selector::LabelSelector;
+use reconcile::informer::Key;
+
+use super::{Builder, RouteOutcome};
+use crate::host::intersect;
+use crate::objects::gateway::Listener;
+use crate::objects::route::{Parent, Route};
+use crate::objects::{Object, Problem};
+use crate::source::Snapshot;
+use crate::table::{Action, Entry};
+
+impl Builder<'_> {
+    pub(super) fn add_route<'a>(&mut self, key: &Key, object: &'a Arc<Object<Route>>) {
+        let route = &object.spec;
+        let (mut parents, mut problems, mut actions) = (Vec::new(), Vec::new(), None);
+        let mut attached: Vec<(&'a Key, usize)> = Vec::new();
+        for (index, parent) in route.parents.iter().enumerate() {
+            if !self.outcome.gateways.contains_key(&parent.gateway) {
+                continue;
+            }
+            let actions: &Vec<Arc<Action>> = actions.get_or_insert_with(|| {
+                let (from, rules) = (
+                    (route.kind.name(), &*key.namespace),
+                    route.rules.iter().flatten(),
+                );
+                rules
+                    .map(|rule| self.action(from, rule, &mut problems))
+                    .collect()
+            });
+            let listeners = self.listeners_for(&key.namespace, route, parent);
+            for &listener in listeners.iter().flatten() {
+                if !attached.contains(&(&parent.gateway, listener)) {
+                    attached.push((&parent.gateway, listener));
+                    self.attach(&parent.gateway, listener, route, actions);
+                }
+            }
+            parents.push((index, listeners.err()));
+        }
+        self.outcome.routes.push(RouteOutcome {
+            key: key.clone(),
+            object: object.clone(),
+            parents,
+            unresolved: problems.into_iter().next(),
+        });
+    }
+
+    /// The indices of the parent's listeners that accept the route.
+    fn listeners_for(
+        &self,
+        namespace: &str,
+        route: &Route,
+        parent: &Parent,
+    ) -> Result<Vec<usize>, Problem> {
+        if let Err(cause) = &route.rules {
+            return Err(Problem::new("UnsupportedValue", cause));
+        }
+        let gateway = &self.outcome.gateways[&parent.gateway];
+        let listeners = &gateway.object.spec.listeners;
+        let mut indices: Vec<usize> = (0..listeners.len()).collect();
+        let mut narrow = |keep: &dyn Fn(usize, &Listener) -> bool, reason, message: &str| {
+            indices.retain(|index| keep(*index, &listeners[*index]));
+            match indices.is_empty() {
+                true => Err(Problem::new(reason, message)),
+                false => Ok(()),
+            }
+        };
+        let is_named = |_, it: &Listener| {
+            parent.section.as_ref().is_none_or(|name| *name == it.name)
+                && parent.port.is_none_or(|port| port == u64::from(it.port))
+        };
+        narrow(
+            &is_named,
+            "NoMatchingParent",
+            "The Gateway has no listener with this name and port",
+        )?;
+        let is_allowed = |index: usize, it: &Listener| {
+            gateway.listeners[index].kinds.contains(&route.kind)
+                && admits(self.snapshot, &parent.gateway, it, namespace)
+        };
+        narrow(
+            &is_allowed,
+            "NotAllowedByListeners",
+            "No listener allows this kind from this namespace",
+        )?;
+        let has_host = |_, it: &Listener| {
+            route.hostnames.is_empty()
+                || route
+                    .hostnames
+                    .iter()
+                    .any(|host| intersect(host, &it.hostname))
+        };
+        narrow(
+            &has_host,
+            "NoMatchingListenerHostname",
+            "No listener has one of the route's hostnames",
+        )?;
+        Ok(indices)
+    }
+
+    fn attach(&mut self, gateway: &Key, index: usize, route: &Route, actions: &[Arc<Action>]) {
+        let Some(gateway) = self.outcome.gateways.get_mut(gateway) else {
+            return;
+        };
+        let (outcome, listener) = (
+            &mut gateway.listeners[index],
+            &gateway.object.spec.listeners[index],
+        );
+        outcome.attached_routes += 1;
+        let Some(port) = self
+            .table
+            .ports
+            .get_mut(&listener.port)
+            .filter(|_| outcome.is_served)
+        else {
+            return;
+        };
+        let routes = port.listeners.entry(&listener.hostname);
+        let hosts = route
+            .hostnames
+            .iter()
+            .map(AsRef::as_ref)
+            .chain(route.hostnames.is_empty().then_some(""));
+        for host in hosts.filter(|host| intersect(host, &listener.hostname)) {
+            routes
+                .entry(host)
+                .extend(actions.iter().flat_map(Entry::all));
+        }
+    }
+}
+
+/// Whether a listener allows routes from a namespace.
+fn admits(snapshot: &Snapshot, gateway: &Key, listener: &Listener, namespace: &str) -> bool {
+    let allowed = &listener.allowed_routes.namespaces;
+    match &*allowed.from {
+        "All" => true,
+        "" | "Same" => gateway.namespace == namespace,
+        "Selector" => {
+            let key = Key {
+                namespace: String::new(),
+                name: namespace.to_owned(),
+            };
+            let pair = snapshot
+                .namespaces
+                .get(&key)
+                .zip(LabelSelector::from_object(&allowed.selector).ok());
+            pair.is_some_and(|(labels, selector)| {
+                selector.matches(|key| labels.get(key).map(String::as_str))
+            })
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,61 @@
+//! The certificates in TLS Secrets.
+
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::Secret;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::server::{ClientHello, ParsedCertificate};
+use rustls::sign::CertifiedKey;
+
+/// A certificate chain with its key.
+#[derive(Clone, Debug)]
+pub(crate) struct Certificate(Arc<CertifiedKey>);
+
+impl PartialEq for Certificate {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.cert == other.0.cert
+    }
+}
+
+impl Certificate {
+    pub(crate) fn of(secret: Secret) -> Result<Self, String> {
+        let data = secret.data.unwrap_or_default();
+        let field = |name: &str| data.get(name).map_or(&[][..], |it| &it.0);
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(field("tls.crt")).collect();
+        let chain = chain.ok().filter(|it| !it.is_empty());
+        let chain = chain.ok_or("tls.crt has no certificate in PEM format")?;
+        let key = PrivateKeyDer::from_pem_slice(field("tls.key"));
+        let key = key.map_err(|_| "tls.key has no private key in PEM format")?;
+        let certified =
+            CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
+        let certified = certified
+            .map_err(|error| format!("tls.crt and tls.key are no usable pair: {error}"))?;
+        Ok(Self(Arc::new(certified)))
+    }
+
+    fn is_valid_for(&self, name: &str) -> bool {
+        let parsed = self
+            .0
+            .cert
+            .first()
+            .and_then(|it| ParsedCertificate::try_from(it).ok());
+        let pair = parsed.zip(ServerName::try_from(name).ok());
+        pair.is_some_and(|(parsed, name)| {
+            rustls::client::verify_server_name(&parsed, &name).is_ok()
+        })
+    }
+}
+
+/// The first certificate that the client can use and that has its server name, or else the first.
+pub(crate) fn choose(
+    candidates: &[Certificate],
+    hello: &ClientHello<'_>,
+) -> Option<Arc<CertifiedKey>> {
+    let fits = |it: &&Certificate| {
+        it.0.key.choose_scheme(hello.signature_schemes()).is_some()
+            && hello.server_name().is_none_or(|name| it.is_valid_for(name))
+    };
+    let best = (candidates.len() > 1).then(|| candidates.iter().find(fits));
+    best.flatten().or(candidates.first()).map(|it| it.0.clone())
+}

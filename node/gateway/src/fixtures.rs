@@ -1,0 +1,127 @@
+//! API objects for tests, all in the namespace `ns`.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
+use rcgen::{CertifiedKey, KeyPair};
+use reconcile::informer::Key;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::backend::{self, Backends, Slice};
+use crate::build::{Outcome, build};
+use crate::certificate::Certificate;
+use crate::objects::{self, ingress, route};
+use crate::source::Snapshot;
+use crate::table::Table;
+
+#[derive(Default)]
+pub(crate) struct Objects {
+    snapshot: Snapshot,
+    slices: Vec<(Key, Arc<Slice>)>,
+}
+
+fn key(name: &str) -> Key {
+    Key {
+        namespace: "ns".to_owned(),
+        name: name.to_owned(),
+    }
+}
+
+fn object<K: DeserializeOwned>(spec: Value) -> K {
+    serde_json::from_value(json!({"metadata": {"namespace": "ns"}, "spec": spec})).unwrap()
+}
+
+pub(crate) fn listener(port: u16, hostname: &str) -> Value {
+    json!({"name": format!("{hostname}:{port}"), "port": port, "protocol": "HTTP", "hostname": hostname})
+}
+
+pub(crate) fn backend(service: &str) -> Value {
+    json!({"group": "", "kind": "Service", "name": service, "port": 80})
+}
+
+pub(crate) fn rule(prefix: &str, service: &str) -> Value {
+    json!({"matches": [{"path": {"type": "PathPrefix", "value": prefix}}], "backendRefs": [backend(service)]})
+}
+
+pub(crate) fn certificate(name: &str) -> CertifiedKey<KeyPair> {
+    rcgen::generate_simple_self_signed([name.to_owned()]).unwrap()
+}
+
+impl Objects {
+    pub(crate) fn gateway(&mut self, listeners: Value) {
+        let gateway = objects::parse(object(json!({"listeners": listeners})));
+        self.snapshot
+            .gateways
+            .insert(key("gateway"), Arc::new(gateway));
+    }
+
+    pub(crate) fn route(&mut self, name: &str, hostnames: &[&str], rules: Value) {
+        let parent = json!({"group": crate::GROUP, "kind": "Gateway", "name": "gateway"});
+        let route = route::parse_http(object(
+            json!({"parentRefs": [parent], "hostnames": hostnames, "rules": rules}),
+        ));
+        self.snapshot.routes.push((key(name), Arc::new(route)));
+    }
+
+    pub(crate) fn ingress(&mut self, spec: Value) {
+        self.snapshot
+            .ingresses
+            .insert(key("ingress"), Arc::new(ingress::parse(object(spec))));
+    }
+
+    /// In the namespace `other`.
+    pub(crate) fn grant(&mut self, spec: Value) {
+        let key = Key {
+            namespace: "other".to_owned(),
+            ..key("grant")
+        };
+        self.snapshot
+            .grants
+            .insert(key, Arc::new(objects::parse(object(spec))));
+    }
+
+    pub(crate) fn service(&mut self, name: &str, app_protocol: &str, endpoints: &[SocketAddr]) {
+        let ports = backend::ports(object(
+            json!({"ports": [{"port": 80, "appProtocol": app_protocol}]}),
+        ));
+        self.snapshot.services.insert(key(name), Arc::new(ports));
+        for endpoint in endpoints {
+            let slice = json!({
+                "metadata": {"labels": {"kubernetes.io/service-name": name}}, "addressType": "IPv4",
+                "ports": [{"port": endpoint.port()}], "endpoints": [{"addresses": [endpoint.ip()]}],
+            });
+            self.slices.push((
+                key(name),
+                Arc::new(Slice::of(serde_json::from_value(slice).unwrap())),
+            ));
+        }
+    }
+
+    pub(crate) fn secret(&mut self, name: &str, pair: &CertifiedKey<KeyPair>) {
+        let data = [
+            ("tls.crt", pair.cert.pem()),
+            ("tls.key", pair.signing_key.serialize_pem()),
+        ];
+        let data = Some(
+            data.map(|(field, text)| (field.to_owned(), ByteString(text.into())))
+                .into(),
+        );
+        let secret = Secret {
+            data,
+            ..Secret::default()
+        };
+        self.snapshot
+            .secrets
+            .insert(key(name), Arc::new(Certificate::of(secret)));
+    }
+
+    pub(crate) fn build(&self) -> (Table, Outcome) {
+        let mut backends = Backends::default();
+        let built = build(&self.snapshot, &mut backends);
+        backends.refresh(&self.slices);
+        built
+    }
+}

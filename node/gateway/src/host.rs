@@ -1,0 +1,57 @@
+//! Host names with wildcards.
+
+use std::collections::HashMap;
+
+/// Values by host pattern: a name, `*.suffix`, or the empty string for all hosts.
+#[derive(Debug)]
+pub(crate) struct HostMap<T>(HashMap<Box<str>, T>);
+
+impl<T> Default for HostMap<T> {
+    fn default() -> Self {
+        Self(HashMap::new())
+    }
+}
+
+impl<T> HostMap<T> {
+    pub(crate) fn entry(&mut self, pattern: &str) -> &mut T
+    where
+        T: Default,
+    {
+        self.0
+            .entry(pattern.trim_start_matches('*').into())
+            .or_default()
+    }
+
+    /// The values that match a lower-case host, most specific first, with the number of labels that a wildcard stands for.
+    pub(crate) fn matching<'a>(&'a self, host: &str) -> impl Iterator<Item = (usize, &'a T)> {
+        let suffixes = host
+            .match_indices('.')
+            .filter(|it| it.0 > 0)
+            .map(|it| &host[it.0..]);
+        let exact = Some((0, host)).filter(|_| !host.starts_with('.'));
+        let keys = exact
+            .into_iter()
+            .chain((1..).zip(suffixes))
+            .chain([(0, "")]);
+        keys.filter_map(|(labels, key)| Some((labels, self.0.get(key)?)))
+    }
+
+    pub(crate) fn best(&self, host: &str) -> Option<&T> {
+        self.matching(host).next().map(|it| it.1)
+    }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.values_mut()
+    }
+}
+
+/// Whether some host matches both patterns.
+pub(crate) fn intersect(one: &str, other: &str) -> bool {
+    let covers = |wide: &str, narrow: &str| {
+        wide.is_empty()
+            || wide
+                .strip_prefix('*')
+                .is_some_and(|suffix| narrow.ends_with(suffix))
+    };
+    one == other || covers(one, other) || covers(other, one)
+}

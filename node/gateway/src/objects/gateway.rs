@@ -1,0 +1,89 @@
+//! The specs of GatewayClasses, Gateways, ReferenceGrants and BackendTLSPolicies.
+
+use reconcile::informer::Key;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::Reference;
+use crate::GROUP;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct GatewayClass {
+    pub(crate) controller_name: String,
+    pub(crate) parameters_ref: Option<Reference>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Gateway {
+    pub(crate) gateway_class_name: String,
+    pub(crate) listeners: Vec<Listener>,
+    pub(crate) addresses: Vec<Value>,
+    pub(crate) infrastructure: Value,
+    /// Client certificate validation, in later versions of the CRD.
+    pub(crate) tls: Option<Value>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Listener {
+    pub(crate) name: String,
+    pub(crate) hostname: String,
+    pub(crate) port: u16,
+    pub(crate) protocol: String,
+    pub(crate) tls: ListenerTls,
+    pub(crate) allowed_routes: AllowedRoutes,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ListenerTls {
+    pub(crate) certificate_refs: Vec<Reference>,
+    pub(crate) options: serde_json::Map<String, Value>,
+    /// Client certificate validation, in experimental versions of the CRD.
+    pub(crate) frontend_validation: Option<Value>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct AllowedRoutes {
+    pub(crate) namespaces: RouteNamespaces,
+    pub(crate) kinds: Vec<Reference>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct RouteNamespaces {
+    pub(crate) from: String,
+    pub(crate) selector: Value,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReferenceGrant {
+    from: Vec<Reference>,
+    to: Vec<Reference>,
+}
+
+impl ReferenceGrant {
+    /// Whether objects of a Gateway API kind in a namespace may refer to a core object in the grant's namespace.
+    pub(crate) fn allows(
+        &self,
+        (kind, namespace): (&str, &str),
+        (target_kind, target): (&str, &Key),
+    ) -> bool {
+        let is_from =
+            |it: &Reference| it.is(GROUP, kind) && it.namespace.as_deref() == Some(namespace);
+        let is_to = |it: &Reference| {
+            it.is("", target_kind) && it.name.as_ref().is_none_or(|it| *it == target.name)
+        };
+        self.from.iter().any(is_from) && self.to.iter().any(is_to)
+    }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct BackendTlsPolicy {
+    pub(crate) target_refs: Vec<Reference>,
+}

@@ -1,0 +1,210 @@
+//! HTTPRoutes and GRPCRoutes as rules.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::HeaderName;
+use kube::api::DynamicObject;
+use reconcile::call::{array, text};
+use reconcile::informer::Key;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::{Object, Reference, filters};
+use crate::GROUP;
+use crate::rule::{BackendRef, Match, PathMatch, Pattern, Rule, ServicePort, regex};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RouteKind {
+    Http,
+    Grpc,
+}
+
+impl RouteKind {
+    pub(crate) const ALL: [Self; 2] = [Self::Http, Self::Grpc];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Http => "HTTPRoute",
+            Self::Grpc => "GRPCRoute",
+        }
+    }
+
+    pub(crate) fn plural(self) -> &'static str {
+        match self {
+            Self::Http => "httproutes",
+            Self::Grpc => "grpcroutes",
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Route {
+    pub(crate) kind: RouteKind,
+    pub(crate) parents: Box<[Parent]>,
+    pub(crate) hostnames: Box<[Box<str>]>,
+    /// The error names what is invalid or not supported.
+    pub(crate) rules: Result<Box<[Arc<Rule>]>, String>,
+}
+
+/// A reference to a Gateway.
+#[derive(Debug)]
+pub(crate) struct Parent {
+    pub(crate) gateway: Key,
+    pub(crate) section: Option<String>,
+    pub(crate) port: Option<u64>,
+    /// As it was written, for the status.
+    pub(crate) json: Box<str>,
+}
+
+pub(crate) fn parse_http(object: DynamicObject) -> Object<Route> {
+    parse(object, RouteKind::Http)
+}
+
+pub(crate) fn parse_grpc(object: DynamicObject) -> Object<Route> {
+    parse(object, RouteKind::Grpc)
+}
+
+fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
+    let namespace = object.metadata.namespace.as_deref().unwrap_or_default();
+    let spec = &object.data["spec"];
+    let parents = array(spec, "/parentRefs").iter().filter_map(|parent| {
+        let reference = Reference::deserialize(parent)
+            .ok()
+            .filter(|it| it.is(GROUP, "Gateway"))?;
+        Some(Parent {
+            gateway: reference.key(namespace),
+            section: parent["sectionName"].as_str().map(str::to_owned),
+            port: parent["port"].as_u64(),
+            json: parent.to_string().into(),
+        })
+    });
+    let rules = array(spec, "/rules").iter().enumerate().map(|(index, it)| {
+        let parsed = rule(it, kind, namespace).map(Arc::new);
+        parsed.map_err(|cause| format!("spec.rules[{index}]: {cause}"))
+    });
+    let route = Route {
+        kind,
+        parents: parents.collect(),
+        hostnames: array(spec, "/hostnames")
+            .iter()
+            .map(|it| text(it, "").into())
+            .collect(),
+        rules: rules.collect(),
+    };
+    Object::new(object.metadata, &object.data["status"], route)
+}
+
+fn rule(rule: &Value, kind: RouteKind, namespace: &str) -> Result<Rule, String> {
+    if let Some(field) = ["retry", "sessionPersistence"]
+        .iter()
+        .find(|it| rule.get(it).is_some())
+    {
+        return Err(format!("{field} is not supported"));
+    }
+    let matches = match array(rule, "/matches") {
+        [] => &[Value::Null],
+        given => given,
+    };
+    let backend = |backend: &Value| {
+        let reference = Reference::deserialize(backend).unwrap_or_default();
+        let number = |field: &str| {
+            backend[field]
+                .as_u64()
+                .and_then(|it| u32::try_from(it).ok())
+        };
+        Ok(BackendRef {
+            service: reference
+                .is("", "Service")
+                .then(|| reference.key(namespace)),
+            port: ServicePort::Number(number("port").unwrap_or_default().cast_signed()),
+            weight: number("weight").unwrap_or(1),
+            filters: filters::parse(array(backend, "/filters"))?,
+        })
+    };
+    let timeouts = ["/timeouts/request", "/timeouts/backendRequest"].map(|it| text(rule, it));
+    let timeouts = timeouts
+        .iter()
+        .filter_map(|it| gocompat::duration::parse_non_negative(it).ok());
+    Ok(Rule {
+        matches: matches
+            .iter()
+            .map(|it| condition(it, kind))
+            .collect::<Result<_, _>>()?,
+        filters: filters::parse(array(rule, "/filters"))?,
+        backends: array(rule, "/backendRefs")
+            .iter()
+            .map(backend)
+            .collect::<Result<_, String>>()?,
+        timeout: timeouts.filter(|it| *it != Duration::ZERO).min(),
+        is_grpc: kind == RouteKind::Grpc,
+        ..Rule::default()
+    })
+}
+
+fn condition(condition: &Value, kind: RouteKind) -> Result<Match, String> {
+    let header = |it: &Value| Ok((filters::header_name(text(it, "/name"))?, pattern(it)?));
+    let parameter = |it: &Value| Ok((text(it, "/name").to_owned(), pattern(it)?));
+    let method = condition["method"].as_str();
+    let headers: Result<Box<[(HeaderName, Pattern)]>, String> =
+        array(condition, "/headers").iter().map(header).collect();
+    Ok(Match {
+        path: match kind {
+            RouteKind::Http => http_path(&condition["path"])?,
+            RouteKind::Grpc => grpc_path(&condition["method"])?,
+        },
+        method: method
+            .map(|it| it.parse().map_err(|_| format!("invalid method {it:?}")))
+            .transpose()?,
+        headers: headers?,
+        query: array(condition, "/queryParams")
+            .iter()
+            .map(parameter)
+            .collect::<Result<_, String>>()?,
+    })
+}
+
+fn http_path(path: &Value) -> Result<PathMatch, String> {
+    let value = text(path, "/value");
+    match text(path, "/type") {
+        "" | "PathPrefix" => Ok(PathMatch::prefix(value)),
+        "Exact" => Ok(PathMatch::Exact(value.into())),
+        "RegularExpression" => regex(value).map(PathMatch::Regex),
+        other => Err(format!("path type {other} is not supported")),
+    }
+}
+
+fn grpc_path(method: &Value) -> Result<PathMatch, String> {
+    let is_regex = text(method, "/type") == "RegularExpression";
+    Ok(match (text(method, "/service"), text(method, "/method")) {
+        ("", "") => PathMatch::default(),
+        (service, name) if is_regex || service.is_empty() => {
+            let part = |given: &str| match given {
+                "" => Ok("[^/]+".to_owned()),
+                _ if is_regex => regex(given).map(|_| {
+                    given
+                        .trim_start_matches('^')
+                        .trim_end_matches('$')
+                        .to_owned()
+                }),
+                _ => Ok(regex::escape(given)),
+            };
+            PathMatch::Regex(regex(&format!(
+                "/(?:{})/(?:{})",
+                part(service)?,
+                part(name)?
+            ))?)
+        }
+        (service, "") => PathMatch::prefix(&format!("/{service}")),
+        (service, name) => PathMatch::Exact(format!("/{service}/{name}").into()),
+    })
+}
+
+fn pattern(condition: &Value) -> Result<Pattern, String> {
+    let value = text(condition, "/value");
+    match text(condition, "/type") {
+        "" | "Exact" => Ok(Pattern::Exact(value.to_owned())),
+        "RegularExpression" => regex(value).map(Pattern::Regex),
+        other => Err(format!("match type {other} is not supported")),
+    }
+}

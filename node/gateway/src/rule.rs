@@ -1,0 +1,139 @@
+//! A routing rule, of any API: which requests it matches, and what happens to them.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use http::request::Parts;
+use http::{HeaderName, Method};
+use reconcile::informer::Key;
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::filter::Filters;
+
+/// The limit of a compiled regular expression, in bytes.
+const MAX_REGEX_SIZE: usize = 256 << 10;
+
+#[derive(Debug, Default)]
+pub(crate) struct Rule {
+    /// Any of them suffices.
+    pub(crate) matches: Box<[Match]>,
+    pub(crate) filters: Option<Box<Filters>>,
+    pub(crate) backends: Box<[BackendRef]>,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) is_grpc: bool,
+    /// Its wildcard host stands for one label, as in an Ingress.
+    pub(crate) is_single_label: bool,
+    /// It yields to every other rule with the same match.
+    pub(crate) is_fallback: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct BackendRef {
+    /// `None` if it is not a Service.
+    pub(crate) service: Option<Key>,
+    pub(crate) port: ServicePort,
+    pub(crate) weight: u32,
+    pub(crate) filters: Option<Box<Filters>>,
+}
+
+#[derive(Debug)]
+pub(crate) enum ServicePort {
+    Number(i32),
+    Name(String),
+}
+
+/// Conditions that must all hold.
+#[derive(Debug, Default)]
+pub(crate) struct Match {
+    pub(crate) path: PathMatch,
+    pub(crate) method: Option<Method>,
+    pub(crate) headers: Box<[(HeaderName, Pattern)]>,
+    pub(crate) query: Box<[(String, Pattern)]>,
+}
+
+#[derive(Debug)]
+pub(crate) enum PathMatch {
+    Exact(Box<str>),
+    Regex(Regex),
+    /// Whole segments, without a trailing slash.
+    Prefix(Box<str>),
+}
+
+impl Default for PathMatch {
+    fn default() -> Self {
+        Self::prefix("/")
+    }
+}
+
+impl PathMatch {
+    pub(crate) fn prefix(path: &str) -> Self {
+        Self::Prefix(path.trim_end_matches('/').into())
+    }
+
+    /// What the table is sorted and searched by: the kinds in the order of their precedence.
+    pub(crate) fn key(&self) -> (u8, &str) {
+        match self {
+            Self::Exact(path) => (0, path),
+            Self::Regex(_) => (1, ""),
+            Self::Prefix(path) => (2, path),
+        }
+    }
+}
+
+/// A match on the value of a header or a query parameter.
+#[derive(Debug)]
+pub(crate) enum Pattern {
+    Exact(String),
+    Regex(Regex),
+}
+
+impl Pattern {
+    fn matches(&self, value: &[u8]) -> bool {
+        match self {
+            Self::Exact(text) => text.as_bytes() == value,
+            Self::Regex(regex) => regex.is_match(value),
+        }
+    }
+}
+
+/// Compiles an expression that must match the whole text.
+pub(crate) fn regex(expression: &str) -> Result<Regex, String> {
+    let build = |text: &str| {
+        let mut builder = RegexBuilder::new(text);
+        let built = builder.size_limit(MAX_REGEX_SIZE).unicode(false).build();
+        built.map_err(|_| format!("invalid or too large regular expression {expression:?}"))
+    };
+    // Alone first: an unbalanced one could escape the anchors.
+    build(expression)?;
+    build(&format!("^(?:{expression})$"))
+}
+
+impl Match {
+    /// Among matches of the same path, the smaller wins.
+    pub(crate) fn rank(&self) -> impl Ord + use<> {
+        Reverse((self.method.is_some(), self.headers.len(), self.query.len()))
+    }
+
+    /// Checks all but an exact path or a prefix, by which the table has found it.
+    pub(crate) fn accepts(&self, request: &Parts) -> bool {
+        let has_header = |(name, pattern): &(HeaderName, Pattern)| {
+            let mut values = request.headers.get_all(name).into_iter();
+            values.any(|value| pattern.matches(value.as_bytes()))
+        };
+        let has_parameter = |(name, pattern): &(String, Pattern)| {
+            let mut pairs =
+                form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes());
+            pairs
+                .find(|it| it.0 == *name)
+                .is_some_and(|it| pattern.matches(it.1.as_bytes()))
+        };
+        let has_path = match &self.path {
+            PathMatch::Regex(regex) => regex.is_match(request.uri.path().as_bytes()),
+            _ => true,
+        };
+        has_path
+            && self.method.as_ref().is_none_or(|it| it == request.method)
+            && self.headers.iter().all(has_header)
+            && self.query.iter().all(has_parameter)
+    }
+}

@@ -1,0 +1,197 @@
+//! Writes the status of Ingresses and of Gateway API's objects, on the leader.
+
+mod render;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use addons::informer::{Changes, RETRY_INTERVAL, in_process, on_demand};
+use addons::nodes::NodeInfo;
+use addons::warnings::Warnings;
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube::{Api, Client};
+use reconcile::informer::Key;
+use reconcile::{Error, FailureLog};
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use crate::build::{Outcome, RouteOutcome};
+use crate::objects::Meta;
+use crate::objects::route::RouteKind;
+use crate::{ANNOTATION, GROUP, PortReport};
+
+/// A ready node that runs the proxy.
+struct Server {
+    name: String,
+    address: String,
+    ports: PortReport,
+}
+
+impl Server {
+    fn has_open(&self, port: u16) -> bool {
+        self.ports.get(&port).is_some_and(String::is_empty)
+    }
+
+    fn failure(&self, port: u16) -> Option<String> {
+        let cause = self.ports.get(&port).filter(|it| !it.is_empty())?;
+        Some(format!(
+            "Port {port} is unavailable on node {}: {cause}",
+            self.name
+        ))
+    }
+}
+
+/// Keeps the status up to date for as long as it is polled.
+pub(crate) async fn write(
+    client: &Client,
+    mut outcomes: watch::Receiver<Arc<Outcome>>,
+    mut leading: watch::Receiver<bool>,
+) {
+    let (changes, mut nodes) = (Changes::default(), None);
+    let mut writer = Writer {
+        client,
+        warnings: Warnings::new(client, "gateway"),
+        failures: FailureLog::default(),
+        current: BTreeMap::new(),
+        has_failed: false,
+    };
+    while leading.wait_for(|it| *it).await.is_ok() {
+        let outcome = outcomes.borrow_and_update().clone();
+        let is_used = !outcome.gateways.is_empty() || !outcome.ingresses.is_empty();
+        let start = || changes.watch(Api::all(client.clone()), in_process(), NodeInfo::of);
+        let mut servers = Vec::new();
+        if let Some(nodes) = on_demand(&mut nodes, is_used, start) {
+            nodes.synced().await;
+            let ready = nodes.all().into_iter().filter(|it| it.1.is_ready);
+            servers.extend(ready.filter_map(|(key, node)| {
+                let (address, ports) = (node.address.clone()?, node.report(ANNOTATION)?);
+                Some(Server {
+                    name: key.name,
+                    address,
+                    ports,
+                })
+            }));
+        }
+        writer.has_failed = false;
+        writer.write_all(&outcome, &servers).await;
+        drop(outcome);
+        tokio::select! {
+            () = changes.wait(writer.has_failed.then_some(RETRY_INTERVAL)) => {}
+            Ok(()) = outcomes.changed() => {}
+            Ok(()) = leading.changed() => {}
+        }
+    }
+}
+
+struct Writer<'a> {
+    client: &'a Client,
+    warnings: Warnings,
+    failures: FailureLog,
+    /// The routes whose status was found to be right, which saves rendering thousands on each change.
+    current: BTreeMap<(RouteKind, Key), RouteOutcome>,
+    has_failed: bool,
+}
+
+impl Writer<'_> {
+    async fn write_all(&mut self, outcome: &Outcome, servers: &[Server]) {
+        for (key, class, rejected) in &outcome.classes {
+            let render = |old: &Value| render::class(old, class.meta.generation, rejected.as_ref());
+            self.write(GROUP, "gatewayclasses", key, &class.meta, render)
+                .await;
+        }
+        for (key, gateway) in &outcome.gateways {
+            let render = |old: &Value| render::gateway(old, gateway, servers);
+            self.write(GROUP, "gateways", key, &gateway.object.meta, render)
+                .await;
+        }
+        let mut previous = std::mem::take(&mut self.current);
+        for route in &outcome.routes {
+            let id = (route.object.spec.kind, route.key.clone());
+            let render = |old: &Value| render::route(old, route);
+            let known = previous.remove(&id).filter(|it| it == route);
+            if known.is_some()
+                || self
+                    .write(GROUP, id.0.plural(), &route.key, &route.object.meta, render)
+                    .await
+            {
+                self.current
+                    .insert(id, known.unwrap_or_else(|| route.clone()));
+            }
+        }
+        for ingress in &outcome.ingresses {
+            let reference = &ingress.object.spec.reference;
+            for problem in &ingress.problems {
+                self.warnings
+                    .add(reference, problem.reason, problem.message.clone());
+            }
+            for message in servers
+                .iter()
+                .flat_map(|it| ingress.ports.iter().filter_map(|port| it.failure(*port)))
+            {
+                self.warnings.add(reference, "PortUnavailable", message);
+            }
+            let render = |_: &Value| render::ingress(&ingress.ports, servers);
+            self.write(
+                "networking.k8s.io",
+                "ingresses",
+                &ingress.key,
+                &ingress.object.meta,
+                render,
+            )
+            .await;
+        }
+        self.warnings.finish();
+    }
+
+    /// Replaces the fields of a status that `render` returns, and returns whether they were right already.
+    async fn write(
+        &mut self,
+        group: &str,
+        plural: &str,
+        key: &Key,
+        meta: &Meta,
+        render: impl FnOnce(&Value) -> Value,
+    ) -> bool {
+        let old: Value = serde_json::from_str(&meta.status).unwrap_or_default();
+        let new = render(&old);
+        if is_applied(&old, &new) {
+            return true;
+        }
+        let resource =
+            ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, "v1", ""), plural);
+        let api: Api<DynamicObject> = match key.namespace.as_str() {
+            "" => Api::all_with(self.client.clone(), &resource),
+            namespace => Api::namespaced_with(self.client.clone(), namespace, &resource),
+        };
+        let patch = Patch::Merge(
+            json!({"metadata": {"resourceVersion": meta.resource_version}, "status": new}),
+        );
+        let params = PatchParams {
+            field_manager: Some("pintle-gateway".to_owned()),
+            ..PatchParams::default()
+        };
+        let written = match api
+            .patch_status(&key.name, &params, &patch)
+            .await
+            .map_err(Error::from)
+        {
+            // The informer has the newer state, or soon will.
+            Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
+            result => result.map(drop),
+        };
+        self.failures
+            .track("update the status", format!("{plural} {key}"), &written);
+        self.has_failed |= written.is_err();
+        false
+    }
+}
+
+/// Whether a merge patch would change nothing. An empty list counts as an absent one.
+fn is_applied(old: &Value, patch: &Value) -> bool {
+    match patch {
+        Value::Object(fields) => fields
+            .iter()
+            .all(|(name, value)| is_applied(&old[name], value)),
+        _ => old == patch || (old.is_null() && *patch == json!([])),
+    }
+}

@@ -1,0 +1,204 @@
+//! The status of each kind as JSON. `old` is the current status, from which unchanged conditions keep their time.
+
+use jiff::Timestamp;
+use reconcile::call::array;
+use serde_json::{Value, json};
+
+use super::Server;
+use crate::build::{GatewayOutcome, ListenerOutcome, RouteOutcome};
+use crate::objects::Problem;
+use crate::objects::gateway::Listener;
+use crate::{CONTROLLER, GROUP};
+
+/// The names of Gateway API's features that are implemented, sorted.
+const FEATURES: [&str; 24] = [
+    "GRPCRoute",
+    "GRPCRouteNamedRouteRule",
+    "Gateway",
+    "GatewayAddressEmpty",
+    "GatewayHTTPListenerIsolation",
+    "GatewayPort8080",
+    "HTTPRoute",
+    "HTTPRouteBackendProtocolH2C",
+    "HTTPRouteBackendProtocolWebSocket",
+    "HTTPRouteBackendRequestHeaderModification",
+    "HTTPRouteBackendTimeout",
+    "HTTPRouteDestinationPortMatching",
+    "HTTPRouteHostRewrite",
+    "HTTPRouteMethodMatching",
+    "HTTPRouteNamedRouteRule",
+    "HTTPRouteParentRefPort",
+    "HTTPRoutePathRedirect",
+    "HTTPRoutePathRewrite",
+    "HTTPRoutePortRedirect",
+    "HTTPRouteQueryParamMatching",
+    "HTTPRouteRequestTimeout",
+    "HTTPRouteResponseHeaderModification",
+    "HTTPRouteSchemeRedirect",
+    "ReferenceGrant",
+];
+/// The most addresses that a Gateway's status may have.
+const MAX_ADDRESSES: usize = 16;
+
+/// Builds the conditions of one part of a status.
+struct Conditions<'a> {
+    old: &'a Value,
+    generation: i64,
+}
+
+impl Conditions<'_> {
+    /// A condition that is true, with its type as the reason, unless there is a problem.
+    fn unless(&self, kind: &str, problem: Option<&Problem>) -> Value {
+        match problem {
+            Some(problem) => self.make(kind, false, problem.reason, &problem.message),
+            None => self.make(kind, true, kind, ""),
+        }
+    }
+
+    fn make(&self, kind: &str, is_true: bool, reason: &str, message: &str) -> Value {
+        let status = if is_true { "True" } else { "False" };
+        let mut old = array(self.old, "/conditions").iter();
+        let time = match old.find(|it| it["type"] == kind && it["status"] == status) {
+            Some(same) => same["lastTransitionTime"].clone(),
+            None => format!("{:.0}", Timestamp::now()).into(),
+        };
+        json!({
+            "type": kind, "status": status, "reason": reason, "message": message,
+            "observedGeneration": self.generation, "lastTransitionTime": time,
+        })
+    }
+}
+
+pub(super) fn class(old: &Value, generation: i64, rejected: Option<&Problem>) -> Value {
+    let mut status =
+        json!({"conditions": [Conditions { old, generation }.unless("Accepted", rejected)]});
+    // An older CRD prunes the field, so a difference in it alone must not cause a write.
+    if status["conditions"] != old["conditions"] || old.get("supportedFeatures").is_some() {
+        status["supportedFeatures"] = FEATURES.iter().map(|name| json!({"name": name})).collect();
+    }
+    status
+}
+
+pub(super) fn gateway(old: &Value, gateway: &GatewayOutcome, servers: &[Server]) -> Value {
+    let generation = gateway.object.meta.generation;
+    let pairs = || gateway.object.spec.listeners.iter().zip(&gateway.listeners);
+    let serves =
+        |server: &&Server| pairs().any(|(spec, it)| it.is_served && server.has_open(spec.port));
+    let addresses = servers.iter().filter(serves).take(MAX_ADDRESSES);
+    let addresses: Vec<Value> = addresses
+        .map(|it| json!({"type": "IPAddress", "value": it.address}))
+        .collect();
+    let conditions = Conditions { old, generation };
+    let is_valid = |it: &ListenerOutcome| it.rejected.is_none();
+    let accepted = match gateway.rejected.is_some() || gateway.listeners.iter().all(is_valid) {
+        true => conditions.unless("Accepted", gateway.rejected.as_ref()),
+        false => {
+            let has_valid = gateway.listeners.iter().any(is_valid);
+            conditions.make(
+                "Accepted",
+                has_valid,
+                "ListenersNotValid",
+                "See the status of the listeners",
+            )
+        }
+    };
+    let unprogrammed = match gateway.listeners.iter().any(|it| it.is_served) {
+        true => Problem::new(
+            "AddressNotAssigned",
+            "No server has opened a port of this Gateway",
+        ),
+        false => Problem::new("Invalid", "No listener is valid"),
+    };
+    let programmed = conditions.unless("Programmed", addresses.is_empty().then_some(&unprogrammed));
+    let listeners = pairs().map(|(spec, outcome)| {
+        let old = array(old, "/listeners")
+            .iter()
+            .find(|it| it["name"] == spec.name);
+        let old = old.unwrap_or(&Value::Null);
+        listener(&Conditions { old, generation }, spec, outcome, servers)
+    });
+    json!({"addresses": addresses, "conditions": [accepted, programmed], "listeners": listeners.collect::<Vec<_>>()})
+}
+
+fn listener(
+    conditions: &Conditions<'_>,
+    spec: &Listener,
+    outcome: &ListenerOutcome,
+    servers: &[Server],
+) -> Value {
+    let is_open = servers.iter().any(|it| it.has_open(spec.port));
+    let failure = servers
+        .iter()
+        .find_map(|it| it.failure(spec.port))
+        .filter(|_| !is_open);
+    let rejected = outcome
+        .rejected
+        .clone()
+        .or(failure.map(|it| Problem::new("PortUnavailable", it)));
+    let unprogrammed = match (outcome.is_served && rejected.is_none(), is_open) {
+        (true, true) => None,
+        (true, false) => Some(Problem::new("Pending", "No server has opened the port")),
+        (false, _) => Some(Problem::new("Invalid", "See the other conditions")),
+    };
+    let conflicted = match &outcome.conflict {
+        Some(problem) => conditions.make("Conflicted", true, problem.reason, &problem.message),
+        None => conditions.make("Conflicted", false, "NoConflicts", ""),
+    };
+    let kinds = outcome
+        .kinds
+        .iter()
+        .map(|it| json!({"group": GROUP, "kind": it.name()}));
+    json!({
+        "name": spec.name,
+        "supportedKinds": kinds.collect::<Vec<_>>(),
+        "attachedRoutes": outcome.attached_routes,
+        "conditions": [
+            conditions.unless("Accepted", rejected.as_ref()),
+            conditions.unless("Programmed", unprogrammed.as_ref()),
+            conditions.unless("ResolvedRefs", outcome.unresolved.as_ref()),
+            conflicted,
+        ],
+    })
+}
+
+/// Other controllers' entries stay, and all keep their order.
+pub(super) fn route(old: &Value, route: &RouteOutcome) -> Value {
+    let mut parents = array(old, "/parents").to_vec();
+    let mut references = Vec::new();
+    for (index, rejected) in &route.parents {
+        let reference: Value =
+            serde_json::from_str(&route.object.spec.parents[*index].json).unwrap_or_default();
+        let position = parents
+            .iter()
+            .position(|it| it["controllerName"] == CONTROLLER && it["parentRef"] == reference);
+        let old = position.map_or(&Value::Null, |at| &parents[at]);
+        let conditions = Conditions {
+            old,
+            generation: route.object.meta.generation,
+        };
+        let entry = json!({
+            "parentRef": reference,
+            "controllerName": CONTROLLER,
+            "conditions": [
+                conditions.unless("Accepted", rejected.as_ref()),
+                conditions.unless("ResolvedRefs", route.unresolved.as_ref()),
+            ],
+        });
+        match position {
+            Some(at) => parents[at] = entry,
+            None => parents.push(entry),
+        }
+        references.push(reference);
+    }
+    parents
+        .retain(|it| it["controllerName"] != CONTROLLER || references.contains(&it["parentRef"]));
+    json!({"parents": parents})
+}
+
+pub(super) fn ingress(ports: &[u16], servers: &[Server]) -> Value {
+    let serving = servers
+        .iter()
+        .filter(|it| ports.iter().any(|port| it.has_open(*port)));
+    let addresses: Vec<Value> = serving.map(|it| json!({"ip": it.address})).collect();
+    json!({"loadBalancer": {"ingress": addresses}})
+}

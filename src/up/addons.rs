@@ -1,0 +1,106 @@
+//! The built-in add-ons: which are enabled, and where their parts run.
+
+pub(crate) mod agents;
+pub(crate) mod controllers;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use clap::ValueEnum;
+
+/// Marks a cluster whose add-ons are enabled by default. Those of release 565fbf1 and imported ones lack it.
+const MARKER: &str = "pki/addons";
+
+/// A feature that a third-party program can replace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(crate) enum Addon {
+    GatewayApi,
+    Ingress,
+    LoadBalancer,
+    LocalStorage,
+    NetworkPolicy,
+}
+
+impl Addon {
+    fn name(self) -> String {
+        let value = self.to_possible_value();
+        value.map(|it| it.get_name().to_owned()).unwrap_or_default()
+    }
+}
+
+/// The flags that configure the add-ons.
+#[derive(clap::Args)]
+pub(crate) struct AddonFlags {
+    /// Built-in add-ons to turn off; comma-separated or repeated, and the same on all servers
+    #[arg(long, value_name = "ADDON", value_delimiter = ',')]
+    disable: Vec<Addon>,
+    /// Built-in add-ons to turn on in a cluster that was imported, or created by a release without them
+    #[arg(long, value_name = "ADDON", value_delimiter = ',')]
+    enable: Vec<Addon>,
+    /// Directory of manifests to apply at start and when they change [default: manifests in the data directory, if it exists]
+    #[arg(long, value_name = "DIR")]
+    manifests_dir: Option<PathBuf>,
+}
+
+/// The add-ons that a server runs.
+#[derive(Clone)]
+pub(crate) struct Enabled {
+    addons: BTreeSet<Addon>,
+    /// Whether the built-in classes may be the default ones. Otherwise objects without a class would change meaning.
+    has_defaults: bool,
+}
+
+impl Enabled {
+    pub(crate) fn has(&self, addon: Addon) -> bool {
+        self.addons.contains(&addon)
+    }
+}
+
+impl AddonFlags {
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        if let Some(addon) = self.enable.iter().find(|it| self.disable.contains(it)) {
+            bail!("{} is in both --enable and --disable", addon.name());
+        }
+        check_directory("--manifests-dir", self.manifests_dir.as_deref())
+    }
+
+    pub(crate) fn enabled(&self, data_dir: &Path) -> Enabled {
+        let has_defaults = data_dir.join(MARKER).exists();
+        let mut addons: BTreeSet<Addon> = Addon::value_variants().iter().copied().collect();
+        addons
+            .retain(|it| (has_defaults || self.enable.contains(it)) && !self.disable.contains(it));
+        Enabled {
+            addons,
+            has_defaults,
+        }
+    }
+
+    pub(crate) fn manifests(&self, data_dir: &Path) -> Option<PathBuf> {
+        directory(self.manifests_dir.as_deref(), data_dir.join("manifests"))
+    }
+}
+
+/// The directory of a flag, or the default one if the user has created it.
+pub(crate) fn directory(flag: Option<&Path>, default: PathBuf) -> Option<PathBuf> {
+    flag.map(Path::to_owned)
+        .or(default.is_dir().then_some(default))
+}
+
+pub(crate) fn check_directory(flag: &str, path: Option<&Path>) -> anyhow::Result<()> {
+    match path.filter(|it| !it.is_dir()) {
+        Some(path) => bail!("{flag} {} is not a directory", path.display()),
+        None => Ok(()),
+    }
+}
+
+/// Enables the add-ons by default if the cluster is new.
+pub(super) fn settle(data_dir: &Path) -> anyhow::Result<()> {
+    if !super::data_dir::is_new_cluster(data_dir) {
+        return Ok(());
+    }
+    let path = data_dir.join(MARKER);
+    osutil::fs::create_private_dir(osutil::fs::parent(&path))
+        .and_then(|()| osutil::fs::write_private(&path, b"enabled by default\n"))
+        .with_context(|| format!("failed to write {}", path.display()))
+}

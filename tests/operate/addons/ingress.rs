@@ -1,0 +1,108 @@
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::*;
+
+#[test]
+fn no_request_fails_during_a_rolling_update_and_route_changes() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let server = server(&network);
+    let http = SocketAddr::from((server.address, 80));
+    assert!(
+        fetch(http, "", "/").is_err(),
+        "the port is open without a route"
+    );
+    let mut template = pod("web", "server", WEB_SERVER);
+    template["spec"]["containers"][0]["readinessProbe"] =
+        json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
+    // As process 1 the server ignores SIGTERM, and so finishes its responses before it is killed.
+    template["spec"]["terminationGracePeriodSeconds"] = 3.into();
+    let deployment = json!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
+        "spec": {
+            "replicas": 2, "selector": {"matchLabels": {"app": "web"}},
+            "template": {"metadata": {"labels": {"app": "web"}}, "spec": template["spec"]},
+        },
+    });
+    apply(&server, &[deployment, service("web", 80)]);
+    server.kubectl("create ingress web --rule=shop.example/*=web:80");
+    server.kubectl("create ingress broken --rule=broken.example/*=gone:80,tls=gone");
+    server.kubectl("create ingress foreign --class=other --rule=foreign.example/*=web:80");
+    server.kubectl("rollout status deployment web");
+    await_response(http, "shop.example", "/", "web-");
+    await_event(
+        &server,
+        "Secret default/gone of type kubernetes.io/tls does not exist",
+    );
+    let address =
+        |name| format!("get ingress {name} -o jsonpath={{.status.loadBalancer.ingress[*].ip}}");
+    server.await_kubectl(&address("web"), &server.address.to_string());
+    assert_eq!(server.kubectl(&address("foreign")), "");
+    assert!(
+        fetch(http, "foreign.example", "/")
+            .unwrap()
+            .contains(" 404 ")
+    );
+
+    let gateway = json!({
+        "apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway", "metadata": {"name": "main"},
+        "spec": {"gatewayClassName": "pintle", "listeners": [
+            {"name": "http", "port": 80, "protocol": "HTTP"}, {"name": "taken", "port": 6443, "protocol": "HTTP"},
+        ]},
+    });
+    let route = json!({
+        "apiVersion": "gateway.networking.k8s.io/v1", "kind": "HTTPRoute", "metadata": {"name": "web"},
+        "spec": {"parentRefs": [{"name": "main"}], "hostnames": ["route.example"], "rules": [{"backendRefs": [{"name": "web", "port": 80}]}]},
+    });
+    let is_done = AtomicBool::new(false);
+    let failures = std::thread::scope(|scope| {
+        let client = scope.spawn(|| {
+            let responses = std::iter::repeat_with(|| {
+                std::thread::sleep(Duration::from_millis(10));
+                fetch(http, "shop.example", "/")
+            });
+            let responses = responses
+                .take_while(|_| !is_done.load(Ordering::Relaxed))
+                .take(10_000);
+            responses
+                .filter(|it| !it.as_ref().is_ok_and(|it| it.contains("web-")))
+                .collect::<Vec<_>>()
+        });
+        server.kubectl("rollout restart deployment web");
+        apply(&server, &[gateway, route]);
+        await_response(http, "route.example", "/", "web-");
+        server.kubectl("rollout status deployment web");
+        server.await_kubectl(
+            "get pods -o jsonpath={.items[*].status.phase}",
+            "Running Running",
+        );
+        is_done.store(true, Ordering::Relaxed);
+        client.join().unwrap()
+    });
+    assert!(failures.is_empty(), "{failures:?}");
+    server.await_kubectl(
+        "get httproute web -o jsonpath={.status.parents[0].conditions[*].status}",
+        "True True",
+    );
+    server.await_kubectl(
+        "get gateway main -o jsonpath={.status.listeners[*].conditions[0].reason}",
+        "Accepted PortUnavailable",
+    );
+
+    // Another version of a CRD replaces the built-in one without a conflict.
+    let name = "referencegrants.gateway.networking.k8s.io";
+    let mut crd: Value =
+        serde_json::from_str(&server.kubectl(&format!("get crd {name} -o json"))).unwrap();
+    crd["metadata"] = json!({"name": name, "annotations": {"api-approved.kubernetes.io": "unapproved", "gateway.networking.k8s.io/bundle-version": "v9"}});
+    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] =
+        "Another version.".into();
+    std::fs::write(server.directory().join("crd.json"), crd.to_string()).unwrap();
+    server.kubectl("apply --server-side -f crd.json");
+
+    server.kubectl("delete ingress,gateway --all");
+    assert!(
+        eventually(LIMIT, || fetch(http, "", "/").is_err()),
+        "the port stays open"
+    );
+}
