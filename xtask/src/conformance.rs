@@ -9,6 +9,8 @@
 //! this machine's network.
 
 mod cluster;
+mod example;
+mod gateway;
 mod ginkgo;
 mod isolation;
 mod report;
@@ -22,10 +24,10 @@ use anyhow::{Context as _, ensure};
 
 use crate::images::stand_ins::{self, StandIns};
 use crate::images::upstream::{self, Upstream};
-use crate::images::{Manifest, Reference};
+use crate::images::{Manifest, Reference, applications};
 use crate::{cargo, peers, process, run_visibly, say};
 use cluster::Cluster;
-use ginkgo::{Ginkgo, Selection};
+use ginkgo::{Ginkgo, Selection, Suite};
 use report::Report;
 use topology::Topology;
 
@@ -74,6 +76,9 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         true => &upstream::PACKAGES,
         false => &stand_ins::PACKAGES,
     })?;
+    if options.selection.suite == Some(Suite::Example) {
+        peers::install(&applications::PACKAGES)?;
+    }
     isolation::enter(&pintle)
 }
 
@@ -89,7 +94,11 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::R
     } else {
         let scratch = directory.join("scratch");
         fs::create_dir(&scratch)?;
-        let stand_ins = StandIns::for_e2e(&programs, &scratch)?;
+        let stand_ins = match options.selection.suite {
+            Some(Suite::Gateway) => StandIns::for_gateway(&programs)?,
+            Some(Suite::Example) => applications::stand_ins()?,
+            _ => StandIns::for_e2e(&programs, &scratch)?,
+        };
         fs::remove_dir_all(&scratch)?;
         Images::StandIns(stand_ins)
     };
@@ -105,6 +114,19 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::R
         directory.display()
     ))?;
     let mut cluster = Cluster::start(pintle, &kubectl, &directory, topology, images)?;
+    match options.selection.suite {
+        Some(Suite::Gateway) => {
+            return gateway::run(
+                &mut cluster,
+                &programs,
+                &kubectl,
+                &directory,
+                &options.selection.flags,
+            );
+        }
+        Some(Suite::Example) => return example::run(workspace, &mut cluster, &kubectl, &directory),
+        _ => {}
+    }
     let ginkgo = Ginkgo {
         programs: &programs,
         kubectl: &kubectl,
@@ -121,7 +143,7 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::R
     write!(std::io::stdout(), "{summary}")?;
     outcome?;
     // Many of the other tests skip themselves where a cloud provider or a feature is missing.
-    let verdict = report.verdict(options.selection.others);
+    let verdict = report.verdict(options.selection.others || options.selection.suite.is_some());
     verdict.with_context(|| format!("the suite failed; see {}", directory.display()))
 }
 
@@ -145,6 +167,11 @@ fn pintle(workspace: &Path, options: &Options) -> anyhow::Result<PathBuf> {
 }
 
 fn programs(workspace: &Path, options: &Options) -> anyhow::Result<PathBuf> {
+    match options.selection.suite {
+        Some(Suite::Gateway) => return peers::gateway(workspace),
+        Some(Suite::Example) => return Ok(PathBuf::new()),
+        _ => {}
+    }
     let Some(directory) = &options.programs else {
         return peers::e2e(workspace);
     };

@@ -3,6 +3,7 @@
 //! The suites name images on public registries. Without the internet they get [`stand_ins`], which are made of this
 //! machine's programs; with it, [`upstream`] copies the real ones.
 
+pub(crate) mod applications;
 mod layer;
 mod registry;
 pub(crate) mod stand_ins;

@@ -152,6 +152,25 @@ pub(crate) fn sample_device_plugin(workspace: &Path) -> anyhow::Result<PathBuf> 
     Ok(out.join("bin").join(name))
 }
 
+/// Builds Gateway API's conformance suite and its echo server, and returns their directory.
+pub(crate) fn gateway(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let programs = [
+        ("sigs.k8s.io/gateway-api/conformance", "gateway.test"),
+        (
+            "sigs.k8s.io/gateway-api/conformance/echo-basic",
+            "echo-basic",
+        ),
+    ];
+    let out = workspace.join("target/peers");
+    build(
+        &workspace.join("tests/peers/gateway"),
+        &out,
+        &programs,
+        &UNMEASURED,
+    )?;
+    Ok(out.join("bin"))
+}
+
 /// Builds the CRI validation suite, and returns its path.
 pub(crate) fn critest(workspace: &Path) -> anyhow::Result<PathBuf> {
     let (module, out) = (

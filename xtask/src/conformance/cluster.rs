@@ -1,7 +1,7 @@
 //! The cluster under test: its nodes and their registry, in network namespaces.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -33,6 +33,8 @@ struct Node {
     pintle: PathBuf,
     /// The run's directory.
     directory: PathBuf,
+    /// Those of its last start.
+    arguments: Vec<String>,
     process: Option<Process>,
     namespace: Namespace,
 }
@@ -90,6 +92,30 @@ impl Cluster {
         command
     }
 
+    /// The first node's address.
+    pub(super) fn address(&self) -> Ipv4Addr {
+        self.first().machine.address
+    }
+
+    /// A command that runs in the last node's namespace, and so reaches the first node over the network.
+    pub(super) fn outside_client(&self, program: &Path) -> Command {
+        self.nodes[0].command(program)
+    }
+
+    /// Stops all nodes and their pods with `pintle down`, and starts them again.
+    pub(super) fn restart(&mut self, kubectl: &Path) -> anyhow::Result<()> {
+        for node in &mut self.nodes {
+            node.stop();
+            run_quietly(&mut node.pintle(&["down"]))?;
+        }
+        for index in (0..self.nodes.len()).rev() {
+            let node = &mut self.nodes[index];
+            node.start(&node.arguments.clone())?;
+            self.wait_until_ready(kubectl, self.nodes[index].machine.name)?;
+        }
+        Ok(())
+    }
+
     /// Fails if a node has exited.
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
         self.nodes.iter_mut().try_for_each(Node::check)
@@ -144,12 +170,14 @@ impl Node {
             machine,
             pintle: pintle.to_owned(),
             directory: directory.to_owned(),
+            arguments: Vec::new(),
             process: None,
             namespace: Namespace::create(machine.name)?,
         })
     }
 
     fn start(&mut self, arguments: &[String]) -> anyhow::Result<()> {
+        self.arguments = arguments.to_vec();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let mut command = self.pintle(&arguments);
         command.args(["--node-name", self.machine.name, "--registry-config-dir"]);
@@ -167,6 +195,13 @@ impl Node {
             bail!("{} exited ({status}): {last}", self.machine.name);
         }
         Ok(())
+    }
+
+    fn stop(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            process.signal(Signal::TERM);
+            process.finish(TIMEOUT);
+        }
     }
 
     /// Removes the node's pods, mounts, cgroups and data.
@@ -210,10 +245,7 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         // Stopped first: `down` would miss a node that has not yet created its data directory.
-        if let Some(mut process) = self.process.take() {
-            process.signal(Signal::TERM);
-            process.finish(TIMEOUT);
-        }
+        self.stop();
         if self.data_dir().exists()
             && let Err(error) = self.purge()
         {

@@ -22,6 +22,15 @@ const OTHERS: &str = "Feature: isEmpty && !Serial && !Slow && !Disruptive && !Fl
 /// Never among the others: dynamic resource allocation is not implemented, and SSH would leave the namespaces.
 const OTHERS_SKIPPED: &str = r"\[DRA\]|SSH";
 
+/// The tests of local PVs, of ephemeral storage, and of the built-in provisioner, among those that run by default.
+const STORAGE: &str =
+    "sig-storage && Feature: isEmpty && !Serial && !Slow && !Disruptive && !Flaky";
+const STORAGE_FOCUS: &str = "PersistentVolumes-local|Ephemeralstorage|External Storage";
+const LOCAL_DRIVER: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/src/conformance/local-driver.yaml"
+);
+
 /// Tests that need the cluster to themselves.
 const EXCLUSIVE: &str = "(Serial || Disruptive)";
 
@@ -36,6 +45,9 @@ pub(super) struct Selection {
     /// Run upstream's other default tests instead of the conformance tests
     #[arg(long)]
     pub(super) others: bool,
+    /// Run the tests of a built-in add-on instead of the conformance tests
+    #[arg(long, conflicts_with = "others")]
+    pub(super) suite: Option<Suite>,
     /// Run only the tests whose name matches; can be repeated
     #[arg(long, value_name = "REGEX")]
     focus: Vec<String>,
@@ -45,9 +57,21 @@ pub(super) struct Selection {
     /// Number of tests that run at the same time
     #[arg(long, default_value = "8")]
     procs: NonZeroU16,
-    /// More flags for ginkgo, such as `-v`
+    /// More flags for ginkgo, such as `-v`, or for Gateway API's suite
     #[arg(last = true, value_name = "GINKGO FLAG")]
-    flags: Vec<String>,
+    pub(super) flags: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Suite {
+    /// The e2e suite's NetworkPolicy tests
+    Netpol,
+    /// The e2e suite's tests of local and ephemeral volumes
+    Storage,
+    /// Gateway API's conformance suite
+    Gateway,
+    /// The three-tier example
+    Example,
 }
 
 /// What a run of the suite needs.
@@ -113,6 +137,9 @@ impl Ginkgo<'_> {
             // Dumps use SSH. And no system pods are to be waited for, since Pintle's roles are not pods.
             .args(["--disable-log-dump", "--dump-logs-on-failure=false"])
             .arg("--minStartupPods=-1");
+        if self.selection.suite == Some(Suite::Storage) {
+            command.arg(format!("--storage.testdriver={LOCAL_DRIVER}"));
+        }
         command
     }
 }
@@ -124,15 +151,27 @@ impl Selection {
                 format!("--procs={procs}"),
                 format!("--label-filter={labels}"),
             ];
-            flags.extend(self.focus.iter().map(|regex| format!("--focus={regex}")));
+            let own = match self.suite {
+                Some(Suite::Netpol) => Some("Netpol"),
+                Some(Suite::Storage) => Some(STORAGE_FOCUS),
+                _ => None,
+            };
+            let focus = self.focus.iter().map(String::as_str);
+            let focus = focus.chain(own.filter(|_| self.focus.is_empty()));
+            flags.extend(focus.map(|regex| format!("--focus={regex}")));
             let skipped = self.skip.iter().map(String::as_str);
             let skipped = skipped.chain(self.others.then_some(OTHERS_SKIPPED));
             flags.extend(skipped.map(|regex| format!("--skip={regex}")));
             flags.extend(self.flags.iter().cloned());
             Phase { name, flags }
         };
-        if self.others {
-            return vec![phase("parallel", self.procs, OTHERS)];
+        let labels = match self.suite {
+            Some(Suite::Storage) => Some(STORAGE),
+            Some(_) => Some("sig-network"),
+            None => self.others.then_some(OTHERS),
+        };
+        if let Some(labels) = labels {
+            return vec![phase("parallel", self.procs, labels)];
         }
         vec![
             phase(

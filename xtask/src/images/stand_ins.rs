@@ -67,9 +67,36 @@ int main(void) { printf("Effective uid: %d\n", geteuid()); }
 const PAUSE: &str = "trap 'exit 0' TERM INT; while :; do sleep 9999 & wait; done";
 
 /// Images by the last component of their repository's name.
-pub(crate) struct StandIns(HashMap<&'static str, Image>);
+pub(crate) struct StandIns {
+    /// Tests name other registries to see a pull fail.
+    registries: &'static [&'static str],
+    images: HashMap<&'static str, Image>,
+}
 
 impl StandIns {
+    pub(super) fn new(
+        registries: &'static [&'static str],
+        images: HashMap<&'static str, Image>,
+    ) -> Self {
+        Self { registries, images }
+    }
+
+    /// The images of Gateway API's suite. `programs` holds echo-basic. Only the tests of UDPRoutes use CoreDNS.
+    pub(crate) fn for_gateway(programs: &Path) -> anyhow::Result<Self> {
+        let echo = Layer::default().program("echo-basic", 0o755, programs.join("echo-basic"));
+        let images = HashMap::from([
+            (
+                "echo-basic",
+                Image::new(&[&echo.build()?], json!({"Entrypoint": ["/echo-basic"]})),
+            ),
+            (
+                "coredns",
+                Image::new(&[&base()?], json!({"Entrypoint": ["sh", "-c", PAUSE]})),
+            ),
+        ]);
+        Ok(Self::new(&["gcr.io", "registry.k8s.io"], images))
+    }
+
     /// The images of the e2e suite. `programs` holds agnhost and sample-apiserver; `scratch` receives temporary files.
     pub(crate) fn for_e2e(programs: &Path, scratch: &Path) -> anyhow::Result<Self> {
         let (base, shell, tools) = (&base()?, &shell()?, &tools()?);
@@ -89,43 +116,45 @@ impl StandIns {
             |layers: &[&Blob], command: &[&str]| Image::new(layers, json!({"Cmd": command}));
         let entered =
             |layers: &[&Blob], command: &[&str]| Image::new(layers, json!({"Entrypoint": command}));
-        Ok(Self(HashMap::from([
-            ("agnhost", with_agnhost(&[], "pause")),
-            ("busybox", running(&[base, &shell_on_path()?], &["sh"])),
-            ("etcd", running(&[base, etcd], &[])),
-            ("glibc-dns-testing", running(&[base, shell, tools], &["sh"])),
-            ("ipc-utils", running(&[base, shell, tools], &["sh"])),
-            ("kitten", with_agnhost(&[&pet("kitten")?], "test-webserver")),
-            (
-                "nautilus",
-                with_agnhost(&[&pet("nautilus")?], "test-webserver"),
-            ),
-            (
-                "nginx",
-                running(&[base, &nginx()?], &["nginx", "-g", "daemon off;"]),
-            ),
-            ("nonewprivs", running(&[base, &set_uid(scratch)?], &["nnp"])),
-            (
-                "nonroot",
-                Image::new(&[base], json!({"User": "1234", "Cmd": ["sh"]})),
-            ),
-            ("pause", entered(&[base], &["sh", "-c", PAUSE])),
-            (
-                "sample-apiserver",
-                entered(&[base, apiserver], &["/sample-apiserver"]),
-            ),
-        ])))
+        Ok(Self::new(
+            &["registry.k8s.io"],
+            HashMap::from([
+                ("agnhost", with_agnhost(&[], "pause")),
+                ("busybox", running(&[base, &shell_on_path()?], &["sh"])),
+                ("etcd", running(&[base, etcd], &[])),
+                ("glibc-dns-testing", running(&[base, shell, tools], &["sh"])),
+                ("ipc-utils", running(&[base, shell, tools], &["sh"])),
+                ("kitten", with_agnhost(&[&pet("kitten")?], "test-webserver")),
+                (
+                    "nautilus",
+                    with_agnhost(&[&pet("nautilus")?], "test-webserver"),
+                ),
+                (
+                    "nginx",
+                    running(&[base, &nginx()?], &["nginx", "-g", "daemon off;"]),
+                ),
+                ("nonewprivs", running(&[base, &set_uid(scratch)?], &["nnp"])),
+                (
+                    "nonroot",
+                    Image::new(&[base], json!({"User": "1234", "Cmd": ["sh"]})),
+                ),
+                ("pause", entered(&[base], &["sh", "-c", PAUSE])),
+                (
+                    "sample-apiserver",
+                    entered(&[base, apiserver], &["/sample-apiserver"]),
+                ),
+            ]),
+        ))
     }
 
-    /// The stand-in for any tag of an image on Kubernetes' registry. A label holds the tag, so that a container whose
+    /// The stand-in for any tag of an image on its registries. A label holds the tag, so that a container whose
     /// tag is changed gets another image.
     pub(crate) fn resolve(&self, reference: &Reference<'_>) -> Option<Manifest> {
-        // Tests name other registries to see a pull fail.
         reference
             .registry
-            .filter(|name| *name == "registry.k8s.io")?;
+            .filter(|name| self.registries.contains(name))?;
         let mut image = self
-            .0
+            .images
             .get(reference.repository.rsplit('/').next()?)?
             .clone();
         image.config["Labels"] = json!({"tag": reference.tag});

@@ -1,0 +1,14 @@
+# Describes the built-in provisioner to the e2e suite's tests of external storage.
+StorageClass:
+  FromExistingClassName: local
+DriverInfo:
+  Name: pintle.io/local
+  SupportedSizeRange: {Min: 16Mi, Max: 1Gi}
+  TopologyKeys: [kubernetes.io/hostname]
+  Capabilities:
+    persistence: true
+    exec: true
+    fsGroup: true
+    multipods: true
+    singleNodeVolume: true
+    readWriteOncePod: true
