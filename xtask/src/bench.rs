@@ -1,7 +1,8 @@
 //! `cargo xtask bench`: builds and runs the benchmarks of our servers against the reference implementations.
 //!
 //! `bench apiserver ...` compares the API server with k8s.io/apiextensions-apiserver, and `bench node ...` measures a
-//! whole cluster on this machine. All other arguments go to `load`, which compares the store with etcd.
+//! whole cluster on this machine. `bench gateway` compares the built-in proxy with nginx. All other arguments go to
+//! `load`, which compares the store with etcd.
 
 mod earlier;
 
@@ -36,6 +37,10 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
             measure(workspace, "release/nodeload", rest)
         }
+        Some((first, _)) if first == "gateway" => {
+            cargo(workspace, &["build", "--release", "-p", "pintle"])?;
+            gateway(workspace)
+        }
         _ => {
             cargo(workspace, &BUILD_STORE)?;
             let mut arguments = match arguments {
@@ -46,6 +51,21 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             measure(workspace, "dist/load", &arguments)
         }
     }
+}
+
+/// Runs the proxy's benchmark in namespaces of its own.
+fn gateway(workspace: &Path) -> anyhow::Result<()> {
+    crate::peers::install(&[("/usr/sbin/nginx", "nginx-light"), ("/usr/bin/wrk", "wrk")])?;
+    let mut path = crate::peers::directory(workspace)?.into_os_string();
+    path.push(":");
+    path.push(std::env::var_os("PATH").unwrap_or_default());
+    let mut command = Command::new("unshare");
+    command
+        .args(["--net", "--mount", "python3"])
+        .arg(workspace.join("benches/gateway/bench.py"))
+        .arg(workspace.join("target/release/pintle"))
+        .env("PATH", path);
+    crate::run_visibly(&mut command)
 }
 
 /// Turns a table's `--last FOLDER` into `--earlier` with the server that those results were made with, which it builds.
