@@ -37,6 +37,8 @@ impl Kubernetes {
         command
             .args(["up", "--no-node", "--data-dir"])
             .arg(folder.path())
+            // The tests write the status of Services and bind volumes themselves.
+            .arg("--disable=gateway-api,ingress,load-balancer,local-storage")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(file);

@@ -106,6 +106,7 @@ impl Cluster {
         let [api, store] = [(); 2].map(|()| harness::free_port().unwrap());
         let mut up = Command::new(harness::binary("pintle").unwrap());
         up.args(["up", "--no-node"])
+            .arg("--disable=gateway-api,ingress,load-balancer,local-storage")
             .arg(format!("--data-dir={}", data.display()))
             .arg(format!("--api-port={api}"))
             .arg(format!("--store-port={store}"));
