@@ -165,7 +165,9 @@ def cluster(binary: str, *flags: str) -> Iterator[int]:
         wait("the kubeconfig", Path("pintle-data/admin.kubeconfig").exists)
         kubeconfig = "--kubeconfig=pintle-data/admin.kubeconfig"
         with running("kubectl", kubeconfig, "proxy", f"--port={API_PORT}"):
-            wait("the API", lambda: request(API_PORT, "GET", "/api", "localhost") == 200)
+            wait(
+                "the API", lambda: request(API_PORT, "GET", "/api", "localhost") == 200
+            )
             yield pid
 
 
@@ -179,7 +181,9 @@ def memory_mib(pid: int) -> float:
 
 def create_gateway() -> None:
     ports = [{"port": 80}]
-    create("/api/v1/namespaces/default/services", "Service", "web", spec={"ports": ports})
+    create(
+        "/api/v1/namespaces/default/services", "Service", "web", spec={"ports": ports}
+    )
     create(
         "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
         "EndpointSlice",
