@@ -82,12 +82,12 @@ impl Proxy {
     /// Opens the table's ports and closes the others, whose connections go on.
     pub(crate) fn sync_ports(&mut self) -> PortReport {
         let ports: Vec<u16> = self.table.read().ports.keys().copied().collect();
-        for (_, listener) in self
-            .listeners
-            .extract_if(.., |port, _| !ports.contains(port))
-        {
-            listener.abort();
-        }
+        self.listeners.retain(|port, listener| {
+            if !ports.contains(port) {
+                listener.abort();
+            }
+            ports.contains(port)
+        });
         while self.tasks.try_join_next().is_some() {}
         let open = |port| {
             (
