@@ -102,6 +102,20 @@ impl Table {
         entry.is_some_and(|entry| *entry.written.borrow() == 0 && entry.server == entry.pod.status)
     }
 
+    /// Whether the server has the pod as not ready although it is, as the node controller leaves it after an outage.
+    #[must_use]
+    pub(crate) fn is_wrongly_unready(&self, uid: &str) -> bool {
+        let has_ready = |status: Option<&PodStatus>, value: &str| {
+            let conditions = status.and_then(|it| it.conditions.as_ref());
+            let mut conditions = conditions.into_iter().flatten();
+            conditions.any(|it| it.type_ == "Ready" && it.status == value)
+        };
+        self.entries.read().get(uid).is_some_and(|entry| {
+            has_ready(entry.server.as_ref(), "False")
+                && has_ready(entry.pod.status.as_ref(), "True")
+        })
+    }
+
     /// Notes that the server has a version.
     pub(crate) fn written(&self, uid: &str, version: u64) {
         if let Some(entry) = self.entries.read().get(uid) {
