@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+import socket
 import statistics
 import subprocess
 import sys
@@ -68,6 +69,11 @@ def request(port: int, method: str, path: str, host: str, body: object = None) -
         return 0
     finally:
         connection.close()
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def wait(what: str, condition: Callable[[], bool]) -> None:
@@ -163,6 +169,7 @@ def measure_changes() -> None:
 def cluster(binary: str, *flags: str) -> Iterator[int]:
     with running(binary, "up", "--log-level=error", *flags) as pid:
         wait("the kubeconfig", Path("pintle-data/admin.kubeconfig").exists)
+        wait("the API server", lambda: is_listening(6443))
         kubeconfig = "--kubeconfig=pintle-data/admin.kubeconfig"
         with running("kubectl", kubeconfig, "proxy", f"--port={API_PORT}"):
             wait(
