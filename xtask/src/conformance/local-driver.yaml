@@ -2,7 +2,7 @@
 StorageClass:
   FromExistingClassName: local
 DriverInfo:
-  Name: pintle.io/local
+  Name: pintle-local
   SupportedSizeRange: {Min: 16Mi, Max: 1Gi}
   TopologyKeys: [kubernetes.io/hostname]
   Capabilities:
