@@ -46,7 +46,7 @@ const GATEWAY_CLASS: Class = Class {
 /// or deleted.
 ///
 /// # Errors
-/// If a request fails, also while a new CRD is not yet served. Calling it again continues.
+/// If a request fails, which includes the moment before a new CRD is established. It is safe to retry.
 pub async fn install_gateway_api(client: &Client, is_enabled: bool) -> Result<(), Error> {
     if is_enabled {
         create_crds(client).await?;

@@ -19,7 +19,7 @@ use crate::up::service_cidr::ServiceCidr;
 /// The directory of local volumes, in the data directory.
 pub(crate) const VOLUMES: &str = "volumes";
 
-/// What a server tells the agents of its own node.
+/// The client and settings of a node's agents.
 pub(crate) struct Context {
     /// Reads the objects that the agents act on.
     pub(crate) client: Client,
