@@ -4,6 +4,7 @@
 //! <root>/pods/<uid>/volumes/kubernetes.io~configmap/<name>   files of the API ([payload], [writer])
 //! <root>/pods/<uid>/volumes/kubernetes.io~empty-dir/<name>
 //! <root>/pods/<uid>/volumes/kubernetes.io~csi/<name>/mount   mounted by a driver ([external])
+//! <root>/pods/<uid>/volumes/kubernetes.io~local-volume/<pv>  a device, or a directory with mount options ([local])
 //! <root>/pods/<uid>/etc-hosts, containers/<name>/<random>    what [mounts] adds
 //! ```
 //!
@@ -11,6 +12,7 @@
 //! PersistentVolume.
 
 pub(crate) mod external;
+mod local;
 mod mount;
 pub mod mounts;
 pub(crate) mod owner;

@@ -10,6 +10,7 @@ use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 use tokio::sync::Notify;
 
+use super::local::LocalVolume;
 use super::{VolumeLocation, VolumeLocations};
 use crate::csi::{self, Mounter, Spec};
 use crate::pod::PodExt;
@@ -30,7 +31,7 @@ pub(crate) struct ExternalVolumes {
 enum Source {
     /// A local directory that takes the pod's `fsGroup`.
     Directory(PathBuf),
-    /// A block device, or a directory that the runtime is to create.
+    /// A block device, a read-only directory, or one that the runtime is to create.
     Plain(PathBuf),
     Csi(Box<Spec>),
 }
@@ -178,7 +179,8 @@ async fn resolve(
     check_mode(pod, &volume.name, is_block)?;
     let volumes = pod.spec().volumes.iter().flatten();
     let mut same = volumes.filter(|other| claim_name(pod, other).as_deref() == Some(name));
-    if let Some(csi) = Spec::persistent(&bound, &spec, name, same.all(is_read_only)) {
+    let is_read_only = same.all(is_read_only);
+    if let Some(csi) = Spec::persistent(&bound, &spec, name, is_read_only) {
         return Ok(Source::Csi(Box::new(csi)));
     }
     if spec.local.is_some()
@@ -187,8 +189,22 @@ async fn resolve(
         return Ok(Source::Directory(path));
     }
     let path = match (spec.local, spec.host_path) {
-        (Some(local), _) if Path::new(&local.path).exists() => PathBuf::from(local.path),
-        (Some(local), _) => return Err(format!("path {:?} does not exist", local.path)),
+        (Some(local), _) if !Path::new(&local.path).exists() => {
+            return Err(format!("path {:?} does not exist", local.path));
+        }
+        (Some(local), _) if is_block => PathBuf::from(local.path),
+        (Some(local), _) => {
+            let volume = LocalVolume {
+                path: Path::new(&local.path),
+                fs_type: local.fs_type.as_deref().unwrap_or_default(),
+                mount_options: spec.mount_options.as_deref().unwrap_or_default(),
+                is_read_only,
+            };
+            let directory = super::pod_folder(&shared.settings.root_dir, pod.uid());
+            let target = directory.join("volumes/kubernetes.io~local-volume");
+            let path = volume.set_up(&target.join(&bound)).await;
+            path.map_err(|error| error.to_string())?
+        }
         (_, Some(host)) => super::host_path(&host).map(|()| PathBuf::from(host.path))?,
         _ => {
             return Err(
@@ -197,7 +213,7 @@ async fn resolve(
             );
         }
     };
-    Ok(match !is_block && path.exists() {
+    Ok(match !is_block && !is_read_only && path.exists() {
         true => Source::Directory(path),
         false => Source::Plain(path),
     })

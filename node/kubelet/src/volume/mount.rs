@@ -85,4 +85,4 @@ pub fn remove(folder: &Path) -> io::Result<()> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

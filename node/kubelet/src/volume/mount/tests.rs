@@ -8,7 +8,7 @@ use crate::volume::payload::{File, Payload};
 use crate::volume::{mounts, writer};
 
 /// Runs `test` on a thread with its own mount namespace, in a directory whose path has a space.
-fn in_mount_namespace(test: impl FnOnce(&Path) + Send) {
+pub(in crate::volume) fn in_mount_namespace(test: impl FnOnce(&Path) + Send) {
     let directory = tempfile::Builder::new().prefix("a b").tempdir().unwrap();
     let root = directory.path().canonicalize().unwrap();
     std::thread::scope(|scope| {

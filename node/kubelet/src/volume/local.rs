@@ -1,0 +1,110 @@
+//! `local` PersistentVolumes in `Filesystem` mode: a directory, or a block device that is formatted at its first use.
+
+use std::fs;
+use std::io::{self, Read as _};
+use std::os::unix::fs::FileTypeExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Output, Stdio};
+
+use tokio::process::Command;
+use tokio::sync::Mutex;
+
+/// Two pods that start together must not both find a device blank.
+static FORMATTING: Mutex<()> = Mutex::const_new(());
+
+pub(super) struct LocalVolume<'a> {
+    pub(super) path: &'a Path,
+    /// Empty means ext4 for a blank device, and whatever it has for another.
+    pub(super) fs_type: &'a str,
+    pub(super) mount_options: &'a [String],
+    pub(super) is_read_only: bool,
+}
+
+impl LocalVolume<'_> {
+    /// The directory with the volume's files. It is `target` if a mount is needed, which goes with the pod's directory.
+    pub(super) async fn set_up(&self, target: &Path) -> io::Result<PathBuf> {
+        let source = self.path.canonicalize()?;
+        let is_device = fs::metadata(&source)?.file_type().is_block_device();
+        if !is_device && self.mount_options.is_empty() {
+            return Ok(source);
+        }
+        fs::create_dir_all(target)?;
+        if sys::fs::is_mount_point(target)? {
+            return Ok(target.to_owned());
+        }
+        let mut mount = command("mount");
+        if is_device {
+            mount.arg("-t").arg(self.format_if_blank(&source).await?);
+        } else {
+            mount.arg("--bind");
+        }
+        if !self.mount_options.is_empty() {
+            mount.arg("-o").arg(self.mount_options.join(","));
+        }
+        run(mount.arg(&source).arg(target)).await?;
+        Ok(target.to_owned())
+    }
+
+    /// Returns the type to mount the device as.
+    async fn format_if_blank(&self, device: &Path) -> io::Result<String> {
+        let fail = |problem: &str| Err(io::Error::other(format!("{} {problem}", device.display())));
+        if !self.fs_type.bytes().all(|it| it.is_ascii_alphanumeric()) {
+            return fail(&format!("has an invalid fsType {:?}", self.fs_type));
+        }
+        let _guard = FORMATTING.lock().await;
+        // blkid reports a device that it cannot read as it does a blank one.
+        fs::File::open(device)?.read_exact(&mut [0; 512])?;
+        let probed = output(command("blkid").args(["-p", "-o", "export"]).arg(device)).await?;
+        let tags = String::from_utf8_lossy(&probed.stdout);
+        let tag = |name: &str| tags.lines().find_map(|line| line.strip_prefix(name));
+        let wanted = Some(self.fs_type).filter(|it| !it.is_empty());
+        match (probed.status.code(), tag("TYPE="), tag("PTTYPE=")) {
+            (Some(0), Some(found), _) => Ok(wanted.unwrap_or(found).to_owned()),
+            (Some(0), None, Some(_)) => fail("has a partition table, and is not formatted"),
+            // With 0, blkid has only described the device's own entry in a partition table.
+            (Some(0 | 2), None, None) if self.is_read_only => {
+                fail("has no file system, and is not formatted for a read-only volume")
+            }
+            (Some(0 | 2), None, None) => {
+                let fs_type = wanted.unwrap_or("ext4");
+                let mut mkfs = command(&format!("mkfs.{fs_type}"));
+                if fs_type.starts_with("ext") {
+                    mkfs.args(["-q", "-m0"]);
+                }
+                run(mkfs.arg(device)).await?;
+                Ok(fs_type.to_owned())
+            }
+            _ => fail(&format!("could not be probed: blkid {}", probed.status)),
+        }
+    }
+}
+
+fn command(program: &str) -> Command {
+    let inherited = std::env::var("PATH").unwrap_or_else(|_| "/usr/bin:/bin".to_owned());
+    let mut command = Command::new(program);
+    command.env("PATH", format!("{inherited}:/usr/sbin:/sbin"));
+    command.stdin(Stdio::null());
+    command
+}
+
+async fn output(command: &mut Command) -> io::Result<Output> {
+    command.output().await.map_err(|error| {
+        let program = command.as_std().get_program().display();
+        io::Error::other(format!("failed to run {program}: {error}"))
+    })
+}
+
+async fn run(command: &mut Command) -> io::Result<()> {
+    let Output { status, stderr, .. } = output(command).await?;
+    if status.success() {
+        return Ok(());
+    }
+    let program = command.as_std().get_program().display();
+    let cause = String::from_utf8_lossy(stderr.trim_ascii());
+    Err(io::Error::other(format!(
+        "{program} failed with {status}: {cause}"
+    )))
+}
+
+#[cfg(test)]
+mod tests;
