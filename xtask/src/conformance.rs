@@ -13,6 +13,7 @@ mod example;
 mod gateway;
 mod ginkgo;
 mod isolation;
+mod leftovers;
 mod report;
 mod topology;
 
@@ -79,6 +80,8 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     if options.selection.suite == Some(Suite::Example) {
         peers::install(&applications::PACKAGES)?;
     }
+    let is_storage = options.selection.suite == Some(Suite::Storage);
+    let _leftovers = is_storage.then(leftovers::Leftovers::track);
     isolation::enter(&pintle)
 }
 

@@ -26,7 +26,7 @@ pub(crate) const PACKAGES: [(&str, &str); 9] = [
 ];
 
 /// Programs that busybox lacks, or has without options that tests use, and their files on this machine.
-const TOOLS: [(&str, &str); 10] = [
+const TOOLS: [(&str, &str); 11] = [
     ("curl", "/usr/bin/curl"),
     ("dig", "/usr/bin/dig"),
     ("getent", "/usr/bin/getent"),
@@ -35,6 +35,7 @@ const TOOLS: [(&str, &str); 10] = [
     ("ipcmk", "/usr/bin/ipcmk"),
     ("ipcs", "/usr/bin/ipcs"),
     ("nc", "/bin/nc.openbsd"),
+    ("nsenter", "/usr/bin/nsenter"),
     ("printenv", "/usr/bin/printenv"),
     ("ss", "/bin/ss"),
 ];
