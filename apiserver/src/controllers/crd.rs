@@ -32,7 +32,8 @@ struct Judged {
 
 /// The served resources built from a CRD.
 struct Made {
-    spec: Value,
+    /// The spec as JSON, which is far smaller than its tree.
+    spec: Box<str>,
     names: Value,
     conditions: Vec<(Value, Value)>,
     endpoints: Vec<Arc<ServedResource>>,
@@ -82,6 +83,7 @@ async fn follow(server: &Arc<Server>) {
                 cleaning.spawn(cleanup::run(server.clone(), one.definition.clone()));
             }
         }
+        drop(judged);
         tokio::select! {
             () = cursor.more() => {}
             Some(_) = cleaning.join_next() => {}
@@ -175,7 +177,7 @@ impl Made {
             Vec::new()
         });
         Self {
-            spec: definition["spec"].clone(),
+            spec: definition["spec"].to_string().into(),
             names: definition["status"]["acceptedNames"].clone(),
             conditions: conditions(definition),
             endpoints,
@@ -184,7 +186,8 @@ impl Made {
 
     /// Returns whether this is still up to date with the CRD.
     fn fits(&self, definition: &Value) -> bool {
-        self.spec == definition["spec"]
+        let spec = definition["spec"].to_string();
+        *self.spec == spec
             && self.names == definition["status"]["acceptedNames"]
             && self.conditions == conditions(definition)
     }
@@ -216,8 +219,9 @@ fn endpoints(
     };
     let folder = format!("{}/{}", first.group, first.plural);
     server.cache.set_shape(&folder, shape);
+    let outline = Arc::new(without_schemas(definition));
     let made = resources.into_iter().map(|resource| {
-        let custom = Custom::new(definition, &resource.version, &shapes)?;
+        let custom = Custom::lazy(definition, &outline, &resource.version, &shapes)?;
         Ok(Arc::new(ServedResource::custom(
             resource,
             custom,
@@ -225,6 +229,20 @@ fn endpoints(
         )))
     });
     made.collect()
+}
+
+/// Also without annotations, in which `kubectl apply` repeats the schemas.
+fn without_schemas(definition: &Value) -> Value {
+    let mut outline = definition.clone();
+    let versions = outline["spec"]["versions"]
+        .as_array_mut()
+        .into_iter()
+        .flatten();
+    for version in versions.filter_map(Value::as_object_mut) {
+        version.remove("schema");
+    }
+    object::set(&mut outline, "annotations", None);
+    outline
 }
 
 /// Writes a CRD's desired status, unless the CRD has changed meanwhile.

@@ -4,6 +4,7 @@ use api::crd;
 use api::status::field::{Error, Kind, Path};
 use serde_json::Value;
 
+use super::version::Checks;
 use super::{Custom, rules};
 
 /// Validates a CRD that is being created or updated.
@@ -38,8 +39,15 @@ pub(crate) fn validate_object(
         errors.extend(wrong_kind);
         return Vec::new();
     }
-    validate_schema(custom, new, old, is_status, errors);
-    let Some(rules) = custom.rules() else {
+    let checks = match custom.checks() {
+        Ok(checks) => checks,
+        Err(error) => {
+            errors.push(Error::invalid(&Path::EMPTY, Value::Null, error.to_string()));
+            return Vec::new();
+        }
+    };
+    validate_schema(custom, checks, new, old, is_status, errors);
+    let Some(rules) = &checks.rules else {
         return Vec::new();
     };
     if errors.iter().any(blocks_rules) {
@@ -48,7 +56,7 @@ pub(crate) fn validate_object(
         errors.push(Error::invalid(&Path::EMPTY, Value::Null, detail));
         return Vec::new();
     }
-    let correlation = old.map(|old| custom.validator.correlate(new, old));
+    let correlation = old.map(|old| checks.validator.correlate(new, old));
     let outcome = rules.validate(new, correlation.as_ref());
     errors.extend(outcome.errors);
     outcome.ratcheted
@@ -64,22 +72,20 @@ fn blocks_rules(error: &Error) -> bool {
 
 fn validate_schema(
     custom: &Custom,
+    checks: &Checks,
     new: &Value,
     old: Option<&Value>,
     is_status: bool,
     errors: &mut Vec<Error>,
 ) {
     errors.extend(match old {
-        Some(old) if is_status => custom.validator.validate_status(new, old),
-        Some(old) => custom.validator.validate_update(new, old),
-        None => custom.validator.validate(new),
+        Some(old) if is_status => checks.validator.validate_status(new, old),
+        Some(old) => checks.validator.validate_update(new, old),
+        None => checks.validator.validate(new),
     });
     errors.extend(crd::validate_scale(&custom.declared, new, is_status));
     if !is_status {
-        errors.extend(crd::validate_embedded(
-            &custom.declared["schema"]["openAPIV3Schema"],
-            new,
-        ));
+        errors.extend(crd::validate_embedded(&checks.open_api, new));
     }
     // What was there twice before may stay (upstream's ratcheting).
     let twice = crd::duplicates(&custom.schema, custom.id, new);

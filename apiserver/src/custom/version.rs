@@ -33,8 +33,17 @@ pub struct Custom {
     is_stored_form: bool,
     /// The CRD's conversion webhook, if it has one.
     converter: Option<Converter>,
-    /// The CEL rules of its schema, compiled by the first write.
-    rules: OnceLock<Option<rules::Node>>,
+    /// This version's whole entry in the CRD, as JSON, which is a twentieth of its tree.
+    declared_json: Box<str>,
+    checks: OnceLock<Checks>,
+}
+
+/// What validates objects, compiled by the first write.
+#[derive(Debug)]
+pub(super) struct Checks {
+    pub(super) open_api: Value,
+    pub(super) validator: Validator,
+    pub(super) rules: Option<rules::Node>,
 }
 
 impl Custom {
@@ -47,22 +56,34 @@ impl Custom {
         name: &str,
         shapes: &Arc<Shapes>,
     ) -> Result<Self, SchemaError> {
+        Self::lazy(definition, definition, name, shapes)
+    }
+
+    /// As [`Custom::new`], but `definition`, `declared` and `validator` are those of `outline`: the CRD without its
+    /// schemas, which take megabytes as trees.
+    pub(crate) fn lazy(
+        definition: &Value,
+        outline: &Arc<Value>,
+        name: &str,
+        shapes: &Arc<Shapes>,
+    ) -> Result<Self, SchemaError> {
         let (schema, id) = crd::schema(definition, name)?;
-        let declared = crd::version(definition, name)
-            .cloned()
-            .ok_or_else(|| SchemaError::NoVersion(name.to_owned()))?;
+        let version =
+            |crd| crd::version(crd, name).ok_or_else(|| SchemaError::NoVersion(name.to_owned()));
+        let declared = version(definition)?;
         let stored = crd::version(definition, shapes.stored_version());
         let list_kind = definition["status"]["acceptedNames"]["listKind"].as_str();
         Ok(Self {
-            validator: Validator::of_version(definition, name)?,
+            validator: Validator::of_version(outline, name)?,
             is_stored_form: stored.is_some_and(|it| it["schema"] == declared["schema"]),
             converter: Converter::of(&definition["spec"], name, shapes),
-            rules: OnceLock::new(),
-            scale: ScalePaths::of_version(&declared),
-            definition: definition.clone(),
+            declared_json: declared.to_string().into(),
+            checks: OnceLock::new(),
+            scale: ScalePaths::of_version(declared),
+            definition: outline.clone(),
             list_kind: list_kind.unwrap_or_default().to_owned(),
             shapes: shapes.clone(),
-            declared,
+            declared: version(outline)?.clone(),
             schema,
             id,
         })
@@ -125,10 +146,25 @@ impl Custom {
         object["apiVersion"] = self.shapes.stored.clone().into();
     }
 
-    /// Returns the CEL rules of the version, if it has any.
-    pub(super) fn rules(&self) -> Option<&rules::Node> {
-        let compile = || rules::Node::of_stored(&self.declared["schema"]["openAPIV3Schema"]);
-        self.rules.get_or_init(compile).as_ref()
+    /// Decodes this version's entry in the CRD, with its schema.
+    pub(crate) fn whole_version(&self) -> Value {
+        // It was parsed before, within the CRD.
+        api::wire::json::parse(self.declared_json.as_bytes()).unwrap_or_default()
+    }
+
+    /// # Errors
+    /// The schema nests too deeply.
+    pub(super) fn checks(&self) -> Result<&Checks, SchemaError> {
+        if let Some(checks) = self.checks.get() {
+            return Ok(checks);
+        }
+        let open_api = self.whole_version()["schema"]["openAPIV3Schema"].take();
+        let checks = Checks {
+            validator: Validator::new(&open_api)?,
+            rules: rules::Node::of_stored(&open_api),
+            open_api,
+        };
+        Ok(self.checks.get_or_init(|| checks))
     }
 
     /// Returns whether the version has the `status` subresource.

@@ -27,7 +27,7 @@ fn with<T>(
     let custom = |resource: &Resource| {
         let found = served.find(&resource.group, &resource.version, &resource.plural)?;
         let custom = found.custom.as_ref()?;
-        openapi::published_schema(&custom.declared, &custom.list_kind)
+        openapi::published_schema(&custom.whole_version(), &custom.list_kind)
     };
     then(Source {
         registry: &served.registry,

@@ -90,7 +90,7 @@ fn cel_type(resource: &ServedResource) -> Type {
     if let Some(custom) = &resource.custom {
         // The declared schema knows formats, but nothing of the metadata.
         let metadata = open_api["properties"]["metadata"].take();
-        open_api = custom.declared["schema"]["openAPIV3Schema"].clone();
+        open_api = custom.whole_version()["schema"]["openAPIV3Schema"].take();
         open_api["properties"]["metadata"] = metadata;
         for field in ["apiVersion", "kind"] {
             open_api["properties"][field] = json!({"type": "string"});
