@@ -26,6 +26,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
+pub(crate) use bucket::FieldValue;
 pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, Snapshot, TAKEN_BYTES};
 pub use entry::{Entry, set_revision};
 pub use fresh::NotFresh;
@@ -148,6 +149,12 @@ impl Cache {
         // Read before the bucket is: what the cache says to have taken in is in the bucket then.
         let revision = self.revision();
         bucket.snapshot(revision)
+    }
+
+    /// As [`Cache::snapshot`], with only the objects that may have a field's value.
+    pub(crate) fn snapshot_where(&self, folder: &str, field: &FieldValue) -> Snapshot {
+        let bucket = self.bucket(folder);
+        bucket.snapshot_where(self.revision(), field)
     }
 
     /// Waits until the cache is as fresh as the store is now (a linearizable read).

@@ -1,5 +1,6 @@
 //! HTTP responses: objects, lists and error statuses in the form and encoding that the client accepts.
 
+pub(crate) mod encodings;
 mod items;
 mod layout;
 mod list;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 use api::columns::{self, Include};
 use api::status::Reason;
+use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
@@ -21,6 +23,8 @@ use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::serve::Body;
+use crate::storage::encoding::seal;
+use encodings::Framing;
 
 /// The objects of a collection at one revision.
 #[derive(Debug)]
@@ -87,14 +91,61 @@ pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
     check(ctx, entry)?;
     let is_plain = (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Json, Form::Plain);
     if is_plain && ctx.endpoint.shows_bytes() {
-        let mut out = Vec::with_capacity(ctx.endpoint.head.len() + 1024);
+        let mut out = Vec::with_capacity(ctx.endpoint.head.len() + entry.size());
         entry
             .shown(&ctx.endpoint.head, &mut out)
             .map_err(Status::internal)?;
         out.push(b'\n');
         return Ok(bytes(200, "application/json", out));
     }
-    object(ctx, 200, &tree(&ctx.endpoint, entry)?)
+    match cached_protobuf(ctx, entry) {
+        Some(sealed) => Ok(bytes(200, Encoding::Protobuf.media_type(), sealed)),
+        None => object(ctx, 200, &tree(&ctx.endpoint, entry)?),
+    }
+}
+
+/// Whether a request accepts whole objects in protobuf, in the version that they are cached in.
+fn is_cached_protobuf(ctx: &RequestContext) -> bool {
+    (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Protobuf, Form::Plain)
+        && ctx.endpoint.custom.is_none()
+        && ctx.endpoint.shows_bytes()
+}
+
+/// An object in its protobuf envelope, if that is what the request accepts and can be shared with other requests.
+pub(crate) fn cached_protobuf(ctx: &RequestContext, entry: &Entry) -> Option<Bytes> {
+    if !is_cached_protobuf(ctx) {
+        return None;
+    }
+    let encode = || seal(&tree(&ctx.endpoint, entry).map_err(drop)?).map_err(drop);
+    let encodings = &ctx.shared.encodings;
+    encodings
+        .get_or_encode(entry, Framing::Envelope, encode)
+        .ok()
+}
+
+/// Appends an object's PartialObjectMetadata in JSON, unless it differs from the cached metadata.
+pub(crate) fn copy_metadata(
+    endpoint: &ServedResource,
+    entry: &Entry,
+    version: &str,
+    out: &mut Vec<u8>,
+) -> Option<()> {
+    // `partial` removes annotations from these.
+    if !endpoint.shows_bytes() || matches!(&*endpoint.kind, "DaemonSet" | "HorizontalPodAutoscaler")
+    {
+        return None;
+    }
+    let parts = [
+        "{\"apiVersion\":\"meta.k8s.io/",
+        version,
+        "\",\"kind\":\"PartialObjectMetadata\",\"metadata\":",
+        entry.metadata_json()?,
+        "}",
+    ];
+    parts
+        .iter()
+        .for_each(|part| out.extend_from_slice(part.as_bytes()));
+    Some(())
 }
 
 /// Decodes a cached object and presents it as the given resource's version.

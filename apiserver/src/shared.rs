@@ -15,6 +15,7 @@ use crate::extension_api::{Aggregation, Route};
 use crate::health::{Made, Startup};
 use crate::metrics::Metrics;
 use crate::registry::Served;
+use crate::response::encodings::Encodings;
 use crate::runtime_config::RuntimeConfig;
 use crate::service_range::Ranges;
 use crate::webhook_endpoint;
@@ -42,6 +43,7 @@ pub struct Shared {
     pub(crate) startup: Startup,
     /// The memory budget of list responses.
     pub(crate) lists: Budget,
+    pub(crate) encodings: Arc<Encodings>,
     /// What the calls of admission and conversion webhooks share.
     pub(crate) webhooks: webhook_endpoint::Settings,
     pub(crate) runtime_config: RuntimeConfig,
@@ -83,6 +85,7 @@ impl Shared {
             startup: Startup::default(),
             components: Components::default(),
             lists: Budget::default(),
+            encodings: Arc::default(),
             runtime_config: RuntimeConfig::default(),
             enforces_network_policy: false,
             served: watch::Sender::new(Arc::new(Served::builtin())),

@@ -1,5 +1,9 @@
 //! The watch cache of one resource: its current objects and a ring buffer of recent events.
 
+mod cursor;
+mod index;
+mod routes;
+
 use std::collections::VecDeque;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -10,6 +14,10 @@ use rpds::RedBlackTreeMapSync;
 use tokio::sync::watch;
 
 use super::{Entry, ObjectShape};
+pub use cursor::Cursor;
+use index::FieldIndex;
+pub(crate) use routes::FieldValue;
+use routes::Routes;
 
 /// Objects by `<namespace>/<name>`. A copy shares all that has not changed since.
 type Objects = RedBlackTreeMapSync<Box<str>, Arc<Entry>>;
@@ -22,11 +30,12 @@ const KEPT_MAX: usize = 100_000;
 /// The maximum bytes of objects in the ring. The newest event is always kept.
 const KEPT_BYTES: usize = 64 * 1024 * 1024;
 
+/// The most snapshots that are kept for the next pages of lists, and how long after their last use.
+const PAGED_MAX: usize = 8;
+const PAGED_FOR: Duration = Duration::from_secs(30);
+
 /// A batch taken from the ring ends with the event that brings it to this many bytes.
 pub const TAKEN_BYTES: usize = 256 * 1024;
-
-/// Events that [`Cursor::more_of`] looks at together.
-const PASSED_AT_ONCE: usize = 64;
 
 /// The cached objects and recent events of one resource.
 #[derive(Debug, Default)]
@@ -49,6 +58,11 @@ struct State {
     floor: i64,
     /// The revision of the last event.
     last: i64,
+    routes: Routes,
+    /// Built by the first list that needs it.
+    index: Option<FieldIndex>,
+    /// The snapshots of paginated lists with the time of their last use, oldest first.
+    paged: VecDeque<(Snapshot, Instant)>,
 }
 
 /// What happened to an object.
@@ -99,20 +113,6 @@ pub struct Expired {
     pub oldest: i64,
 }
 
-/// A watcher's position in a bucket's ring buffer.
-#[derive(Debug)]
-pub struct Cursor {
-    bucket: Arc<Bucket>,
-    /// The number of the next event.
-    next: u64,
-    /// The revision of the last event it has passed.
-    passed: i64,
-    /// Events up to this revision are skipped. It may be ahead of the cache, if the client comes from a server that has
-    /// progressed further.
-    since: i64,
-    count: watch::Receiver<u64>,
-}
-
 impl Event {
     /// Returns the same event with its objects in another form.
     pub(crate) fn with_objects(&self, object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
@@ -147,12 +147,35 @@ impl Bucket {
     /// Returns the current objects. `taken_in` is the cache's revision, read before this call.
     pub(super) fn snapshot(&self, taken_in: i64) -> Snapshot {
         let state = self.state.lock();
-        Snapshot {
-            objects: state.objects.clone(),
-            revision: taken_in.max(state.last),
-            next: state.gone + state.ring.len() as u64,
-            since: state.last.max(state.floor),
+        state.snapshot(state.objects.clone(), taken_in)
+    }
+
+    /// As [`Bucket::snapshot`], with only the objects that may have a field's value. A bucket indexes one field.
+    pub(super) fn snapshot_where(&self, taken_in: i64, field: &FieldValue) -> Snapshot {
+        let state = &mut *self.state.lock();
+        state.index.take_if(|it| it.position != field.position);
+        let build = || FieldIndex::new(field.position, state.objects.values().map(|it| &**it));
+        let keys = state.index.get_or_insert_with(build).keys(&field.value);
+        let entries = keys.filter_map(|key| state.objects.get(key));
+        let objects = entries.map(|it| (it.key.clone(), it.clone())).collect();
+        state.snapshot(objects, taken_in)
+    }
+
+    /// Keeps a whole snapshot for a while, so that the next page of its list does not have to be read from the store.
+    pub(crate) fn keep_for_paging(&self, snapshot: Snapshot) {
+        let paged = &mut self.state.lock().paged;
+        paged.retain(|(other, _)| other.revision != snapshot.revision);
+        if paged.len() == PAGED_MAX {
+            paged.pop_front();
         }
+        paged.push_back((snapshot, Instant::now()));
+    }
+
+    /// Returns the snapshot that was kept for this revision.
+    pub(crate) fn kept_for_paging(&self, revision: i64) -> Option<Snapshot> {
+        let state = self.state.lock();
+        let mut kept = state.paged.iter().map(|(snapshot, _)| snapshot);
+        kept.find(|it| it.revision == revision).cloned()
     }
 
     /// Replaces the contents with the result of a relist. Changed objects become events at their own revisions, and
@@ -162,6 +185,7 @@ impl Bucket {
         let mut state = self.state.lock();
         let is_first = state.floor == 0 && state.objects.is_empty();
         state.floor = revision;
+        state.index = None;
         if is_first {
             for entry in objects {
                 state.objects.insert_mut(entry.key.clone(), Arc::new(entry));
@@ -209,6 +233,7 @@ impl Bucket {
         let objects = objects.map(|entry| (entry.key.clone(), Arc::new(entry)));
         let objects = objects.collect();
         let mut state = self.state.lock();
+        state.routes.expire();
         *state = State {
             objects,
             gone: state.gone + state.ring.len() as u64 + 1,
@@ -222,6 +247,8 @@ impl Bucket {
     /// Rebuilds the cached objects for a new shape. This emits no event, because nothing was written.
     pub(super) fn remake(&self, shape: &ObjectShape) {
         let mut state = self.state.lock();
+        state.index = None;
+        state.paged.clear();
         let remade = state.objects.values().map(|entry| entry.remade(shape));
         let remade: Vec<Entry> = remade.collect();
         for entry in remade {
@@ -281,29 +308,27 @@ impl Bucket {
         let behind = state
             .ring
             .partition_point(|event| event.revision <= revision);
-        Ok(Cursor {
-            bucket: self.clone(),
-            next: state.gone + behind as u64,
-            passed: revision,
-            since: revision,
-            count: self.count.subscribe(),
-        })
+        let next = state.gone + behind as u64;
+        Ok(Cursor::new(self, next, revision, revision))
     }
 
     /// Returns a cursor over the events after a snapshot of this bucket.
     #[must_use]
     pub fn follow_on(self: &Arc<Self>, snapshot: &Snapshot) -> Cursor {
-        Cursor {
-            bucket: self.clone(),
-            next: snapshot.next,
-            passed: snapshot.revision,
-            since: 0,
-            count: self.count.subscribe(),
-        }
+        Cursor::new(self, snapshot.next, snapshot.revision, 0)
     }
 }
 
 impl State {
+    fn snapshot(&self, objects: Objects, taken_in: i64) -> Snapshot {
+        Snapshot {
+            objects,
+            revision: taken_in.max(self.last),
+            next: self.gone + self.ring.len() as u64,
+            since: self.last.max(self.floor),
+        }
+    }
+
     /// At most `limit` events from a place on, and no more than are enough bytes at once.
     fn some(&self, at: usize, limit: usize) -> Vec<Arc<Event>> {
         let mut bytes = 0;
@@ -347,13 +372,21 @@ impl State {
         let at = Instant::now();
         self.last = revision;
         self.bytes += object.size();
-        self.ring.push_back(Arc::new(Event {
+        if let Some(index) = &mut self.index {
+            let current = (kind != EventKind::Deleted).then_some(&*object);
+            index.update(before.as_deref(), current);
+        }
+        self.paged.retain(|(_, used)| at - *used < PAGED_FOR);
+        let event = Arc::new(Event {
             kind,
             revision,
             object,
             before,
             at,
-        }));
+        });
+        let number = self.gone + self.ring.len() as u64;
+        self.routes.deliver(&event, number, self.gone);
+        self.ring.push_back(event);
         while let Some(oldest) = self.ring.front() {
             let is_old = at.duration_since(oldest.at) > KEPT_FOR && self.ring.len() > KEPT_MIN;
             let is_large = self.bytes > KEPT_BYTES && self.ring.len() > 1;
@@ -411,74 +444,6 @@ impl Snapshot {
             .range::<str, _>((Bound::Included(first), Bound::Unbounded))
             .take_while(move |(key, _)| key.starts_with(prefix))
             .map(|(_, entry)| entry)
-    }
-}
-
-impl Cursor {
-    /// The events that are there now, at most `limit` and at most so many that they come to [`TAKEN_BYTES`];
-    /// empty if there are none.
-    ///
-    /// # Errors
-    /// The watcher was too slow: the ring has left it behind.
-    pub fn take(&mut self, limit: usize) -> Result<Vec<Arc<Event>>, Expired> {
-        let state = self.bucket.state.lock();
-        if self.next < state.gone {
-            return Err(Expired {
-                asked: self.passed,
-                oldest: state.floor,
-            });
-        }
-        let at = usize::try_from(self.next - state.gone).unwrap_or(usize::MAX);
-        let mut events = state.some(at, limit);
-        // Those that are none of its stand before all others.
-        while events
-            .last()
-            .is_some_and(|event| event.revision <= self.since)
-        {
-            self.next += events.len() as u64;
-            let at = usize::try_from(self.next - state.gone).unwrap_or(usize::MAX);
-            events = state.some(at, limit);
-        }
-        drop(state);
-        self.next += events.len() as u64;
-        let passed = events.partition_point(|event| event.revision <= self.since);
-        events.drain(..passed);
-        if let Some(last) = events.last() {
-            self.passed = last.revision;
-        }
-        Ok(events)
-    }
-
-    /// Returns the revision that this cursor has reached: the cache's if no event is pending, and otherwise that of the
-    /// last event it passed.
-    #[must_use]
-    pub fn reached(&self, taken_in: i64) -> i64 {
-        let state = self.bucket.state.lock();
-        let is_at_end = self.next == state.gone + state.ring.len() as u64;
-        drop(state);
-        if is_at_end {
-            taken_in.max(self.passed)
-        } else {
-            self.passed
-        }
-    }
-
-    /// Waits for an event of a matching object, skipping others. A cursor that fell off the ring may have missed one.
-    pub async fn more_of(&mut self, is_meant: impl Fn(&Entry) -> bool) {
-        loop {
-            self.more().await;
-            match self.take(PASSED_AT_ONCE) {
-                Ok(events) if events.iter().all(|event| !is_meant(&event.object)) => {}
-                _ => return,
-            }
-        }
-    }
-
-    /// Waits until there may be more events.
-    pub async fn more(&mut self) {
-        let next = self.next;
-        // The bucket, and with it the sender, is held by this cursor.
-        let _ = self.count.wait_for(|count| *count > next).await;
     }
 }
 

@@ -1,7 +1,9 @@
 //! A watch cache entry: one object's JSON, revision, labels and selectable fields.
 
 use bytes::Bytes;
+use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::ObjectShape;
 
@@ -61,10 +63,7 @@ impl Entry {
                 made.labels = labels(&object);
                 let values = shape.selectable.values(&object).into_iter();
                 made.fields = values.map(String::into_boxed_str).collect();
-                made.bare = match serde_json::to_vec(&object) {
-                    Ok(bytes) => Ok(bytes.into()),
-                    Err(error) => Err(error.to_string()),
-                };
+                made.bare = serialize(&object);
             }
             Err(reason) => made.bare = Err(reason),
         }
@@ -103,11 +102,10 @@ impl Entry {
     /// Returns a copy of the entry with another revision.
     #[must_use]
     pub fn as_of(&self, revision: i64) -> Self {
-        let bare = self.tree().and_then(|mut object| {
-            set_revision(&mut object, revision);
-            let bytes = serde_json::to_vec(&object).map_err(|error| error.to_string())?;
-            Ok(bytes.into())
-        });
+        let bare = match &self.bare {
+            Ok(bare) => Ok(with_revision(bare, revision).unwrap_or_else(|| bare.clone())),
+            Err(reason) => Err(reason.clone()),
+        };
         Self {
             key: self.key.clone(),
             revision,
@@ -138,6 +136,12 @@ impl Entry {
         api::wire::json::parse(bare).map_err(|error| error.to_string())
     }
 
+    /// The JSON of the object's metadata, found without decoding the object.
+    pub(crate) fn metadata_json(&self) -> Option<&str> {
+        let found = serde_json::from_slice::<Outline<&RawValue>>(self.bare.as_ref().ok()?);
+        Some(found.ok()?.metadata.get())
+    }
+
     /// Appends the JSON of the object with what comes before it: `{"kind":…,"apiVersion":…,`.
     ///
     /// # Errors
@@ -149,6 +153,33 @@ impl Entry {
         out.extend_from_slice(bare.get(1..).unwrap_or_default());
         Ok(())
     }
+}
+
+#[derive(Deserialize)]
+struct Outline<T> {
+    metadata: T,
+}
+
+/// Serializes into an allocation of the exact size; a grown vector's spare capacity would stay in the cache.
+fn serialize(object: &Value) -> Result<Bytes, String> {
+    let mut buffer = Vec::with_capacity(8 << 10);
+    serde_json::to_writer(&mut buffer, object).map_err(|error| error.to_string())?;
+    Ok(Bytes::copy_from_slice(&buffer))
+}
+
+/// Replaces the resource version in an object's JSON; `None` if it has none.
+fn with_revision(json: &[u8], revision: i64) -> Option<Bytes> {
+    #[derive(Deserialize)]
+    struct Metadata<'a> {
+        #[serde(borrow, rename = "resourceVersion")]
+        version: &'a RawValue,
+    }
+    let outline: Outline<Metadata<'_>> = serde_json::from_slice(json).ok()?;
+    let old = outline.metadata.version.get();
+    let start = old.as_ptr().addr() - json.as_ptr().addr();
+    let new = format!("\"{revision}\"");
+    let parts = [&json[..start], new.as_bytes(), &json[start + old.len()..]];
+    Some(parts.concat().into())
 }
 
 /// Sets `metadata.resourceVersion`.

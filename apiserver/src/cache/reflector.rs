@@ -132,14 +132,13 @@ async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError>
             revision = page.revision;
         }
         let is_last = page.items.len() < PAGE as usize;
-        let shapes = cache.shapes.hold();
+        for (folder, entry) in decode_page(cache, &page.items) {
+            found.entry(folder).or_default().push(entry);
+        }
         for stored in page.items {
             start.clear();
             start.extend_from_slice(&stored.key);
             start.push(0);
-            if let Some((folder, entry)) = entry(cache, &shapes, &stored) {
-                found.entry(folder).or_default().push(entry);
-            }
             if newest
                 .as_ref()
                 .is_none_or(|it| it.revision < stored.revision)
@@ -179,6 +178,26 @@ async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError>
         ..Position::default()
     };
     Ok(revision)
+}
+
+/// Decodes a page on all cores: nothing is served until the cache is filled.
+fn decode_page(cache: &Cache, page: &[Stored]) -> Vec<(String, Entry)> {
+    let shapes = cache.shapes.hold();
+    let decode = |part: &[Stored]| -> Vec<_> {
+        let entries = part.iter().filter_map(|it| entry(cache, &shapes, it));
+        entries.collect()
+    };
+    if page.len() < PAGE as usize {
+        return decode(page);
+    }
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| {
+        let parts = page.chunks(page.len().div_ceil(cores));
+        let threads: Vec<_> = parts.map(|part| scope.spawn(|| decode(part))).collect();
+        let joined = threads.into_iter().map(|thread| thread.join());
+        let joined = joined.flat_map(|it| it.unwrap_or_else(|it| std::panic::resume_unwind(it)));
+        joined.collect()
+    })
 }
 
 fn take_in(cache: &Cache, told: WatchBatch) {

@@ -14,9 +14,10 @@ use http::Response;
 use serde_json::{Map, Value};
 
 use super::Listed;
+use super::encodings::{Encodings, Framing};
 use super::items::Items;
 use super::layout::{self, Around};
-use super::{bytes, check, with};
+use super::{bytes, check, copy_metadata, is_cached_protobuf, with};
 use crate::cache::Entry;
 use crate::chain::body;
 use crate::chain::budget::Held;
@@ -34,6 +35,8 @@ const PIECE: usize = 256 * 1024;
 enum Format {
     /// JSON, copied from the cache.
     Cached,
+    /// PartialObjectMetadata of this version in JSON, copied from the cache where possible.
+    Metadata(&'static str),
     Json,
     Yaml,
     /// Within a list of this type.
@@ -66,6 +69,7 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
     }
     let mut pieces = Pieces {
         items,
+        encodings: is_cached_protobuf(ctx).then(|| ctx.shared.encodings.clone()),
         format: Format::Json,
         entries: in_order(ctx, listed),
         next: 0,
@@ -78,6 +82,11 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
         (Encoding::Json, Form::Plain, _) if ctx.endpoint.shows_bytes() => {
             (Encoding::Json, Format::Cached, cached_around(ctx, &empty))
         }
+        (Encoding::Json, Form::Metadata(version), _) => (
+            Encoding::Json,
+            Format::Metadata(version),
+            layout::json_around(&empty, key),
+        ),
         (Encoding::Yaml, ..) => {
             let around = layout::yaml_around(&empty, key, !listed.items.is_empty());
             (Encoding::Yaml, Format::Yaml, around)
@@ -149,6 +158,7 @@ fn cached_around(ctx: &RequestContext, empty: &Value) -> Around {
 /// What has not been sent yet.
 struct Pieces {
     items: Items,
+    encodings: Option<Arc<Encodings>>,
     format: Format,
     entries: Vec<Arc<Entry>>,
     /// The first entry that is neither sent nor in `ready`.
@@ -198,7 +208,7 @@ impl Pieces {
     fn encode(&self, from: usize, out: &mut Vec<u8>) -> Result<usize> {
         let endpoint = &self.items.endpoint;
         for (at, entry) in self.entries.iter().enumerate().skip(from) {
-            if at > 0 && matches!(self.format, Format::Cached | Format::Json) {
+            if at > 0 && !matches!(self.format, Format::Yaml | Format::Protobuf(_)) {
                 out.push(b',');
             }
             let item = || self.items.item(entry);
@@ -211,13 +221,22 @@ impl Pieces {
                     };
                     entry.shown(head, out).map_err(Status::internal)?;
                 }
-                Format::Json => {
+                Format::Metadata(version)
+                    if copy_metadata(endpoint, entry, version, out).is_some() => {}
+                Format::Json | Format::Metadata(_) => {
                     serde_json::to_writer(&mut *out, &item()?).map_err(Status::internal)?
                 }
                 Format::Yaml => out.extend_from_slice(layout::yaml_item(item()?).as_bytes()),
                 Format::Protobuf(list) => {
-                    envelope::list_item(builtin(), list, &item()?, out)
-                        .map_err(Status::internal)?;
+                    let encode = || {
+                        let mut encoded = Vec::new();
+                        let written = envelope::list_item(builtin(), list, &item()?, &mut encoded);
+                        written.map(|()| encoded).map_err(Status::internal)
+                    };
+                    out.extend_from_slice(&match &self.encodings {
+                        Some(cached) => cached.get_or_encode(entry, Framing::Item, encode)?,
+                        None => encode()?.into(),
+                    });
                 }
             }
             if out.len() >= PIECE {

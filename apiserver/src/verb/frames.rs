@@ -8,6 +8,7 @@ use prometheus::IntCounter;
 use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
+use crate::cache::Entry;
 use crate::chain::media::{Encoding, Form};
 use crate::request_context::RequestContext;
 use crate::response;
@@ -93,17 +94,34 @@ impl Frames {
         object
     }
 
+    /// Builds a frame from cached bytes, if there are any in the accepted encoding and form.
+    fn copy(&self, kind: Kind, entry: &Entry) -> Option<Vec<u8>> {
+        let (ctx, endpoint) = (&self.ctx, &self.ctx.endpoint);
+        if ctx.accepted.encoding != Encoding::Json {
+            let sealed = response::cached_protobuf(ctx, entry)?;
+            return Some(envelope::watch_frame(kind.name(), &sealed));
+        }
+        let mut out = Vec::with_capacity(entry.size() + 128);
+        out.extend(
+            ["{\"type\":\"", kind.name(), "\",\"object\":"]
+                .concat()
+                .bytes(),
+        );
+        match ctx.accepted.form {
+            Form::Plain if endpoint.shows_bytes() => entry.shown(&endpoint.head, &mut out).ok()?,
+            Form::Metadata(version) => response::copy_metadata(endpoint, entry, version, &mut out)?,
+            _ => return None,
+        }
+        out.extend_from_slice(b"}\n");
+        Some(out)
+    }
+
     fn encode(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         let accepted = self.ctx.accepted;
-        if let (Encoding::Json, Form::Plain, Content::Object(entry)) =
-            (accepted.encoding, accepted.form, content)
-            && self.ctx.endpoint.shows_bytes()
+        if let Content::Object(entry) = content
+            && let Some(frame) = self.copy(kind, entry)
         {
-            let mut out = format!("{{\"type\":\"{}\",\"object\":", kind.name()).into_bytes();
-            if entry.shown(&self.ctx.endpoint.head, &mut out).is_ok() {
-                out.extend_from_slice(b"}\n");
-                return out.into();
-            }
+            return frame.into();
         }
         let object = self.tree(content);
         match accepted.encoding {

@@ -9,7 +9,7 @@ use self::past::past;
 use self::token::Token;
 use super::convert;
 use super::options::{ListOptions, Version};
-use crate::cache::{Cache, Entry, Snapshot};
+use crate::cache::{Cache, Entry, FieldValue, Snapshot};
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
@@ -71,7 +71,7 @@ impl Selector {
     }
 
     /// Returns the only key that can match, if the selector fixes name and namespace.
-    fn only(&self, namespaced: bool) -> Option<String> {
+    pub(super) fn only(&self, namespaced: bool) -> Option<String> {
         let name = self.fields.exact("metadata.name");
         let name =
             name.filter(|name| !matches!(*name, "" | "." | "..") && !name.contains(['/', '%']))?;
@@ -79,6 +79,20 @@ impl Selector {
             (true, true) => None,
             _ => Some(format!("{}{name}", self.prefix)),
         }
+    }
+
+    /// Returns the node that a selector of pods requires.
+    pub(super) fn node(&self, ctx: &RequestContext) -> Option<FieldValue> {
+        let node = self.required(ctx, "spec.nodeName");
+        node.filter(|it| ctx.endpoint.folder == "pods" && !it.value.is_empty())
+    }
+
+    /// Returns the value that the selector requires of a field.
+    pub(super) fn required(&self, ctx: &RequestContext, field: &str) -> Option<FieldValue> {
+        Some(FieldValue {
+            value: self.fields.exact(field)?.into(),
+            position: ctx.endpoint.selectable.find(field).ok()?,
+        })
     }
 
     /// Returns whether an object's namespace and name allow it to match.
@@ -237,6 +251,13 @@ async fn stored(
         "" => None,
         text => Some(Token::read(text)?),
     };
+    let page = |snapshot: Snapshot, start: &str| {
+        let listed = pick(&snapshot, ctx, options, selector, start);
+        if !listed.next.is_empty() {
+            cache.bucket(folder).keep_for_paging(snapshot);
+        }
+        listed
+    };
     match (&token, options.version) {
         (None, Version::Exact(revision)) => {
             let is_direct = selector.only(ctx.endpoint.namespaced).is_some();
@@ -250,17 +271,18 @@ async fn stored(
         }
         (None, version) => {
             freshen_for(cache, version, !is_cached_upstream(ctx)).await?;
-            Ok(pick(&cache.snapshot(folder), ctx, options, selector, ""))
+            // A full page has a continue token whenever further keys exist, which the index does not show.
+            if let Some(node) = selector.node(ctx)
+                && let of_node = cache.snapshot_where(folder, &node)
+                && (options.limit == 0 || of_node.len() < options.limit)
+            {
+                return Ok(pick(&of_node, ctx, options, selector, ""));
+            }
+            Ok(page(cache.snapshot(folder), ""))
         }
         (Some(token), _) if token.rv < 0 => {
             freshen(cache, Version::Latest).await?;
-            Ok(pick(
-                &cache.snapshot(folder),
-                ctx,
-                options,
-                selector,
-                &token.start,
-            ))
+            Ok(page(cache.snapshot(folder), &token.start))
         }
         (Some(token), _) => {
             if ctx
@@ -282,10 +304,11 @@ async fn stored(
                 gone.continue_at = Token::write(-1, &token.start);
                 gone
             };
-            // As long as nothing changes, the next page is in the cache; the store still says if it is too late.
-            if let Some(same) = cache.snapshot(folder).as_of(token.rv) {
+            // Also for a page from the cache, the store decides whether the revision has expired.
+            let kept = cache.bucket(folder).kept_for_paging(token.rv);
+            if let Some(same) = kept.or_else(|| cache.snapshot(folder).as_of(token.rv)) {
                 still_there(cache, token.rv).await.map_err(gone)?;
-                return Ok(pick(&same, ctx, options, selector, &token.start));
+                return Ok(page(same, &token.start));
             }
             let start = format!("{}{}", selector.prefix, token.start);
             past(cache, ctx, options, selector, token.rv, &start)

@@ -121,10 +121,15 @@ pub async fn watch<F: Framer>(
     let mut initial = VecDeque::new();
     let mut initial_end = None;
     let mut too_old = None;
-    let cursor = if wants_initial {
+    let node = selector.node(ctx);
+    let mut cursor = if wants_initial {
         freshen(cache, options.version).await?;
-        let snapshot = cache.snapshot(&ctx.endpoint.folder);
-        let all = snapshot.from(&selector.prefix, "");
+        let snapshot = match &node {
+            Some(node) => cache.snapshot_where(&ctx.endpoint.folder, node),
+            None => cache.snapshot(&ctx.endpoint.folder),
+        };
+        let only = selector.only(ctx.endpoint.namespaced);
+        let all = snapshot.from(only.as_ref().unwrap_or(&selector.prefix), "");
         if let Some(converter) = convert::converter(ctx) {
             let all = all.cloned().collect();
             let meant = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
@@ -151,6 +156,9 @@ pub async fn watch<F: Framer>(
             bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
         })
     };
+    if let Some(field) = node.or_else(|| selector.required(ctx, "metadata.name")) {
+        cursor.narrow(field);
+    }
     let watch = Watch {
         cache: cache.clone(),
         selector,

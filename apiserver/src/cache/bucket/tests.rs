@@ -216,3 +216,108 @@ fn another_history_expires_all_cursors() {
     bucket.put(entry("a/x", 6));
     assert_eq!(cursor.take(9).unwrap()[0].revision, 6);
 }
+
+fn pod(name: &str, node: Option<&str>, revision: i64) -> Entry {
+    let object = node.map(|node| json!({"metadata": {"name": name}, "spec": {"nodeName": node}}));
+    let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
+    Entry::new(name, revision, 0, object.ok_or("damaged".into()), &shape)
+}
+
+fn on(node: &str) -> FieldValue {
+    let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
+    FieldValue {
+        position: shape.selectable.find("spec.nodeName").unwrap(),
+        value: node.into(),
+    }
+}
+
+#[test]
+fn the_index_and_a_narrowed_cursor_agree_with_a_scan() {
+    use rand::seq::IndexedRandom as _;
+    use rand::{Rng as _, SeedableRng as _};
+
+    let mut random = rand::rngs::StdRng::seed_from_u64(1);
+    let (bucket, field) = (filled(), on("n1"));
+    let mut narrowed = Vec::new();
+    for revision in 11..400 {
+        let name = format!("p{}", random.random_range(0..8));
+        let node = [Some(""), Some("n1"), Some("n2"), None].choose(&mut random);
+        match random.random_ratio(1, 4) {
+            true => bucket.remove(&name, revision),
+            false => bucket.put(pod(&name, *node.unwrap(), revision)),
+        }
+        let all = bucket.snapshot(revision);
+        let may_match = |it: &&Arc<Entry>| {
+            let node = it.fields.get(field.position);
+            node.is_none_or(|node| *node == field.value)
+        };
+        assert_eq!(
+            keys(bucket.snapshot_where(revision, &field).from("", "")),
+            keys(all.from("", "").filter(may_match))
+        );
+        // From the past, the present and the future.
+        let since = revision + random.random_range(-1..3);
+        let mut cursor = bucket.follow(since).unwrap();
+        cursor.narrow(field.clone());
+        narrowed.push((since, cursor));
+    }
+    for (since, mut cursor) in narrowed {
+        let mut wanted = bucket.follow(since).unwrap().take(1000).unwrap();
+        wanted.retain(|event| field.concerns(event));
+        if !wanted.is_empty() {
+            assert_eq!(cursor.reached(500), since);
+        }
+        let revisions = |events: &[Arc<Event>]| Vec::from_iter(events.iter().map(|it| it.revision));
+        assert_eq!(revisions(&cursor.take(1000).unwrap()), revisions(&wanted));
+        assert_eq!(cursor.reached(500), 500);
+    }
+}
+
+#[test]
+fn a_narrowed_cursor_wakes_and_expires_only_for_its_own_events() {
+    use futures::FutureExt as _;
+
+    let bucket = filled();
+    let narrowed = |node| {
+        let mut cursor = bucket.follow(10).unwrap();
+        cursor.narrow(on(node));
+        cursor
+    };
+    let (mut idle, mut slow) = (narrowed("n1"), narrowed("n2"));
+    bucket.put(pod("p", Some("n2"), 11));
+    assert!(slow.more().now_or_never().is_some());
+    let mut large = pod("q", Some("n3"), 12);
+    large.bare = Ok(vec![b' '; KEPT_BYTES].into());
+    bucket.put(large);
+    assert!(slow.take(10).is_err());
+    assert!(idle.more().now_or_never().is_none());
+    assert!(idle.take(10).unwrap().is_empty());
+    bucket.reset(Vec::new(), 5);
+    assert!(idle.more().now_or_never().is_some());
+    assert!(idle.take(10).is_err());
+}
+
+#[test]
+fn a_paged_snapshot_outlasts_changes_but_not_another_history() {
+    let bucket = filled();
+    bucket.keep_for_paging(bucket.snapshot(10));
+    bucket.remove("b/x", 11);
+    assert_eq!(bucket.kept_for_paging(10).unwrap().len(), 3);
+    assert!(bucket.kept_for_paging(11).is_none());
+    bucket.reset(Vec::new(), 10);
+    assert!(bucket.kept_for_paging(10).is_none());
+}
+
+#[test]
+fn a_deletion_changes_only_the_resource_version_of_the_metadata() {
+    let decoy = json!({"metadata": {"resourceVersion": "7"}, "resourceVersion": "7"});
+    let mut object = json!({"a": decoy, "metadata": {"annotations": decoy}, "z": decoy});
+    let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
+    let deleted = Entry::new("a", 7, 0, Ok(object.clone()), &shape).as_of(1000);
+    object["metadata"]["resourceVersion"] = "1000".into();
+    assert_eq!(deleted.tree().unwrap(), object);
+    assert_eq!(
+        deleted.metadata_json().unwrap(),
+        object["metadata"].to_string()
+    );
+}

@@ -1,0 +1,174 @@
+//! A watcher's position in a bucket's ring buffer.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use tokio::sync::{Notify, watch};
+
+use super::routes::{FieldValue, Route};
+use super::{Bucket, Event, Expired, TAKEN_BYTES};
+use crate::cache::Entry;
+
+/// Events that [`Cursor::more_of`] looks at together.
+const PASSED_AT_ONCE: usize = 64;
+
+/// A watcher's position in a bucket's ring buffer.
+#[derive(Debug)]
+pub struct Cursor {
+    bucket: Arc<Bucket>,
+    /// The number of the next event.
+    next: u64,
+    /// The revision of the last event it has passed.
+    passed: i64,
+    /// Events up to this revision are skipped. It may be ahead of the cache, if the client comes from a server that has
+    /// progressed further.
+    since: i64,
+    count: watch::Receiver<u64>,
+    /// If set, it has the numbers of the next events, in place of `next`.
+    route: Option<Arc<Route>>,
+}
+
+impl Cursor {
+    pub(super) fn new(bucket: &Arc<Bucket>, next: u64, passed: i64, since: i64) -> Self {
+        Self {
+            bucket: bucket.clone(),
+            next,
+            passed,
+            since,
+            count: bucket.count.subscribe(),
+            route: None,
+        }
+    }
+
+    /// Restricts a new cursor to the events of objects that have or had a field's value. Others neither wake it nor
+    /// make it expire.
+    pub(crate) fn narrow(&mut self, field: FieldValue) {
+        let mut state = self.bucket.state.lock();
+        let pending = match self.next.checked_sub(state.gone) {
+            None => VecDeque::from([self.next]),
+            Some(at) => {
+                let events = (self.next..).zip(state.ring.iter().skip(at as usize));
+                let events = events.filter(|(_, event)| field.concerns(event));
+                events.map(|(number, _)| number).collect()
+            }
+        };
+        let route = Arc::new(Route {
+            field,
+            pending: pending.into(),
+            wake: Notify::new(),
+        });
+        state.routes.add(route.clone());
+        self.route = Some(route);
+    }
+
+    fn take_routed(&self, route: &Route, limit: usize) -> Result<Vec<Arc<Event>>, Expired> {
+        let state = self.bucket.state.lock();
+        let mut pending = route.pending.lock();
+        let (mut events, mut bytes) = (Vec::new(), 0);
+        while events.len() < limit
+            && bytes < TAKEN_BYTES
+            && let Some(number) = pending.front()
+        {
+            let at = number.checked_sub(state.gone);
+            let event = at.and_then(|at| state.ring.get(at as usize));
+            let event = event.ok_or(Expired {
+                asked: self.passed,
+                oldest: state.floor,
+            })?;
+            pending.pop_front();
+            if event.revision > self.since {
+                bytes += event.object.size();
+                events.push(event.clone());
+            }
+        }
+        Ok(events)
+    }
+
+    /// The events that are there now, at most `limit` and at most so many that they come to [`TAKEN_BYTES`];
+    /// empty if there are none.
+    ///
+    /// # Errors
+    /// The watcher was too slow: the ring has left it behind.
+    pub fn take(&mut self, limit: usize) -> Result<Vec<Arc<Event>>, Expired> {
+        if let Some(route) = &self.route {
+            let events = self.take_routed(route, limit)?;
+            self.passed = events.last().map_or(self.passed, |last| last.revision);
+            return Ok(events);
+        }
+        let state = self.bucket.state.lock();
+        if self.next < state.gone {
+            return Err(Expired {
+                asked: self.passed,
+                oldest: state.floor,
+            });
+        }
+        let at = usize::try_from(self.next - state.gone).unwrap_or(usize::MAX);
+        let mut events = state.some(at, limit);
+        // The events to skip come before all others.
+        while events
+            .last()
+            .is_some_and(|event| event.revision <= self.since)
+        {
+            self.next += events.len() as u64;
+            let at = usize::try_from(self.next - state.gone).unwrap_or(usize::MAX);
+            events = state.some(at, limit);
+        }
+        drop(state);
+        self.next += events.len() as u64;
+        let passed = events.partition_point(|event| event.revision <= self.since);
+        events.drain(..passed);
+        if let Some(last) = events.last() {
+            self.passed = last.revision;
+        }
+        Ok(events)
+    }
+
+    /// Returns the revision that this cursor has reached: the cache's if no event is pending, and otherwise that of the
+    /// last event it passed.
+    #[must_use]
+    pub fn reached(&self, taken_in: i64) -> i64 {
+        let state = self.bucket.state.lock();
+        let is_at_end = match &self.route {
+            Some(route) => route.pending.lock().is_empty(),
+            None => self.next == state.gone + state.ring.len() as u64,
+        };
+        drop(state);
+        if is_at_end {
+            taken_in.max(self.passed)
+        } else {
+            self.passed
+        }
+    }
+
+    /// Waits for an event of a matching object, skipping others. A cursor that fell off the ring may have missed one.
+    pub async fn more_of(&mut self, is_meant: impl Fn(&Entry) -> bool) {
+        loop {
+            self.more().await;
+            match self.take(PASSED_AT_ONCE) {
+                Ok(events) if events.iter().all(|event| !is_meant(&event.object)) => {}
+                _ => return,
+            }
+        }
+    }
+
+    /// Waits until there may be more events.
+    pub async fn more(&mut self) {
+        if let Some(route) = &self.route {
+            while route.pending.lock().is_empty() {
+                route.wake.notified().await;
+            }
+            return;
+        }
+        let next = self.next;
+        // The bucket, and with it the sender, is held by this cursor.
+        let _ = self.count.wait_for(|count| *count > next).await;
+    }
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        if let Some(route) = &self.route {
+            self.bucket.state.lock().routes.remove(route);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Watchers indexed by a field's value. A pod's event wakes the kubelet of its node, not all kubelets.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::Event;
+use crate::cache::Entry;
+
+/// The value that a selector requires of a field, which is given by its position in [`Entry::fields`].
+#[derive(Clone, Debug)]
+pub(crate) struct FieldValue {
+    pub(crate) position: usize,
+    pub(crate) value: Box<str>,
+}
+
+impl FieldValue {
+    /// Whether an event may concern an object with this value. One that cannot be decoded may have any.
+    pub(super) fn concerns(&self, event: &Event) -> bool {
+        let has = |entry: &Entry| {
+            let found = entry.fields.get(self.position);
+            found.is_none_or(|found| *found == self.value)
+        };
+        has(&event.object) || event.before.as_deref().is_some_and(has)
+    }
+}
+
+/// The events that one indexed watcher has yet to take.
+#[derive(Debug)]
+pub(super) struct Route {
+    pub(super) field: FieldValue,
+    /// The events' numbers, in ascending order.
+    pub(super) pending: Mutex<VecDeque<u64>>,
+    pub(super) wake: Notify,
+}
+
+impl Route {
+    /// `gone` is the number of the oldest event in the ring.
+    fn push(&self, number: u64, gone: u64) {
+        let mut pending = self.pending.lock();
+        // An expired watcher's queue does not grow.
+        if pending.front().is_none_or(|first| *first >= gone) && pending.back() != Some(&number) {
+            pending.push_back(number);
+        }
+        self.wake.notify_one();
+    }
+}
+
+type ByValue = HashMap<Box<str>, Vec<Arc<Route>>>;
+
+/// All indexed watchers of a bucket, by the field's position and value.
+#[derive(Debug, Default)]
+pub(super) struct Routes(HashMap<usize, ByValue>);
+
+impl Routes {
+    pub(super) fn add(&mut self, route: Arc<Route>) {
+        let by_value = self.0.entry(route.field.position).or_default();
+        let routes = by_value.entry(route.field.value.clone()).or_default();
+        routes.push(route);
+    }
+
+    pub(super) fn remove(&mut self, route: &Arc<Route>) {
+        let FieldValue { position, value } = &route.field;
+        if let Some(by_value) = self.0.get_mut(position)
+            && let Some(routes) = by_value.get_mut(value)
+        {
+            routes.retain(|other| !Arc::ptr_eq(other, route));
+            if routes.is_empty() {
+                by_value.remove(value);
+            }
+        }
+    }
+
+    /// Queues an event for the watchers that it [concerns](FieldValue::concerns).
+    pub(super) fn deliver(&self, event: &Event, number: u64, gone: u64) {
+        let push = |route: &Arc<Route>| route.push(number, gone);
+        for (position, by_value) in &self.0 {
+            for entry in std::iter::once(&event.object).chain(&event.before) {
+                match entry.fields.get(*position) {
+                    Some(value) => by_value.get(value).into_iter().flatten().for_each(push),
+                    None => by_value.values().flatten().for_each(push),
+                }
+            }
+        }
+    }
+
+    /// Makes all watchers wait for the first event ever, which must have left the ring.
+    pub(super) fn expire(&self) {
+        for route in self.0.values().flat_map(HashMap::values).flatten() {
+            route.pending.lock().push_front(0);
+            route.wake.notify_one();
+        }
+    }
+}

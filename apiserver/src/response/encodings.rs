@@ -1,0 +1,100 @@
+//! Recently used protobuf encodings of cached objects, so that lists and watchers encode an object version once.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use crate::cache::Entry;
+
+/// There are two generations. The older one is dropped when the newer one reaches this size or age.
+const GENERATION_BYTES: usize = 32 << 20;
+const GENERATION_AGE: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Framing {
+    /// An item of a list.
+    Item,
+    /// A whole object in its envelope.
+    Envelope,
+}
+
+/// The key is the address of the object's JSON. The value holds that JSON, so the address is not reused.
+type Generation = HashMap<(usize, Framing), (Bytes, Bytes)>;
+
+#[derive(Debug, Default)]
+pub(crate) struct Encodings(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    new: Generation,
+    old: Generation,
+    /// The size of the newer generation, and when it began.
+    bytes: usize,
+    since: Option<Instant>,
+}
+
+impl Encodings {
+    /// The encoding of an entry, which must be served in the version that it is cached in.
+    pub(crate) fn get_or_encode<E>(
+        &self,
+        entry: &Entry,
+        framing: Framing,
+        encode: impl FnOnce() -> Result<Vec<u8>, E>,
+    ) -> Result<Bytes, E> {
+        let Ok(json) = &entry.bare else {
+            return encode().map(Bytes::from);
+        };
+        let key = (json.as_ptr().addr(), framing);
+        let old = {
+            let mut state = self.0.lock();
+            if let Some((_, encoded)) = state.new.get(&key) {
+                return Ok(encoded.clone());
+            }
+            state.old.remove(&key)
+        };
+        let encoded = match old {
+            Some((_, encoded)) => encoded,
+            None => encode()?.into_boxed_slice().into(),
+        };
+        let mut state = self.0.lock();
+        let age = state.since.get_or_insert_with(Instant::now).elapsed();
+        if state.bytes > GENERATION_BYTES || age > GENERATION_AGE {
+            state.old = std::mem::take(&mut state.new);
+            (state.bytes, state.since) = (0, None);
+        }
+        state.bytes += json.len() + encoded.len();
+        state.new.insert(key, (json.clone(), encoded.clone()));
+        Ok(encoded)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::schema::Gvk;
+    use serde_json::json;
+
+    use super::*;
+    use crate::cache::ObjectShape;
+
+    #[test]
+    fn a_version_is_encoded_once_until_two_generations_have_filled() {
+        let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
+        let entry = |revision| Entry::new("a/b", revision, 0, Ok(json!({"metadata": {}})), &shape);
+        let encodings = Encodings::default();
+        let get = |entry: &Entry, framing, fresh: &[u8]| {
+            let encoded = encodings.get_or_encode(entry, framing, || Ok::<_, ()>(fresh.to_vec()));
+            encoded.unwrap()
+        };
+        let first = entry(1);
+        assert_eq!(get(&first, Framing::Item, b"a"), "a");
+        assert_eq!(get(&first, Framing::Item, b"b"), "a");
+        assert_eq!(get(&first, Framing::Envelope, b"c"), "c");
+        assert_eq!(get(&first.as_of(2), Framing::Item, b"d"), "d");
+        for revision in 3..6 {
+            get(&entry(revision), Framing::Item, &vec![0; GENERATION_BYTES]);
+        }
+        assert_eq!(get(&first, Framing::Item, b"e"), "e");
+    }
+}
