@@ -30,6 +30,7 @@ use crate::replica_set::Replicas;
 use crate::resource_quota::ResourceQuotas;
 use crate::root_ca::RootCa;
 use crate::service_account::ServiceAccounts;
+use crate::shared_informer::SharedInformer;
 use crate::shared_informers::SharedInformers;
 use crate::stateful_set::StatefulSets;
 use crate::taint_eviction::TaintEviction;
@@ -79,7 +80,10 @@ pub(crate) fn all_with(
     settings: Settings,
     approves: bool,
 ) -> Vec<(&'static str, Arc<dyn Controller>)> {
-    let informers = &SharedInformers::default();
+    let informers = &SharedInformers {
+        pods: SharedInformer::trimming(crate::pods::trim),
+        ..SharedInformers::default()
+    };
     let grace = settings.namespace_grace;
     let mut all: Vec<(&'static str, Arc<dyn Controller>)> = vec![
         ("namespace-controller", Arc::new(Namespaces { grace })),

@@ -102,7 +102,7 @@ impl Sync<'_> {
         let jobs = self
             .informers
             .jobs
-            .within(&key.namespace, |job| owner::controls(&*known, job));
+            .controlled_by(&key.namespace, known.metadata.uid.as_deref());
         self.observe(&mut cron, &jobs);
         let done = if cron.metadata.deletion_timestamp.is_none() {
             self.trim(&mut cron, &jobs).await?;

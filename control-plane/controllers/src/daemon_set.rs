@@ -173,7 +173,7 @@ impl Sync<'_> {
         let pods = self
             .informers
             .pods
-            .within(&key.namespace, |pod| owner::controls(&*set, pod));
+            .controlled_by(&key.namespace, set.metadata.uid.as_deref());
         let state = DaemonSetState::new(&spec, &nodes, &pods, &hash, now);
         let status = state.status(set.status.as_ref(), set.metadata.generation);
         if Some(&status) != set.status.as_ref() {

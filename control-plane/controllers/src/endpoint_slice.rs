@@ -11,6 +11,7 @@ pub(crate) mod endpoint;
 pub(crate) mod pack;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Pod, Service};
@@ -20,8 +21,10 @@ use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::batch::Batcher;
 use crate::shared_informer::{self, Change, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
@@ -64,11 +67,9 @@ impl EndpointSlices {
         else {
             return Ok(Next::Done);
         };
-        let pods = pods.within(&key.namespace, |pod| endpoint::selects(&selector, pod));
+        let pods = pods.selected_by(&key.namespace, &selector);
         let node = |name: &str| nodes.find("", name);
-        let mut existing = slices.within(&key.namespace, |slice| {
-            pack::belongs_to(slice, &key.name, MANAGER)
-        });
+        let mut existing = pack::existing(slices, &key, MANAGER);
         existing.retain(|slice| slice.metadata.deletion_timestamp.is_none());
         let types = endpoint::address_types(&service);
         let mut plan = pack::Plan::default();
@@ -122,7 +123,8 @@ impl Controller for EndpointSlices {
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), services.clone());
-        let _pods = pods.listen(&client, move |change| wake(change, &all, &add));
+        let batcher = Batcher::default();
+        let _pods = pods.listen(&client, move |change| wake(change, &all, &batcher, &add));
         let add = queue.clone();
         let _slices = slices.listen(&client, move |change: &Change<EndpointSlice>| {
             for slice in change.states() {
@@ -131,11 +133,13 @@ impl Controller for EndpointSlices {
                 }
             }
         });
-        let (add, all) = (queue.clone(), services.clone());
+        let (add, all, placed) = (queue.clone(), services.clone(), pods.clone());
         let _nodes = nodes.listen(&client, move |change: &Change<Node>| {
             let zone = |node: &Arc<Node>| node.labels().get(endpoint::ZONE).cloned();
             if change.old.as_ref().map(zone) != change.new.as_ref().map(zone) {
-                all.all().into_iter().for_each(|(key, _)| add.add(key));
+                for pod in placed.on_node(&change.key.name) {
+                    enqueue_selecting(&pod, &all, &add, Duration::ZERO);
+                }
             }
         });
         tokio::join!(
@@ -153,19 +157,29 @@ impl Controller for EndpointSlices {
 }
 
 /// Enqueues the Services that select or selected a pod, if the change affects their endpoints.
-pub(crate) fn wake(change: &Change<Pod>, services: &SharedInformer<Service>, queue: &Queue<Key>) {
+pub(crate) fn wake(
+    change: &Change<Pod>,
+    services: &SharedInformer<Service>,
+    batcher: &Batcher,
+    queue: &Queue<Key>,
+) {
+    let delay = batcher.delay(change, Instant::now());
     let told = |pod: &Arc<Pod>| endpoint::relevant_fields(pod);
     if change.old.as_ref().map(told) == change.new.as_ref().map(told) {
         return;
     }
-    let selects = |service: &Service| {
-        let selector = service
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.selector.as_ref());
-        selector.is_some_and(|it| change.states().any(|pod| endpoint::selects(it, pod)))
-    };
-    for service in services.within(&change.key.namespace, selects) {
-        queue.add(shared_informer::key(&*service));
+    for pod in change.states() {
+        enqueue_selecting(pod, services, queue, delay);
+    }
+}
+
+fn enqueue_selecting(
+    pod: &Pod,
+    services: &SharedInformer<Service>,
+    queue: &Queue<Key>,
+    delay: Duration,
+) {
+    for service in services.selecting(pod) {
+        queue.add_after(shared_informer::key(&*service), delay);
     }
 }

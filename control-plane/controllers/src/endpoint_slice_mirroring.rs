@@ -53,9 +53,7 @@ impl EndpointSliceMirroring {
 
     async fn sync(&self, client: &Client, key: Key) -> Result<Next, Error> {
         let slices = &self.informers.slices;
-        let mut existing = slices.within(&key.namespace, |slice| {
-            pack::belongs_to(slice, &key.name, MANAGER)
-        });
+        let mut existing = pack::existing(slices, &key, MANAGER);
         existing.retain(|slice| slice.metadata.deletion_timestamp.is_none());
         self.informers
             .services

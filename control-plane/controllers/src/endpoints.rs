@@ -16,7 +16,8 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
-use crate::endpoint_slice::endpoint::{is_headless, selects};
+use crate::batch::Batcher;
+use crate::endpoint_slice::endpoint::is_headless;
 use crate::endpoint_slice::{pack::HEADLESS, wake};
 use crate::shared_informer::{Change, Grace};
 use crate::shared_informers::SharedInformers;
@@ -67,10 +68,7 @@ impl EndpointsController {
         else {
             return Ok(Next::Done);
         };
-        let pods = self
-            .informers
-            .pods
-            .within(&key.namespace, |pod| selects(&selector, pod));
+        let pods = self.informers.pods.selected_by(&key.namespace, &selector);
         let wanted = endpoints(&service, known.as_deref(), subsets::of(&service, &pods));
         let (written, reason, what) = match &known {
             Some(known) if **known == wanted => return Ok(Next::Done),
@@ -117,7 +115,8 @@ impl Controller for EndpointsController {
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), services.clone());
-        let _pods = pods.listen(&client, move |change| wake(change, &all, &add));
+        let batcher = Batcher::default();
+        let _pods = pods.listen(&client, move |change| wake(change, &all, &batcher, &add));
         let (add, all) = (queue.clone(), services.clone());
         let _endpoints = endpoints.listen(&client, move |change: &Change<Endpoints>| {
             // Somebody may make them before the service, which is nothing to undo.

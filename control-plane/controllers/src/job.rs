@@ -77,10 +77,9 @@ impl Controller for Jobs {
             // Nobody else lets go of the pods of a job that is over.
             let is_over = change.new.as_ref().is_none_or(|job| is_finished(job));
             if is_over && let Some(job) = change.states().next() {
-                let left = all.within(&change.key.namespace, |it| {
-                    pod::is_tracked(it) && owner::controls(&**job, it)
-                });
+                let left = all.controlled_by(&change.key.namespace, job.metadata.uid.as_deref());
                 left.iter()
+                    .filter(|it| pod::is_tracked(it))
                     .for_each(|pod| add.add(Work::Pod(shared_informer::key(&**pod))));
             }
         });
@@ -158,7 +157,7 @@ impl Sync<'_> {
         let pods = self
             .informers
             .pods
-            .within(&key.namespace, |pod| owner::controls(&*job, pod));
+            .controlled_by(&key.namespace, job.metadata.uid.as_deref());
         let (status, counted) = JobState::new(&job, &pods, Timestamp::now()).status();
         if Some(&status) != job.status.as_ref() {
             let mut changed = Job::clone(&job);

@@ -33,6 +33,7 @@ pub mod all;
 mod amount;
 mod attach_detach;
 pub mod autoscaler;
+mod batch;
 mod bootstrap_signer;
 pub mod certificates;
 pub mod cluster_role_aggregation;

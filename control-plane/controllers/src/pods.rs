@@ -85,6 +85,23 @@ pub(crate) fn node(pod: &Pod) -> &str {
         .unwrap_or_default()
 }
 
+/// Removes the large parts of a pod that no controller reads. The pods of StatefulSets stay whole: theirs is the only
+/// controller that writes a cached pod back.
+pub(crate) fn trim(pod: &mut Pod) {
+    let is_stateful = owner::controller(&pod.metadata).is_some_and(|it| it.kind == "StatefulSet");
+    let Some(spec) = pod.spec.as_mut().filter(|_| !is_stateful) else {
+        return;
+    };
+    if let Some(volumes) = &mut spec.volumes {
+        volumes.retain(|it| it.persistent_volume_claim.is_some() || it.ephemeral.is_some());
+    }
+    let init_containers = spec.init_containers.iter_mut().flatten();
+    for container in spec.containers.iter_mut().chain(init_containers) {
+        (container.command, container.args) = (None, None);
+        (container.env, container.volume_mounts) = (None, None);
+    }
+}
+
 /// The pod that `parent` makes from a template; the server finds the end of its name.
 pub(crate) fn from_template<O: Kind>(template: &PodTemplateSpec, parent: &O) -> Pod {
     let of = template.metadata.clone().unwrap_or_default();

@@ -6,6 +6,7 @@ mod kind;
 pub mod status;
 pub mod victims;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -13,12 +14,15 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
+use parking_lot::Mutex;
 use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::batch::Batcher;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change, SharedInformer};
 use crate::shared_informers::SharedInformers;
@@ -59,15 +63,16 @@ impl<K: Replicated> Controller for Replicas<K> {
         let _owners = self
             .owners
             .listen(&client, move |change| add.add(change.key.clone()));
-        let (add, owners) = (queue.clone(), self.owners.clone());
+        let (add, owners, batcher) = (queue.clone(), self.owners.clone(), Batcher::default());
         let _pods = self
             .informers
             .pods
-            .listen(&client, move |change| wake(change, &owners, &add));
+            .listen(&client, move |change| wake(change, &owners, &batcher, &add));
         let sync = Sync {
             events: Recorder::new(&client, K::SOURCE),
             informers: &self.informers,
             owners: &self.owners,
+            terminating: Mutex::default(),
             client,
         };
         tokio::join!(self.owners.synced(), self.informers.pods.synced());
@@ -76,10 +81,16 @@ impl<K: Replicated> Controller for Replicas<K> {
 }
 
 /// Enqueues a pod's owner, or for an orphan the owners that may adopt it.
-fn wake<K: Replicated>(change: &Change<Pod>, owners: &SharedInformer<K>, queue: &Queue<Key>) {
+fn wake<K: Replicated>(
+    change: &Change<Pod>,
+    owners: &SharedInformer<K>,
+    batcher: &Batcher,
+    queue: &Queue<Key>,
+) {
+    let delay = batcher.delay(change, Instant::now());
     for pod in change.states() {
         if let Some(key) = owner::controller_key::<K>(&pod.metadata) {
-            queue.add(key);
+            queue.add_after(key, delay);
         }
     }
     let Some(pod) = &change.new else { return };
@@ -99,20 +110,21 @@ struct Sync<'a, K> {
     events: Recorder,
     informers: &'a SharedInformers,
     owners: &'a SharedInformer<K>,
+    /// The UIDs of the owners whose namespace is terminating, where no pod can be created any more.
+    terminating: Mutex<HashMap<Key, Option<String>>>,
 }
 
 impl<K: Replicated> Sync<'_, K> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
         let Some(owner) = self.owners.get(&key) else {
+            self.terminating.lock().remove(&key);
             return Ok(Next::Done);
         };
         let set = owner.as_set();
         let spec = set.spec.clone();
         let selector = Selector::new(Some(&spec.selector));
         let informer = &self.informers.pods;
-        let all = informer.within(&key.namespace, |pod| {
-            owner::controller(&pod.metadata).is_none() || owner::controls(&*owner, pod)
-        });
+        let all = informer.claimable_by(&key.namespace, owner.meta().uid.as_deref());
         let (active, others): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|pod| pods::is_active(pod));
         let matches = |pod: &Pod| selector.matches(pod);
@@ -159,10 +171,16 @@ impl<K: Replicated> Sync<'_, K> {
             let template = set.spec.template.clone().unwrap_or_default();
             let pod = pods::from_template(&template, owner);
             let missing = (wanted - active.len()).min(BURST);
+            let key = shared_informer::key(owner);
             return pods::slow_start(missing, async |_| {
-                pods::create(client, informer, events, owner, &pod)
-                    .await
-                    .map(drop)
+                if self.terminating.lock().get(&key) != Some(&owner.uid())
+                    && pods::create(client, informer, events, owner, &pod)
+                        .await?
+                        .is_none()
+                {
+                    self.terminating.lock().insert(key.clone(), owner.uid());
+                }
+                Ok(())
             })
             .await;
         }
@@ -186,14 +204,14 @@ impl<K: Replicated> Sync<'_, K> {
     fn related(&self, owner: &K, set: &ReplicaSet) -> Vec<Arc<Pod>> {
         let namespace = set.namespace().unwrap_or_default();
         let above = owner::controller(&set.metadata).map(|above| above.uid.clone());
-        let siblings = self.owners.within(&namespace, |other| match &above {
-            Some(above) => owner::controller(other.meta()).is_some_and(|it| it.uid == *above),
-            None => other.uid() == owner.uid(),
+        let siblings = self.owners.controlled_by(&namespace, above.as_deref());
+        let uids = siblings.iter().map(|it| it.uid());
+        let uids = uids.chain(above.is_none().then(|| owner.uid()));
+        let all = uids.flat_map(|uid| {
+            self.informers
+                .pods
+                .controlled_by(&namespace, uid.as_deref())
         });
-        let uids: Vec<_> = siblings.iter().filter_map(|it| it.uid()).collect();
-        self.informers.pods.within(&namespace, |pod| {
-            pods::is_active(pod)
-                && owner::controller(&pod.metadata).is_some_and(|it| uids.contains(&it.uid))
-        })
+        all.filter(|pod| pods::is_active(pod)).collect()
     }
 }

@@ -14,6 +14,7 @@
 //! An object that cannot be decoded keeps its last decoded state. If it has none it is missing from the cache, so
 //! a controller calls [`SharedInformer::check_decodable`] before it treats a missing object as deleted.
 
+mod index;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -35,6 +36,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
+use index::Indexed;
 pub use write::Grace;
 
 /// A built-in kind that an informer can cache.
@@ -92,10 +94,12 @@ struct Inner<K> {
     /// Held while a change is applied and delivered, so that listeners see changes in order.
     listeners: Mutex<Listeners<K>>,
     synced: watch::Sender<bool>,
+    /// Removes what no controller reads from an object before it is cached.
+    trim: fn(&mut K),
 }
 
 struct Objects<K> {
-    all: BTreeMap<Key, Arc<K>>,
+    all: Indexed<K>,
     /// The newest resource version that a list or watch has reported.
     seen: u64,
     /// The UIDs of objects that were deleted here, until the watch reports it.
@@ -135,9 +139,17 @@ impl<K> Clone for SharedInformer<K> {
 
 impl<K> Default for SharedInformer<K> {
     fn default() -> Self {
+        Self::trimming(|_| {})
+    }
+}
+
+impl<K> SharedInformer<K> {
+    /// An informer that caches objects as `trim` leaves them.
+    pub(crate) fn trimming(trim: fn(&mut K)) -> Self {
         Self(Arc::new(Inner {
+            trim,
             objects: RwLock::new(Objects {
-                all: BTreeMap::new(),
+                all: Indexed::default(),
                 seen: 0,
                 deleting: HashSet::new(),
                 stale: HashSet::new(),
@@ -203,7 +215,7 @@ impl<K: Kind> SharedInformer<K> {
             list_watch_task.abort();
             self.0.synced.send_replace(false);
             let mut objects = self.0.objects.write();
-            objects.all.clear();
+            objects.all = Indexed::default();
             objects.deleting.clear();
             objects.stale.clear();
             objects.undecodable.clear();
@@ -338,7 +350,9 @@ impl<K: Kind> SharedInformer<K> {
             objects.note(&key, Some(version));
         }
         objects.undecodable.remove(&key);
-        let new = Arc::new(object);
+        (self.0.trim)(&mut object);
+        // Decoding leaves room for four elements in each list, some of them kilobytes large. A clone has none.
+        let new = Arc::new(object.clone());
         let mut old = objects.all.insert(key.clone(), new.clone());
         drop(objects);
         if let Some(other) = old.take_if(|old| old.uid().unwrap_or_default() != uid) {
@@ -392,10 +406,12 @@ impl<K: Kind> SharedInformer<K> {
         let mut gone = Vec::new();
         for key in missing {
             objects.undecodable.remove(&key);
-            gone.extend(objects.all.remove_entry(&key));
+            gone.extend(objects.all.remove(&key).map(|old| (key, old)));
         }
-        let uids: HashSet<String> = objects.all.values().filter_map(|it| it.uid()).collect();
-        objects.deleting.retain(|uid| uids.contains(uid));
+        if !objects.deleting.is_empty() {
+            let uids: HashSet<String> = objects.all.values().filter_map(|it| it.uid()).collect();
+            objects.deleting.retain(|uid| uids.contains(uid));
+        }
         drop(objects);
         for (key, old) in gone {
             listeners.notify(key, Some(old), None);

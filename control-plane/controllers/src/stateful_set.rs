@@ -132,7 +132,7 @@ impl Sync<'_> {
         let pods = self
             .informers
             .pods
-            .within(&key.namespace, |pod| owner::controls(&*set, pod));
+            .controlled_by(&key.namespace, set.metadata.uid.as_deref());
         let status = StatefulSetState::new(&set, revisions, &pods, now).status();
         if Some(&status) != set.status.as_ref() {
             let mut changed = StatefulSet::clone(&set);

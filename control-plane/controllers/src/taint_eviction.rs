@@ -70,10 +70,8 @@ impl Controller for TaintEviction {
             if of(change.old.as_ref()) == of(change.new.as_ref()) {
                 return;
             }
-            for (key, pod) in all.all() {
-                if pods::node(&pod) == change.key.name {
-                    add.add(key);
-                }
+            for pod in all.on_node(&change.key.name) {
+                add.add(Key::of(&pod.metadata));
             }
         });
         tokio::join!(nodes.synced(), pods.synced());

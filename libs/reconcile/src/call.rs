@@ -155,7 +155,22 @@ pub async fn get_metadata(client: &Client, path: &str) -> Result<Value, Error> {
 ///
 /// As [`get`].
 pub async fn list(client: &Client, path: &str) -> Result<Vec<Value>, Error> {
-    pages(client, path, JSON).await
+    let mut items = Vec::new();
+    for_each_page(client, path, |page| items.extend(page)).await?;
+    Ok(items)
+}
+
+/// As [`list`], holding one page at a time.
+///
+/// # Errors
+///
+/// As [`get`].
+pub async fn for_each_page(
+    client: &Client,
+    path: &str,
+    visit: impl FnMut(Vec<Value>),
+) -> Result<(), Error> {
+    pages(client, path, JSON, visit).await
 }
 
 /// As [`list`], with metadata only.
@@ -164,7 +179,9 @@ pub async fn list(client: &Client, path: &str) -> Result<Vec<Value>, Error> {
 ///
 /// As [`get`].
 pub async fn list_metadata(client: &Client, path: &str) -> Result<Vec<Value>, Error> {
-    pages(client, path, METADATA_LIST).await
+    let mut items = Vec::new();
+    pages(client, path, METADATA_LIST, |page| items.extend(page)).await?;
+    Ok(items)
 }
 
 /// Creates an object in a collection.
@@ -192,6 +209,16 @@ pub async fn replace(client: &Client, path: &str, object: &Value) -> Result<Valu
 /// As [`get`].
 pub async fn delete(client: &Client, path: &str, options: &Value) -> Result<Value, Error> {
     send(client, Method::DELETE, path, JSON, Some(options)).await
+}
+
+/// Deletes a collection without decoding the response, which lists all its objects.
+///
+/// # Errors
+///
+/// As [`get`].
+pub async fn delete_collection(client: &Client, path: &str, options: &Value) -> Result<(), Error> {
+    fetch(client, Method::DELETE, path, METADATA_LIST, Some(options)).await?;
+    Ok(())
 }
 
 /// Read-modify-write of an object, retried on conflict. `change` returns whether there is anything to write; its error
@@ -274,8 +301,12 @@ pub async fn edit_ownership(
     }
 }
 
-async fn pages(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, Error> {
-    let mut items = Vec::new();
+async fn pages(
+    client: &Client,
+    path: &str,
+    accept: &str,
+    mut visit: impl FnMut(Vec<Value>),
+) -> Result<(), Error> {
     let mut next = String::new();
     let separator = if path.contains('?') { '&' } else { '?' };
     loop {
@@ -286,11 +317,11 @@ async fn pages(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, 
         }
         let mut list = send(client, Method::GET, &page, accept, None).await?;
         if let Some(Value::Array(found)) = list.get_mut("items").map(Value::take) {
-            items.extend(found);
+            visit(found);
         }
         next = text(&list, "/metadata/continue").to_owned();
         if next.is_empty() {
-            return Ok(items);
+            return Ok(());
         }
     }
 }

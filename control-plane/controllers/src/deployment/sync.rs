@@ -80,9 +80,10 @@ impl Sync<'_> {
             changed.status.get_or_insert_default().observed_generation = known.metadata.generation;
             return self.finish(&known, &changed).await;
         }
-        let sets = self.informers.replica_sets.within(&key.namespace, |set| {
-            owner::controller(&set.metadata).is_none() || owner::controls(&*known, set)
-        });
+        let sets = self
+            .informers
+            .replica_sets
+            .claimable_by(&key.namespace, known.metadata.uid.as_deref());
         let informer = &self.informers.replica_sets;
         let matches = |set: &ReplicaSet| selector.matches(set);
         let sets = owner::claim_all(&self.client, &*known, informer, sets, matches).await?;
@@ -180,14 +181,10 @@ impl Sync<'_> {
 
     fn has_old_pods(&self, rollout: &Rollout) -> bool {
         let of = |set: &Arc<ReplicaSet>| set.status.as_ref().map_or(0, |status| status.replicas);
-        let uids: Vec<_> = rollout.old.iter().filter_map(|set| set.uid()).collect();
         let namespace = rollout.deployment.namespace().unwrap_or_default();
-        let is_old = |pod: &_| {
-            !pods::is_finished(pod)
-                && owner::controller(&pod.metadata).is_some_and(|it| uids.contains(&it.uid))
-        };
-        rollout.old.iter().map(of).sum::<i32>() > 0
-            || !self.informers.pods.within(&namespace, is_old).is_empty()
+        let uids = rollout.old.iter().map(|set| set.metadata.uid.as_deref());
+        let mut old = uids.flat_map(|uid| self.informers.pods.controlled_by(&namespace, uid));
+        rollout.old.iter().map(of).sum::<i32>() > 0 || old.any(|pod| !pods::is_finished(&pod))
     }
 
     /// Has the new set carry what it should, and the deployment its revision.

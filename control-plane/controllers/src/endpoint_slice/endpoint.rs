@@ -3,7 +3,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -19,14 +18,6 @@ use super::pack::{HEADLESS, MANAGED_BY, SERVICE, Wanted};
 use crate::{owner, pods};
 
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
-
-/// Whether a selector chooses a pod; an empty one chooses all.
-pub(crate) fn selects(selector: &BTreeMap<String, String>, pod: &Pod) -> bool {
-    let labels = pod.labels();
-    selector
-        .iter()
-        .all(|(key, value)| labels.get(key) == Some(value))
-}
 
 /// The pod fields that affect endpoints; changes to other fields trigger no reconcile.
 pub(crate) fn relevant_fields(pod: &Pod) -> impl PartialEq + use<> {

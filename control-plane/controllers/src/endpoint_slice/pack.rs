@@ -228,9 +228,14 @@ impl Plan {
     }
 }
 
-/// Whether a slice is that of a service, and looked after by this manager.
-pub(crate) fn belongs_to(slice: &EndpointSlice, service: &str, manager: &str) -> bool {
-    self::service(slice, manager).is_some_and(|key| key.name == service)
+/// The slices of a Service that this manager owns.
+pub(crate) fn existing(
+    slices: &SharedInformer<EndpointSlice>,
+    service: &Key,
+    manager: &str,
+) -> Vec<Arc<EndpointSlice>> {
+    let labels = [(SERVICE, service.name.as_str()), (MANAGED_BY, manager)];
+    slices.labeled(&service.namespace, labels)
 }
 
 /// The service of a slice that this manager looks after.

@@ -110,7 +110,11 @@ async fn delete_resource(
 ) -> Result<(), Error> {
     let path = resource.collection(namespace);
     if is_pods(resource) {
-        let grace = longest_grace(&call::list(client, &path).await?);
+        let mut grace = 0;
+        call::for_each_page(client, &path, |pods| {
+            grace = longest_grace(&pods).max(grace)
+        })
+        .await?;
         rest.estimate = if seconds_since(deleted_at) >= grace {
             0
         } else {
@@ -158,8 +162,8 @@ async fn delete_collection(
         return Ok(false);
     }
     let options = delete_options(Propagation::Background, "", "");
-    match call::delete(client, path, &options).await {
-        Ok(_) => Ok(true),
+    match call::delete_collection(client, path, &options).await {
+        Ok(()) => Ok(true),
         Err(error) if error.is_method_not_supported() || error.is_not_found() => Ok(false),
         Err(error) => Err(error),
     }

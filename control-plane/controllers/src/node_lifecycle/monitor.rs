@@ -65,7 +65,7 @@ impl<'a> Monitor<'a> {
     async fn check_nodes(&mut self) {
         let all = self.informers.nodes.all();
         self.known.retain(|name, _| {
-            let is_there = all.iter().any(|(key, _)| key.name == *name);
+            let is_there = all.binary_search_by(|(key, _)| key.name.cmp(name)).is_ok();
             if !is_there {
                 tracing::info!(node = name, "node removed");
             }
@@ -169,8 +169,8 @@ impl<'a> Monitor<'a> {
     /// Marks a node's pods as not ready, so that Services stop routing to them.
     async fn mark_pods(&self, node: &str) -> Result<(), Error> {
         let informer = &self.informers.pods;
-        for (_, pod) in informer.all() {
-            if pods::node(&pod) != node || !pods::is_ready(&pod) {
+        for pod in informer.on_node(node) {
+            if !pods::is_ready(&pod) {
                 continue;
             }
             let condition = Some(("Ready", "False", "", ""));

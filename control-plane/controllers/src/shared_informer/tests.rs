@@ -155,3 +155,65 @@ async fn an_undecodable_dependent_is_not_created_again() {
     }
     assert_eq!(requests.load(Ordering::Relaxed), 1);
 }
+
+fn running<K: Kind>(objects: impl IntoIterator<Item = serde_json::Value>) -> SharedInformer<K> {
+    let informer = SharedInformer::default();
+    for (version, mut object) in (1..).zip(objects) {
+        object["metadata"]["resourceVersion"] = format!("{version}").into();
+        informer.put(serde_json::from_value(object).unwrap(), true);
+    }
+    informer
+}
+
+fn names<K: Kind>(objects: Vec<Arc<K>>) -> String {
+    objects.iter().map(|it| it.name_any()).collect()
+}
+
+#[test]
+fn indexes_follow_changes_of_owner_labels_and_node() {
+    use k8s_openapi::api::core::v1::{Pod, Service};
+    use serde_json::json;
+
+    let pod = |namespace, name, owner: Option<&str>, app, node| {
+        let owner = owner.map(|uid| json!({"apiVersion": "v1", "kind": "K", "name": "o", "uid": uid, "controller": true}));
+        json!({"metadata": {"namespace": namespace, "name": name, "labels": {"app": app, "tier": "web"},
+            "ownerReferences": Vec::from_iter(owner)}, "spec": {"nodeName": node, "containers": []}})
+    };
+    let pods: SharedInformer<Pod> = running([
+        pod("x", "c", Some("1"), "shop", "n1"),
+        pod("x", "a", Some("1"), "shop", "n1"),
+        pod("x", "b", Some("1"), "shop", ""),
+        pod("y", "d", Some("1"), "shop", "n1"),
+        pod("x", "e", Some("2"), "shop", "n2"),
+        pod("x", "b", None, "blog", "n2"),
+    ]);
+    pods.remove(&pods.find("x", "e").unwrap().metadata);
+    assert_eq!(names(pods.controlled_by("x", Some("1"))), "ac");
+    assert_eq!(names(pods.controlled_by("x", None)), "");
+    assert_eq!(names(pods.claimable_by("x", Some("1"))), "abc");
+    assert_eq!(names(pods.claimable_by("x", Some("2"))), "b");
+    assert_eq!(names(pods.on_node("n1")), "acd");
+    assert_eq!(names(pods.on_node("n2")), "b");
+    assert_eq!(
+        names(pods.labeled("x", [("tier", "web"), ("app", "shop")])),
+        "ac"
+    );
+    assert_eq!(
+        names(pods.labeled("x", [("tier", "db"), ("app", "shop")])),
+        ""
+    );
+    assert_eq!(names(pods.labeled("x", [])), "abc");
+
+    let service = |namespace, name, selector| json!({"metadata": {"namespace": namespace, "name": name}, "spec": {"selector": selector}});
+    let services: SharedInformer<Service> = running([
+        service("x", "a", json!({"app": "shop", "tier": "web"})),
+        service("x", "b", json!({"app": "blog", "tier": "web"})),
+        service("x", "c", json!(null)),
+        service("x", "d", json!({})),
+        service("y", "e", json!({"app": "shop"})),
+    ]);
+    assert_eq!(
+        names(services.selecting(&pods.find("x", "a").unwrap())),
+        "ad"
+    );
+}

@@ -40,6 +40,8 @@ struct Writer {
     client: Client,
     host: String,
     series: Mutex<HashMap<SeriesKey, Series>>,
+    /// When expired series were last removed.
+    swept: Mutex<Instant>,
 }
 
 /// Writes events until the queue is closed.
@@ -48,6 +50,7 @@ pub(super) async fn run(client: Client, host: String, mut events: mpsc::Receiver
         client,
         host,
         series: Mutex::default(),
+        swept: Mutex::new(Instant::now()),
     };
     let failures = &FailureLog::default();
     futures::stream::poll_fn(|context| events.poll_recv(context))
@@ -82,8 +85,16 @@ impl Writer {
     /// Counts an occurrence. Returns the name of its Event and the length of the series.
     fn observe(&self, event: &Event, now: Instant) -> (String, u32) {
         let mut all = self.series.lock();
-        all.retain(|_, series| now.duration_since(series.last) < SERIES_TIMEOUT);
+        let is_live = |series: &Series| now.duration_since(series.last) < SERIES_TIMEOUT;
+        let mut swept = self.swept.lock();
+        if now.duration_since(*swept) >= SERIES_TIMEOUT {
+            all.retain(|_, series| is_live(series));
+            *swept = now;
+        }
         let key = (event.regarding.uid.clone(), event.reason.clone());
+        if all.get(&key).is_some_and(|series| !is_live(series)) {
+            all.remove(&key);
+        }
         let series = all.entry(key).or_insert_with(|| Series {
             name: event.new_name(Timestamp::now()),
             count: 0,

@@ -1,0 +1,92 @@
+//! Batches reconciles while many pods start. Otherwise each pod that becomes ready rewrites the status of its ReplicaSet
+//! and Deployment, and the Endpoints and EndpointSlice of its Service.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Pod;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::pods;
+use crate::shared_informer::Change;
+
+const WINDOW: Duration = Duration::from_secs(1);
+/// This many changes in a window are reconciled at once.
+const BURST: u32 = 100;
+/// Each further one adds this to the delay, up to a window.
+const STEP: Duration = Duration::from_millis(5);
+
+/// Measures the rate of pod changes.
+#[derive(Default)]
+pub(crate) struct Batcher(Mutex<Counts>);
+
+#[derive(Default)]
+struct Counts {
+    window_start: Option<Instant>,
+    current: u32,
+    previous: u32,
+}
+
+impl Batcher {
+    /// How long the reconcile of a change may wait. That of a pod which stops serving does not.
+    pub(crate) fn delay(&self, change: &Change<Pod>, now: Instant) -> Duration {
+        let was_ready = change.old.as_deref().is_some_and(pods::is_ready);
+        let is_starting = |new: &Pod| pods::is_active(new) && !was_ready;
+        if !change.new.as_deref().is_some_and(is_starting) {
+            return Duration::ZERO;
+        }
+        let mut counts = self.0.lock();
+        let elapsed = now - *counts.window_start.get_or_insert(now);
+        if elapsed >= WINDOW {
+            counts.previous = if elapsed < 2 * WINDOW {
+                counts.current
+            } else {
+                0
+            };
+            (counts.window_start, counts.current) = (Some(now), 0);
+        }
+        counts.current += 1;
+        let excess = counts.current.max(counts.previous).saturating_sub(BURST);
+        WINDOW.min(STEP * excess)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+
+    use super::*;
+
+    fn change(was_ready: Option<&str>, is_ready: Option<&str>) -> Change<Pod> {
+        let pod = |ready| {
+            let pod = json!({"status": {"conditions": [{"type": "Ready", "status": ready}]}});
+            Arc::new(serde_json::from_value(pod).unwrap())
+        };
+        Change {
+            key: Default::default(),
+            old: was_ready.map(pod),
+            new: is_ready.map(pod),
+        }
+    }
+
+    #[test]
+    fn only_starting_pods_wait_and_only_in_a_burst() {
+        let (batcher, now) = (Batcher::default(), Instant::now());
+        let started = change(Some("False"), Some("True"));
+        let delays: Vec<_> = (0..1000).map(|_| batcher.delay(&started, now)).collect();
+        assert_eq!(
+            [delays[99], delays[100], delays[999]],
+            [Duration::ZERO, STEP, WINDOW]
+        );
+        assert!(
+            batcher
+                .delay(&change(Some("True"), Some("False")), now)
+                .is_zero()
+        );
+        assert!(batcher.delay(&change(Some("False"), None), now).is_zero());
+        assert_eq!(batcher.delay(&started, now + WINDOW), WINDOW);
+        assert!(batcher.delay(&started, now + 2 * WINDOW).is_zero());
+    }
+}
