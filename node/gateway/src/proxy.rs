@@ -1,4 +1,4 @@
-//! The data plane: listening sockets, and one thread per core that serves its connections from start to end.
+//! The data plane: listening sockets, and worker threads that each serve their connections from start to end.
 //!
 //! ```text
 //! accept ─▶ a worker ─▶ connection: TLS, HTTP/1 or 2 ─▶ forward: route, filters, retries ─▶ the worker's pool
@@ -7,6 +7,7 @@
 mod activity;
 mod body;
 mod connection;
+mod direct;
 mod forward;
 mod message;
 mod pool;
@@ -117,8 +118,11 @@ impl Proxy {
     /// Serves the routes of `port` on a socket.
     fn serve(&mut self, port: u16, listener: TcpListener) -> io::Result<()> {
         if self.workers.is_empty() {
-            let count = std::thread::available_parallelism().map_or(1, usize::from);
-            let workers = (0..count.min(MAX_WORKERS)).map(|_| Worker::start(self.stop.clone()));
+            // The backends run on this machine too. With a worker on every core they preempt each other, and a
+            // request costs more CPU time.
+            let cores = std::thread::available_parallelism().map_or(1, usize::from);
+            let workers =
+                (0..(cores - 1).clamp(1, MAX_WORKERS)).map(|_| Worker::start(self.stop.clone()));
             self.workers = workers.collect::<io::Result<_>>()?;
         }
         let site = Arc::new(connection::Site::new(port, self.table.clone())?);

@@ -9,7 +9,7 @@ use hyper::body::Incoming;
 use tokio::time::Sleep;
 
 use super::activity::InFlight;
-use super::pool::Lease;
+use super::pool::{DirectLease, Lease};
 
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -19,6 +19,8 @@ pub(super) struct Body {
     pub(super) stream: Option<Incoming>,
     /// The connection that it comes from, which can be reused after its end.
     pub(super) lease: Option<Lease>,
+    /// In place of both, for the response to a request without a body.
+    pub(super) direct: Option<DirectLease>,
     pub(super) deadline: Option<Pin<Box<Sleep>>>,
     pub(super) in_flight: Option<InFlight>,
 }
@@ -46,6 +48,9 @@ impl http_body::Body for Body {
         {
             return Poll::Ready(Some(Err("the route's timeout has passed".into())));
         }
+        if let Some(lease) = &mut self.direct {
+            return lease.connection.poll_frame(cx);
+        }
         let Some(stream) = &mut self.stream else {
             return Poll::Ready(None);
         };
@@ -57,12 +62,18 @@ impl http_body::Body for Body {
     }
 
     fn is_end_stream(&self) -> bool {
+        if let Some(lease) = &self.direct {
+            return lease.connection.is_end_stream();
+        }
         self.stream
             .as_ref()
             .is_none_or(http_body::Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
+        if let Some(lease) = &self.direct {
+            return lease.connection.size_hint();
+        }
         self.stream
             .as_ref()
             .map_or(SizeHint::with_exact(0), http_body::Body::size_hint)
@@ -71,6 +82,9 @@ impl http_body::Body for Body {
 
 impl Drop for Body {
     fn drop(&mut self) {
+        if let Some(lease) = self.direct.take() {
+            lease.release();
+        }
         if let Some(lease) = self
             .lease
             .take()

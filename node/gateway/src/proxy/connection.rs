@@ -60,6 +60,8 @@ impl Site {
         let mut http = auto::Builder::new(TokioExecutor::new());
         http.http1()
             .max_buf_size(BUFFER_SIZE as usize)
+            // Copying a small response costs less than a vectored write.
+            .writev(false)
             .header_read_timeout(None);
         http.http2()
             .max_concurrent_streams(MAX_STREAMS)

@@ -1,17 +1,18 @@
 //! One request: finds its rule, applies the filters, and sends it to an endpoint.
 
 use std::borrow::Cow;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::header::LOCATION;
+use http::header::{LOCATION, UPGRADE};
 use http::request::Parts;
 use http::{Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use tokio::time::{sleep, timeout};
 
-use super::body::Body;
+use super::body::{Body, BoxError};
 use super::connection::Connection;
 use super::message;
 use super::pool::Pool;
@@ -153,37 +154,65 @@ async fn send(
     mut request: Request<Body>,
 ) -> Result<Response<Body>, StatusCode> {
     let is_repeatable = request.method().is_idempotent() && request.body().stream.is_none();
+    let is_direct = is_repeatable && !backend.is_http2 && !request.headers().contains_key(UPGRADE);
     let mut failed = Vec::new();
     for limit in CONNECT_TIMEOUTS {
         let address = backend
             .next(&failed)
             .ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
         // The other idle connections may be as stale as the one that has failed.
-        let idle = failed
-            .is_empty()
-            .then(|| pool.reuse(address, backend.is_http2));
-        let sender = match idle.flatten() {
-            Some(sender) => Ok(sender),
-            None => Box::pin(timeout(limit, pool.connect(address, backend.is_http2)))
-                .await
-                .unwrap_or_else(|it| Err(it.into())),
-        };
-        match sender {
-            Err(error) => tracing::debug!(%address, %error, "failed to connect to endpoint"),
-            Ok(sender) => {
-                let copy = is_repeatable.then(|| copy(&request));
-                let mut error = match sender.send(request).await {
+        let may_reuse = failed.is_empty();
+        if is_direct {
+            let idle = may_reuse.then(|| pool.reuse_direct(address)).flatten();
+            if let Some(lease) =
+                or_connect(idle, address, limit, || pool.connect_direct(address)).await
+            {
+                match lease.send(&request).await {
+                    Ok(response) => return Ok(response),
+                    Err(error) => {
+                        tracing::debug!(%address, %error, "failed to send request to endpoint")
+                    }
+                }
+            }
+        } else {
+            let idle = may_reuse
+                .then(|| pool.reuse(address, backend.is_http2))
+                .flatten();
+            let connect = || pool.connect(address, backend.is_http2);
+            if let Some(sender) = or_connect(idle, address, limit, connect).await {
+                let copy = is_repeatable.then(|| Box::new(copy(&request)));
+                // Boxed, so that the future of every other request is small.
+                let mut error = match Box::pin(sender.send(request)).await {
                     Ok(response) => return Ok(response),
                     Err(error) => error,
                 };
                 let unsent = error.take_message();
                 tracing::debug!(%address, error = %error.into_error(), "failed to send request to endpoint");
-                request = unsent.or(copy).ok_or(StatusCode::BAD_GATEWAY)?;
+                request = unsent
+                    .or(copy.map(|it| *it))
+                    .ok_or(StatusCode::BAD_GATEWAY)?;
             }
         }
         failed.push(address);
     }
     Err(StatusCode::BAD_GATEWAY)
+}
+
+/// The idle connection if there is one, or else a new one.
+async fn or_connect<T, F: Future<Output = Result<T, BoxError>>>(
+    idle: Option<T>,
+    address: SocketAddr,
+    limit: Duration,
+    connect: impl FnOnce() -> F,
+) -> Option<T> {
+    if idle.is_some() {
+        return idle;
+    }
+    let connected = Box::pin(timeout(limit, connect())).await;
+    let connected = connected.unwrap_or_else(|elapsed| Err(elapsed.into()));
+    connected
+        .inspect_err(|error| tracing::debug!(%address, %error, "failed to connect to endpoint"))
+        .ok()
 }
 
 fn copy(request: &Request<Body>) -> Request<Body> {

@@ -13,6 +13,7 @@ use tokio::net::TcpStream;
 
 use super::BUFFER_SIZE;
 use super::body::{Body, BoxError};
+use super::direct::Direct;
 
 /// An unused connection is closed after one to two of these.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
@@ -30,6 +31,7 @@ pub(super) struct Pool(Mutex<BTreeMap<SocketAddr, Endpoint>>);
 struct Endpoint {
     /// The most recently used last.
     http1: Vec<(http1::SendRequest<Body>, bool)>,
+    direct: Vec<(Box<Direct>, bool)>,
     http2: Option<(http2::SendRequest<Body>, bool)>,
 }
 
@@ -46,7 +48,36 @@ pub(super) struct Lease {
     address: SocketAddr,
 }
 
+/// A connection for requests without a body, in use. Dropping it closes the connection.
+pub(super) struct DirectLease {
+    pub(super) connection: Box<Direct>,
+    pool: Arc<Pool>,
+    address: SocketAddr,
+}
+
 impl Pool {
+    pub(super) fn reuse_direct(self: &Arc<Self>, address: SocketAddr) -> Option<DirectLease> {
+        let mut endpoints = self.0.lock();
+        let idle = &mut endpoints.get_mut(&address)?.direct;
+        let (connection, _) = std::iter::from_fn(|| idle.pop()).find(|it| it.0.is_open())?;
+        Some(DirectLease {
+            connection,
+            pool: self.clone(),
+            address,
+        })
+    }
+
+    pub(super) async fn connect_direct(
+        self: &Arc<Self>,
+        address: SocketAddr,
+    ) -> Result<DirectLease, BoxError> {
+        Ok(DirectLease {
+            connection: Box::new(Direct::new(dial(address).await?)),
+            pool: self.clone(),
+            address,
+        })
+    }
+
     pub(super) fn reuse(self: &Arc<Self>, address: SocketAddr, is_http2: bool) -> Option<Sender> {
         let mut endpoints = self.0.lock();
         let endpoint = endpoints.get_mut(&address)?;
@@ -70,8 +101,7 @@ impl Pool {
         address: SocketAddr,
         is_http2: bool,
     ) -> Result<Sender, BoxError> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
+        let stream = dial(address).await?;
         if !is_http2 {
             let mut builder = http1::Builder::new();
             let handshake = builder
@@ -107,7 +137,12 @@ impl Pool {
                     .http1
                     .retain_mut(|it| std::mem::take(&mut it.1) && !it.0.is_closed());
                 endpoint.http2.take_if(|it| !std::mem::take(&mut it.1));
-                !endpoint.http1.is_empty() || endpoint.http2.is_some()
+                endpoint
+                    .direct
+                    .retain_mut(|it| std::mem::take(&mut it.1) && it.0.is_open());
+                !endpoint.http1.is_empty()
+                    || !endpoint.direct.is_empty()
+                    || endpoint.http2.is_some()
             });
         }
     }
@@ -135,10 +170,47 @@ impl Lease {
             return;
         }
         let mut endpoints = self.pool.0.lock();
-        let idle = &mut endpoints.entry(self.address).or_default().http1;
-        if idle.len() == MAX_IDLE_PER_ENDPOINT {
-            idle.remove(0);
-        }
-        idle.push((self.sender, true));
+        keep(
+            &mut endpoints.entry(self.address).or_default().http1,
+            self.sender,
+        );
     }
+}
+
+impl DirectLease {
+    pub(super) async fn send(
+        mut self,
+        request: &Request<Body>,
+    ) -> Result<Response<Body>, BoxError> {
+        let mut response = self
+            .connection
+            .send(request)
+            .await?
+            .map(|()| Body::default());
+        response.body_mut().direct = Some(self);
+        Ok(response)
+    }
+
+    pub(super) fn release(self) {
+        if self.connection.is_reusable() {
+            let mut endpoints = self.pool.0.lock();
+            keep(
+                &mut endpoints.entry(self.address).or_default().direct,
+                self.connection,
+            );
+        }
+    }
+}
+
+fn keep<T>(idle: &mut Vec<(T, bool)>, connection: T) {
+    if idle.len() == MAX_IDLE_PER_ENDPOINT {
+        idle.remove(0);
+    }
+    idle.push((connection, true));
+}
+
+async fn dial(address: SocketAddr) -> std::io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
 }
