@@ -1,5 +1,6 @@
 //! The hollow kubelet loop for all simulated nodes: registration, heartbeats (Lease renewal) and pod status updates.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
 use reconcile::{Error, call};
 use serde_json::json;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -24,6 +26,8 @@ use crate::run::Flags;
 const CONCURRENCY: usize = 16;
 /// How often a node renews its lease.
 const LEASE_RENEW_INTERVAL: Duration = Duration::from_secs(10);
+/// The timeouts of the pod watches. A kubelet's last five to ten minutes; kube allows less than five.
+const WATCH_SECONDS: std::ops::Range<u32> = 150..290;
 /// Lease renewals between two status reports of a node: one report every five minutes.
 const RENEWALS_PER_STATUS_REPORT: u32 = 30;
 
@@ -112,26 +116,32 @@ async fn heartbeat(client: &Client, name: &str, report_status: bool) -> Result<(
     Ok(())
 }
 
-/// Reports bound pods as running and removes terminating ones, for as long as it is polled.
+/// Watches the pods of each node, as a kubelet does. Reports them as running and removes terminating ones, for as long
+/// as it is polled.
 async fn serve(client: &Client, flags: &Flags) {
-    let (queue, store, started) = (Queue::default(), Store::default(), AtomicU32::new(0));
-    let following = informer::follow(
-        Api::<Pod>::all(client.clone()),
-        // Those that wait for a node are none of our business.
-        informer::config().fields("spec.nodeName!="),
-        store.clone(),
-        |pod| pod::due(pod, |name| node::number(flags, name)),
-        |change| {
-            if let Change::Applied(key, due) = change
-                && *due != Due::Nothing
-            {
-                queue.add(key);
-            }
-        },
-    );
+    let (queue, started) = (Arc::new(Queue::default()), AtomicU32::new(0));
+    let stores: Vec<Store<Due>> = (0..flags.count).map(|_| Store::default()).collect();
+    let mut watches = JoinSet::new();
+    for (number, store) in (0..).zip(&stores) {
+        let (queue, name) = (queue.clone(), node::name(flags, number));
+        let config = informer::config().fields(&format!("spec.nodeName={name}"));
+        watches.spawn(informer::follow(
+            Api::<Pod>::all(client.clone()),
+            config.timeout(WATCH_SECONDS.start + number % WATCH_SECONDS.len() as u32),
+            store.clone(),
+            move |pod| pod::due(pod, |other| (other == name).then_some(number)),
+            move |change| {
+                if let Change::Applied(key, due) = change
+                    && *due != Due::Nothing
+                {
+                    queue.add((number, key));
+                }
+            },
+        ));
+    }
     let failures = &reconcile::FailureLog::default();
-    let working = queue.work(CONCURRENCY, |key: Key| {
-        let due = store.get(&key);
+    let working = queue.work(CONCURRENCY, |(number, key): (u32, Key)| {
+        let due = stores[number as usize].get(&key);
         let started = &started;
         async move {
             let Some(due) = due else {
@@ -146,10 +156,7 @@ async fn serve(client: &Client, flags: &Flags) {
             }
         }
     });
-    tokio::select! {
-        () = following => {}
-        never = working => match never {},
-    }
+    match working.await {}
 }
 
 async fn handle(client: &Client, key: &Key, due: &Due, started: &AtomicU32) -> Result<(), Error> {

@@ -19,16 +19,6 @@ pub(crate) fn name(flags: &Flags, number: u32) -> String {
     format!("{}-{number}", flags.name_prefix)
 }
 
-/// The number of the node of that name, if it is one of these.
-pub(crate) fn number(flags: &Flags, name: &str) -> Option<u32> {
-    let number = name
-        .strip_prefix(flags.name_prefix.as_str())?
-        .strip_prefix('-')?;
-    let number = number.parse().ok().filter(|number| *number < flags.count)?;
-    // Other spellings of the number are other nodes.
-    (self::name(flags, number) == name).then_some(number)
-}
-
 /// The address of a node.
 pub(crate) fn address(number: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + number)

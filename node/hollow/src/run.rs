@@ -52,6 +52,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         }
     };
     process::log(flags.v.max(1));
+    // Each node's watch has a connection.
+    osutil::open_files::raise_limit();
     process::run(|stop| async move {
         let client = process::client(Some(&flags.kubeconfig), None).await?;
         fleet::run(&client, &flags, &stop).await?;
