@@ -1,8 +1,9 @@
 //! `cargo xtask bench`: builds and runs the benchmarks of our servers against the reference implementations.
 //!
 //! `bench apiserver ...` compares the API server with k8s.io/apiextensions-apiserver, and `bench node ...` measures a
-//! whole cluster on this machine. `bench gateway` compares the built-in proxy with nginx. All other arguments go to
-//! `load`, which compares the store with etcd.
+//! whole cluster on this machine. `bench plane ...` measures the control plane at scale and beside Kubernetes' own, and
+//! `bench gateway` compares the built-in proxy with nginx. All other arguments go to `load`, which compares the store
+//! with etcd.
 
 mod earlier;
 
@@ -14,6 +15,9 @@ use anyhow::{Context, ensure};
 
 /// Results of earlier runs, which a whole table is compared with.
 const RESULTS: &str = "benches/results";
+
+/// The conda-forge package with Kubernetes' control plane and kubeadm.
+const KUBERNETES_PACKAGE: &str = "kubernetes-server=1.34.3";
 
 /// The store as it is installed, and its load generator.
 const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-p", "load"];
@@ -41,6 +45,10 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
             gateway(workspace)
         }
+        Some((first, rest)) if first == "plane" => {
+            cargo(workspace, &["build", "--release", "-p", "pintle"])?;
+            plane(workspace, rest)
+        }
         _ => {
             cargo(workspace, &BUILD_STORE)?;
             let mut arguments = match arguments {
@@ -51,6 +59,24 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             measure(workspace, "dist/load", &arguments)
         }
     }
+}
+
+fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
+    let mut path = crate::peers::directory(workspace)?.into_os_string();
+    path.push(":");
+    path.push(crate::conda::path_with(
+        workspace,
+        KUBERNETES_PACKAGE,
+        "kube-scheduler",
+    )?);
+    let mut command = Command::new("python3");
+    command
+        .arg("-B")
+        .arg(workspace.join("benches/plane/bench.py"))
+        .arg(workspace.join("target/release/pintle"))
+        .args(arguments)
+        .env("PATH", path);
+    crate::run_visibly(&mut command)
 }
 
 /// Runs the proxy's benchmark in namespaces of its own.

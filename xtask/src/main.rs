@@ -6,6 +6,7 @@ mod checkout;
 mod ci;
 mod codegen;
 mod command;
+mod conda;
 mod conformance;
 mod critest;
 mod failures;

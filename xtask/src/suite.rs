@@ -1,12 +1,9 @@
 //! `cargo xtask test <suite>`: the test suites that are too slow for the gate.
 
-use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::Context;
-
-use crate::{cargo, critest, install, peers, run_visibly, test_binaries};
+use crate::{cargo, conda, critest, install, peers, run_visibly, test_binaries};
 
 /// The conda-forge package that has kubeadm.
 const KUBEADM_PACKAGE: &str = "kubernetes-node=1.34.3";
@@ -80,33 +77,14 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             peers::api_server(workspace)?;
             run_visibly(&mut test("drills")?)
         }
-        Suite::Kubeadm => run_visibly(test("kubeadm")?.env("PATH", path_with_kubeadm(workspace)?)),
+        Suite::Kubeadm => run_visibly(test("kubeadm")?.env(
+            "PATH",
+            conda::path_with(workspace, KUBEADM_PACKAGE, "kubeadm")?,
+        )),
         Suite::Ha => ha(workspace),
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
-}
-
-/// A `PATH` that has kubeadm, which is installed from conda-forge if the current one lacks it.
-fn path_with_kubeadm(workspace: &Path) -> anyhow::Result<OsString> {
-    let prefix = workspace.join("target/peers/kubeadm");
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let dirs: Vec<_> = std::env::split_paths(&path)
-        .chain([prefix.join("bin")])
-        .collect();
-    if !dirs.iter().any(|dir| dir.join("kubeadm").is_file()) {
-        let mut create = Command::new("micromamba");
-        create.args([
-            "create",
-            "--yes",
-            "--override-channels",
-            "--channel=conda-forge",
-            "--prefix",
-        ]);
-        run_visibly(create.arg(&prefix).arg(KUBEADM_PACKAGE))
-            .context("failed to install kubeadm: put kubeadm or micromamba on PATH")?;
-    }
-    Ok(std::env::join_paths(dirs)?)
 }
 
 fn ha(workspace: &Path) -> anyhow::Result<()> {

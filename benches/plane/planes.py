@@ -1,0 +1,229 @@
+"""Control planes on loopback ports: `pintle up --no-node`, or etcd with Kubernetes' own three programs."""
+
+import base64
+import http.client
+import json
+import os
+import re
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
+# Room for 8,192 nodes.
+CLUSTER_CIDR = "--cluster-cidr=10.128.0.0/11"
+
+
+def free_ports(count: int) -> list[int]:
+    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
+    ports = [it.getsockname()[1] for it in sockets]
+    for it in sockets:
+        it.close()
+    return ports
+
+
+def cpu_seconds(pid: int) -> float:
+    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+class Plane:
+    """The processes of one control plane, and an administrator's client. All use TLS, RBAC and fsync."""
+
+    def __init__(self, pintle: str, is_real: bool) -> None:
+        self.pintle, self.is_real = pintle, is_real
+        self.temporary = tempfile.TemporaryDirectory()
+        self.directory = Path(self.temporary.name)
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        # The processes whose CPU and memory count.
+        self.measured = (
+            ["etcd", "api", "controllers", "scheduler"] if is_real else ["up"]
+        )
+        self.port, self.store_port, self.peer_port = free_ports(3)
+        name = "super-admin.conf" if is_real else "admin.kubeconfig"
+        self.kubeconfig = self.directory / name
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.local = threading.local()
+
+    def __enter__(self) -> "Plane":
+        try:
+            if self.is_real:
+                self.start_real()
+            else:
+                self.start_pintle()
+            self.create_namespace("load")
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for name in reversed(list(self.processes)):
+            self.kill(name)
+        self.temporary.cleanup()
+
+    def spawn(self, name: str, *command: str) -> int:
+        with open(self.directory / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen(
+                command, stdout=log, stderr=log, cwd=self.directory
+            )
+        return self.processes[name].pid
+
+    def kill(self, name: str) -> None:
+        process = self.processes.pop(name)
+        process.kill()
+        process.wait()
+
+    def start_pintle(self) -> None:
+        ports = f"--api-port={self.port} --store-port={self.store_port}"
+        flags = f"up --no-node --data-dir=. {ports} {CLUSTER_CIDR}"
+        self.spawn("up", self.pintle, *flags.split())
+        self.connect()
+
+    def start_real(self) -> None:
+        pki = self.directory / "pki"
+        for phase in [
+            "certs all --apiserver-cert-extra-sans=127.0.0.1",
+            f"kubeconfig all --kubeconfig-dir={self.directory}",
+        ]:
+            command = f"kubeadm init phase {phase} --cert-dir={pki} --kubernetes-version=v1.34.0"
+            subprocess.run(
+                [*command.split(), "--apiserver-advertise-address=192.0.2.1"],
+                check=True,
+                capture_output=True,
+            )
+        for path in self.directory.glob("*.conf"):
+            path.write_text(
+                path.read_text().replace("192.0.2.1:6443", f"127.0.0.1:{self.port}")
+            )
+        store, peer = (
+            f"https://127.0.0.1:{self.store_port}",
+            f"http://127.0.0.1:{self.peer_port}",
+        )
+        etcd = f"""etcd --listen-client-urls={store} --advertise-client-urls={store} --listen-peer-urls={peer}
+            --initial-advertise-peer-urls={peer} --initial-cluster=default={peer} --snapshot-count=10000
+            --cert-file=pki/etcd/server.crt --key-file=pki/etcd/server.key --trusted-ca-file=pki/etcd/ca.crt
+            --client-cert-auth --watch-progress-notify-interval=5s --log-level=error"""
+        api = f"""kube-apiserver --advertise-address=192.0.2.1 --bind-address=127.0.0.1 --secure-port={self.port}
+            --authorization-mode=Node,RBAC --enable-admission-plugins=NodeRestriction --client-ca-file=pki/ca.crt
+            --etcd-servers={store} --etcd-cafile=pki/etcd/ca.crt --etcd-certfile=pki/apiserver-etcd-client.crt
+            --etcd-keyfile=pki/apiserver-etcd-client.key --service-account-issuer=https://kubernetes.default.svc
+            --service-account-key-file=pki/sa.pub --service-account-signing-key-file=pki/sa.key
+            --service-cluster-ip-range=10.96.0.0/12 --tls-cert-file=pki/apiserver.crt
+            --tls-private-key-file=pki/apiserver.key"""
+        unthrottled = "--kube-api-qps=5000 --kube-api-burst=5000 --secure-port=0 --leader-elect=false"
+        controllers = f"""kube-controller-manager --kubeconfig=controller-manager.conf {unthrottled} {CLUSTER_CIDR}
+            --allocate-node-cidrs --use-service-account-credentials --root-ca-file=pki/ca.crt
+            --service-account-private-key-file=pki/sa.key"""
+        self.spawn("etcd", *etcd.split())
+        self.spawn("api", *api.split())
+        self.connect()
+        self.spawn("controllers", *controllers.split())
+        self.spawn(
+            "scheduler",
+            *f"kube-scheduler --kubeconfig=scheduler.conf {unthrottled}".split(),
+        )
+
+    def connect(self) -> None:
+        self.wait("the kubeconfig", self.kubeconfig.exists)
+        text = self.kubeconfig.read_text()
+
+        def pem(key: str) -> str:
+            return base64.b64decode(
+                re.findall(rf'{key}-data"?: "?([\w+/=]+)', text)[0]
+            ).decode()
+
+        identity = self.directory / "client.pem"
+        identity.write_text(f"{pem('client-certificate')}\n{pem('client-key')}")
+        self.tls.load_cert_chain(identity)
+        self.tls.load_verify_locations(cadata=pem("certificate-authority"))
+        self.wait("the API server", lambda: bool(self.request("GET", "/readyz")))
+
+    def wait(
+        self, what: str, condition: Callable[[], bool], interval: float = 0.1
+    ) -> None:
+        deadline = time.monotonic() + 600
+        while time.monotonic() < deadline:
+            for name, process in self.processes.items():
+                if process.poll() is not None:
+                    sys.exit(
+                        f"{name} exited:\n{(self.directory / f'{name}.log').read_text()[-2000:]}"
+                    )
+            try:
+                if condition():
+                    return
+            except (OSError, http.client.HTTPException):
+                pass
+            time.sleep(interval)
+        sys.exit(f"timed out waiting for {what}")
+
+    def open(
+        self, method: str, path: str, body: object = None, accept: str = JSON
+    ) -> http.client.HTTPResponse:
+        """Sends a request on this thread's connection. Raises an HTTPException unless it succeeds."""
+        connection = self.local.__dict__.pop("connection", None)
+        connection = connection or http.client.HTTPSConnection(
+            "127.0.0.1", self.port, context=self.tls, timeout=300
+        )
+        media = "application/strategic-merge-patch+json" if method == "PATCH" else JSON
+        data = None if body is None else json.dumps(body).encode()
+        connection.request(
+            method, path, data, {"Content-Type": media, "Accept": accept}
+        )
+        response: http.client.HTTPResponse = connection.getresponse()
+        if response.status >= 300:
+            raise http.client.HTTPException(
+                f"{method} {path}: {response.read()[:300]!r}"
+            )
+        self.local.connection = connection
+        return response
+
+    def request(
+        self, method: str, path: str, body: object = None, accept: str = JSON
+    ) -> int:
+        """Returns the size of the response."""
+        response = self.open(method, path, body, accept)
+        return sum(map(len, iter(lambda: response.read(1 << 20), b"")))
+
+    def items(self, path: str) -> list[Any]:
+        return list(json.load(self.open("GET", path))["items"])
+
+    def create_namespace(self, name: str) -> None:
+        self.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+        account = f"/api/v1/namespaces/{name}/serviceaccounts/default"
+        self.wait("a ServiceAccount", lambda: bool(self.request("GET", account)))
+
+    def start_nodes(self, count: int, pods: int) -> None:
+        flags = f"hollow-nodes --count={count} --zones=3 --pods={max(110, 2 * pods // count)} --cpu=64"
+        self.spawn(
+            "nodes", self.pintle, *flags.split(), f"--kubeconfig={self.kubeconfig}"
+        )
+
+        def is_ready(node: Any) -> bool:
+            return "podCIDR" in node["spec"] and not node["spec"].get("taints")
+
+        self.wait(
+            "the nodes",
+            lambda: sum(map(is_ready, self.items("/api/v1/nodes"))) == count,
+            2,
+        )
+
+    def cpu(self) -> float:
+        return sum(cpu_seconds(self.processes[name].pid) for name in self.measured)
+
+    def memory_mib(self, field: str = "VmHWM") -> float:
+        statuses = (
+            Path(f"/proc/{self.processes[name].pid}/status").read_text()
+            for name in self.measured
+        )
+        return (
+            sum(int(re.findall(rf"{field}:\s+(\d+)", status)[0]) for status in statuses)
+            / 1024
+        )

@@ -1,0 +1,33 @@
+//! Programs from conda-forge, for suites outside the gate.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Context as _;
+
+/// A `PATH` that has `program`. Its package is installed into `target/peers` if the current one lacks it.
+pub(crate) fn path_with(
+    workspace: &Path,
+    package: &str,
+    program: &str,
+) -> anyhow::Result<OsString> {
+    let prefix = workspace.join("target/peers").join(program);
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let dirs: Vec<_> = std::env::split_paths(&path)
+        .chain([prefix.join("bin")])
+        .collect();
+    if !dirs.iter().any(|dir| dir.join(program).is_file()) {
+        let mut create = Command::new("micromamba");
+        create.args([
+            "create",
+            "--yes",
+            "--override-channels",
+            "--channel=conda-forge",
+        ]);
+        crate::run_visibly(create.arg("--prefix").arg(&prefix).arg(package)).with_context(
+            || format!("failed to install {program}: put it or micromamba on PATH"),
+        )?;
+    }
+    Ok(std::env::join_paths(dirs)?)
+}
