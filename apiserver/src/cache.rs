@@ -14,6 +14,7 @@
 mod bucket;
 mod corrupt;
 pub(crate) mod custom_shapes;
+pub(crate) mod encodings;
 mod entry;
 mod fresh;
 mod reflector;

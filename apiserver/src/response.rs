@@ -1,6 +1,5 @@
 //! HTTP responses: objects, lists and error statuses in the form and encoding that the client accepts.
 
-pub(crate) mod encodings;
 mod items;
 mod layout;
 mod list;
@@ -15,6 +14,7 @@ use http::Response;
 use serde_json::Value;
 
 use crate::cache::Entry;
+use crate::cache::encodings::Framing;
 use crate::chain::joined;
 use crate::chain::media::{self, Accepted, Encoding, Form};
 use crate::chain::reply::with;
@@ -24,7 +24,6 @@ use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::storage::encoding::seal;
-use encodings::Framing;
 
 /// The objects of a collection at one revision.
 #[derive(Debug)]

@@ -14,11 +14,11 @@ use http::Response;
 use serde_json::{Map, Value};
 
 use super::Listed;
-use super::encodings::{Encodings, Framing};
 use super::items::Items;
 use super::layout::{self, Around};
 use super::{bytes, check, copy_metadata, is_cached_protobuf, with};
 use crate::cache::Entry;
+use crate::cache::encodings::{Encodings, Framing};
 use crate::chain::body;
 use crate::chain::budget::Held;
 use crate::chain::media::{Encoding, Form};
