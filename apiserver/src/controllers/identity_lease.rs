@@ -1,7 +1,7 @@
 //! The server's identity Lease in `kube-system`, by which tools count the live API servers, and the collection of those
 //! that dead servers have left.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -16,7 +16,9 @@ const COMPONENT: &str = "kube-apiserver";
 const COMPONENT_LABEL: &str = "apiserver.kubernetes.io/identity";
 
 const DURATION_SECONDS: i64 = 3600;
-const RENEW_INTERVAL: Duration = Duration::from_secs(10);
+/// Kubernetes renews at every check, which would be half of an idle cluster's disk writes.
+const RENEW_INTERVAL: Duration = Duration::from_secs(300);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs forever. The Lease outlives the server, and a restart takes it over.
 pub(crate) async fn run(server: &Server) {
@@ -26,15 +28,25 @@ pub(crate) async fn run(server: &Server) {
     let holder = format!("{name}_{}", uuid::Uuid::new_v4());
     let mut retry = Retry::new("maintain the identity Leases");
     server.cache.filled().await;
+    let mut renewed: Option<Instant> = None;
     loop {
         let outcome = async {
-            renew(server, &name, &holder, &hostname).await?;
+            let stored = server.cache.bucket(LEASES.plural);
+            let stored = stored.get(&format!("kube-system/{name}"));
+            let stored = stored.and_then(|entry| entry.tree().ok());
+            let is_held = stored
+                .as_ref()
+                .is_some_and(|it| it["spec"]["holderIdentity"] == holder);
+            if !is_held || renewed.is_none_or(|at| at.elapsed() >= RENEW_INTERVAL) {
+                renew(server, stored, &name, &holder, &hostname).await?;
+                renewed = Some(Instant::now());
+            }
             collect_expired(server, &name).await
         };
         let delay = match outcome.await {
             Ok(()) => {
                 retry.succeeded();
-                RENEW_INTERVAL
+                CHECK_INTERVAL
             }
             Err(status) => retry.failed(&status),
         };
@@ -42,10 +54,14 @@ pub(crate) async fn run(server: &Server) {
     }
 }
 
-async fn renew(server: &Server, name: &str, holder: &str, hostname: &str) -> Result<()> {
-    let stored = server.cache.bucket(LEASES.plural);
-    let stored = stored.get(&format!("kube-system/{name}"));
-    let (write, mut lease) = match stored.and_then(|entry| entry.tree().ok()) {
+async fn renew(
+    server: &Server,
+    stored: Option<Value>,
+    name: &str,
+    holder: &str,
+    hostname: &str,
+) -> Result<()> {
+    let (write, mut lease) = match stored {
         Some(lease) => (Write::Update, lease),
         None => (
             Write::Create,
