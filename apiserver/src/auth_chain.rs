@@ -235,6 +235,7 @@ impl AuthChain {
             following.spawn(follow_kind(
                 cache.clone(),
                 folder,
+                follow::whole,
                 move |namespace, name, object| {
                     let mut rules = rules.write();
                     match object {
@@ -251,6 +252,11 @@ impl AuthChain {
                 following.spawn(follow_kind(
                     cache.clone(),
                     folder,
+                    if kind == "Pod" {
+                        follow::pod_references
+                    } else {
+                        follow::whole
+                    },
                     move |namespace, name, object| {
                         let graph = &mut nodes.write().graph;
                         match object {

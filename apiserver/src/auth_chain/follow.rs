@@ -3,17 +3,62 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use serde_json::Value;
+use serde::Deserialize;
+use serde_json::{Value, json};
 
-use crate::cache::{Bucket, Cache, EventKind};
+use crate::cache::{Bucket, Cache, Entry, EventKind};
 
 /// Events that are taken in at once.
 const BATCH: usize = 256;
+
+pub(super) fn whole(entry: &Entry) -> Option<Value> {
+    entry.tree().ok()
+}
+
+/// What the Node authorizer reads of a pod, which is a quarter of it.
+pub(super) fn pod_references(entry: &Entry) -> Option<Value> {
+    #[derive(Deserialize)]
+    struct Pod {
+        metadata: Metadata,
+        spec: Value,
+        #[serde(default)]
+        status: Status,
+    }
+    #[derive(Deserialize)]
+    struct Metadata {
+        #[serde(default)]
+        annotations: Value,
+    }
+    #[derive(Default, Deserialize)]
+    #[serde(default, rename_all = "camelCase")]
+    struct Status {
+        resource_claim_statuses: Value,
+        extended_resource_claim_status: Value,
+    }
+    let Ok(Pod {
+        metadata,
+        spec,
+        status,
+    }) = serde_json::from_slice(entry.bare.as_ref().ok()?)
+    else {
+        return whole(entry);
+    };
+    let mut pod = json!({
+        "metadata": {"annotations": metadata.annotations},
+        "status": {
+            "resourceClaimStatuses": status.resource_claim_statuses,
+            "extendedResourceClaimStatus": status.extended_resource_claim_status,
+        },
+    });
+    pod["spec"] = spec;
+    Some(pod)
+}
 
 /// Calls `on_change` for each object of a resource: with its current state, and again when it changes or is deleted.
 pub(super) async fn follow_kind(
     cache: Arc<Cache>,
     folder: String,
+    decode: fn(&Entry) -> Option<Value>,
     on_change: impl Fn(&str, &str, Option<Value>),
 ) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
@@ -31,7 +76,7 @@ pub(super) async fn follow_kind(
         });
         for entry in snapshot.from("", "") {
             told.insert(entry.key.clone());
-            on_change(entry.namespace(), entry.name(), entry.tree().ok());
+            on_change(entry.namespace(), entry.name(), decode(entry));
         }
         let mut cursor = bucket.follow_on(&snapshot);
         // A cursor that was left behind begins anew.
@@ -49,7 +94,7 @@ pub(super) async fn follow_kind(
                     }
                     EventKind::Added | EventKind::Modified => {
                         told.insert(entry.key.clone());
-                        entry.tree().ok()
+                        decode(entry)
                     }
                 };
                 on_change(entry.namespace(), entry.name(), object);

@@ -44,8 +44,8 @@ struct Volume {
 /// as there are volumes that a secret is for, and nothing else.
 #[derive(Debug, Default)]
 pub struct Graph {
-    /// What each pod refers to, itself included; and its node.
-    pods: HashMap<Key, (String, Vec<Vertex>)>,
+    /// The node of each pod, and what the pod refers to.
+    pods: HashMap<Key, (String, Box<[Vertex]>)>,
     /// How many pods on which node refer to an object.
     nodes: HashMap<Vertex, HashMap<String, usize>>,
     volumes: HashMap<String, Volume>,
@@ -100,6 +100,10 @@ impl Graph {
             Kind::Attachment | Kind::Slice | Kind::CertificateRequest => {
                 self.own.get(&vertex).is_some_and(|own| own == node)
             }
+            Kind::Pod => self
+                .pods
+                .get(&(vertex.1, vertex.2))
+                .is_some_and(|(own, _)| own == node),
             Kind::Volume => self.is_volume_on(node, name),
             Kind::Secret => {
                 let by_pod = self.has(&vertex, node);
@@ -126,7 +130,7 @@ impl Graph {
 
     fn put_pod(&mut self, namespace: &str, name: &str, pod: &Value) {
         let spec = &pod["spec"];
-        let mut names: Vec<(Kind, String)> = vec![(Kind::Pod, name.to_owned())];
+        let mut names: Vec<(Kind, String)> = Vec::new();
         let mut add = |kind: Kind, found: Vec<&str>| {
             names.extend(found.into_iter().map(|name| (kind, name.to_owned())));
         };
@@ -143,7 +147,7 @@ impl Graph {
             add(Kind::Claim, claims.iter().map(String::as_str).collect());
         }
         let node = text(spec, "nodeName").to_owned();
-        let vertices: Vec<Vertex> = names
+        let vertices: Box<[Vertex]> = names
             .into_iter()
             .map(|(kind, name)| (kind, namespace.to_owned(), name))
             .collect();
