@@ -81,8 +81,10 @@ pub fn encoded(code: u16, encoding: Encoding, value: &Value) -> Response<Body> {
 }
 
 fn json_of(code: u16, value: &Value) -> Response<Body> {
-    let mut text = value.to_string();
-    text.push('\n');
+    // `to_string` would pass each token through a formatter.
+    let mut text = Vec::with_capacity(4 << 10);
+    serde_json::to_writer(&mut text, value).expect("a tree can be written to memory");
+    text.push(b'\n');
     bytes(code, "application/json", text)
 }
 

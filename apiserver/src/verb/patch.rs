@@ -63,7 +63,7 @@ pub fn changed(
     body: &Bytes,
     expected: &Expected<'_>,
 ) -> Result<Value> {
-    Document::parse(patch_type(ctx)?, body)?.apply(ctx, object, expected)
+    Document::parse(patch_type(ctx)?, body)?.apply(ctx, object.clone(), expected)
 }
 
 /// Returns the type of the patch in the body.

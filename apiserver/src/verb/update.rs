@@ -129,7 +129,7 @@ impl Edit<'_> {
                 strategy::check_precondition(cache, ctx, "uid", object, live)?;
                 object.clone()
             }
-            Self::Patch(patch) => patch.apply(ctx, live, &expected)?,
+            Self::Patch(patch) => patch.apply_for_update(ctx, live, &expected)?,
             Self::Apply(configuration) => {
                 configuration.apply(ctx, converted, Some(live), &expected)?
             }

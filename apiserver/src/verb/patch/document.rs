@@ -3,6 +3,7 @@
 use api::patch::{self, PatchError};
 use api::status::Reason;
 use api::status::field::{Error, Path};
+use api::validate::tree::map;
 use api::wire::{Read, json};
 use serde_json::Value;
 
@@ -11,6 +12,8 @@ use super::go_errors::{self, json_type};
 use crate::fault::{Result, Status};
 use crate::request_context::{FieldValidation, RequestContext};
 use crate::verb::decode::{self, Expected};
+
+const MANAGED_FIELDS: &str = "managedFields";
 
 /// A parsed patch. It may be applied several times, when a write conflicts.
 pub(in crate::verb) struct Document<'a> {
@@ -31,11 +34,30 @@ impl<'a> Document<'a> {
         Ok(Self { kind, body, parsed })
     }
 
+    /// As [`Document::apply`], for a result whose `managedFields` are then taken from `object`. Unless the patch
+    /// mentions them they are left out, since they are half of a pod.
+    pub(in crate::verb) fn apply_for_update(
+        &self,
+        ctx: &RequestContext,
+        object: &Value,
+        expected: &Expected<'_>,
+    ) -> Result<Value> {
+        let mut names = map(&self.parsed.value["metadata"]);
+        if self.kind != PatchType::Json
+            && !names.any(|(name, _)| name.contains(MANAGED_FIELDS))
+            && let Ok(new) = self.apply(ctx, without_managed_fields(object), expected)
+        {
+            return Ok(new);
+        }
+        // An error may quote the whole object.
+        self.apply(ctx, object.clone(), expected)
+    }
+
     /// Returns the patched object, decoded and defaulted.
     pub(in crate::verb) fn apply(
         &self,
         ctx: &RequestContext,
-        object: &Value,
+        object: Value,
         expected: &Expected<'_>,
     ) -> Result<Value> {
         let (schema, id) = expected.schema;
@@ -48,14 +70,14 @@ impl<'a> Document<'a> {
                 if is_checked {
                     problems = go_errors::check_operations(patch, problems).map_err(undecodable)?;
                 }
-                patch::json::apply(object, self.body)
+                patch::json::apply(&object, self.body)
             }
-            (PatchType::Strategic, Value::Null) => Ok(object.clone()),
+            (PatchType::Strategic, Value::Null) => Ok(object),
             (PatchType::Strategic, Value::Object(_)) => {
-                patch::strategic::apply(schema, id, object, patch)
+                patch::strategic::apply_owned(schema, id, object, patch)
             }
             (PatchType::Strategic, _) => return Err(Status::bad_request(not_an_object(patch))),
-            (_, Value::Object(_)) => patch::merge::apply(object.clone(), patch.clone()),
+            (_, Value::Object(_)) => patch::merge::apply(object, patch.clone()),
             _ if is_checked && !patch.is_null() => return Err(undecodable(not_an_object(patch))),
             _ => return Err(Status::bad_request("Invalid JSON Patch")),
         };
@@ -107,6 +129,21 @@ impl<'a> Document<'a> {
             &[Error::invalid(&Path::new("patch"), shown, why)],
         )
     }
+}
+
+fn without_managed_fields(object: &Value) -> Value {
+    let copy = |(name, value): (&String, &Value)| {
+        let copy = match value {
+            Value::Object(metadata) if name == "metadata" => {
+                let kept = metadata.iter().filter(|(name, _)| *name != MANAGED_FIELDS);
+                kept.map(|(name, value)| (name.clone(), value.clone()))
+                    .collect()
+            }
+            value => value.clone(),
+        };
+        (name.clone(), copy)
+    };
+    map(object).map(copy).collect()
 }
 
 fn not_an_object(patch: &Value) -> String {

@@ -84,7 +84,7 @@ impl PathElement {
     /// The key of managed fields that stands for this step.
     pub(super) fn key(&self) -> String {
         match self {
-            Self::Field(name) => format!("f:{name}"),
+            Self::Field(name) => ["f:", name].concat(),
             Self::Key(fields) => {
                 let mut out = String::from("k:{");
                 for (at, (name, value)) in fields.iter().enumerate() {

@@ -60,10 +60,7 @@ impl FieldSet {
             Entry::Vacant(entry) => {
                 entry.insert(set);
             }
-            Entry::Occupied(mut entry) => {
-                let both = entry.get().union(&set);
-                entry.insert(both);
-            }
+            Entry::Occupied(entry) => entry.into_mut().extend(set),
         }
     }
 
@@ -119,21 +116,20 @@ impl FieldSet {
     /// What is in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
-        let mut children = self.children.clone();
-        for (element, set) in &other.children {
-            match children.entry(element.clone()) {
-                Entry::Vacant(entry) => {
-                    entry.insert(set.clone());
-                }
-                Entry::Occupied(mut entry) => {
-                    let both = entry.get().union(set);
-                    entry.insert(both);
-                }
-            }
+        let mut both = self.clone();
+        both.extend(other.clone());
+        both
+    }
+
+    /// [`FieldSet::union`] in place.
+    pub(super) fn extend(&mut self, other: Self) {
+        if self.is_empty() {
+            *self = other;
+            return;
         }
-        Self {
-            members: self.members.union(&other.members).cloned().collect(),
-            children,
+        self.members.extend(other.members);
+        for (element, set) in other.children {
+            self.add_below(element, set);
         }
     }
 
@@ -150,32 +146,56 @@ impl FieldSet {
     /// and the children stay if only the field is.
     #[must_use]
     pub fn difference(&self, other: &Self) -> Self {
-        Self {
-            members: self.members.difference(&other.members).cloned().collect(),
-            children: self.each_child(|element, set| {
-                Some(match other.below(element) {
-                    Some(below) => set.difference(below),
-                    None => set.clone(),
-                })
-            }),
+        let mut rest = self.clone();
+        rest.subtract(other);
+        rest
+    }
+
+    /// [`FieldSet::difference`] in place.
+    pub(super) fn subtract(&mut self, other: &Self) {
+        for member in &other.members {
+            self.members.remove(member);
         }
+        self.update_common_children(other, Self::subtract);
     }
 
     /// What is in this set, but neither in the other nor below a field that is.
     #[must_use]
     pub fn recursive_difference(&self, other: &Self) -> Self {
-        Self {
-            members: self.members.difference(&other.members).cloned().collect(),
-            children: self.each_child(|element, set| {
-                if other.has_member(element) {
-                    return None;
-                }
-                Some(match other.below(element) {
-                    Some(below) => set.recursive_difference(below),
-                    None => set.clone(),
-                })
-            }),
+        let mut rest = self.clone();
+        rest.subtract_recursively(other);
+        rest
+    }
+
+    /// [`FieldSet::recursive_difference`] in place.
+    pub(super) fn subtract_recursively(&mut self, other: &Self) {
+        for member in &other.members {
+            self.members.remove(member);
+            self.children.remove(member);
         }
+        self.update_common_children(other, Self::subtract_recursively);
+    }
+
+    fn update_common_children(&mut self, other: &Self, update: fn(&mut Self, &Self)) {
+        for (element, theirs) in &other.children {
+            if let Some(ours) = self.children.get_mut(element) {
+                update(ours, theirs);
+                if ours.is_empty() {
+                    self.children.remove(element);
+                }
+            }
+        }
+    }
+
+    /// Replaces each child for which `is_cut` holds by a member. It may change the children that it keeps.
+    pub(super) fn cut(&mut self, mut is_cut: impl FnMut(&PathElement, &mut Self) -> bool) {
+        self.children.retain(|element, below| {
+            let is_cut = is_cut(element, below);
+            if is_cut {
+                self.members.insert(element.clone());
+            }
+            !is_cut
+        });
     }
 
     /// The fields of the set below which there are no others of it.

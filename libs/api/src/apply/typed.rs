@@ -100,8 +100,9 @@ impl<'a> Typed<'a> {
     }
 
     /// Adapts a stored field set to this schema, in which maps or lists may have become atomic.
-    pub(super) fn reconcile(&self, set: &FieldSet) -> FieldSet {
-        reconcile::reconcile(self.node(), set)
+    pub(super) fn reconcile(&self, mut set: FieldSet) -> FieldSet {
+        reconcile::reconcile(self.node(), &mut set);
+        set
     }
 }
 

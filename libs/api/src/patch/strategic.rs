@@ -40,16 +40,32 @@ pub fn apply(
     original: &Value,
     patch: &Value,
 ) -> Result<Value, PatchError> {
-    if is_deep(original, STORED_NESTING) || is_deep_patch(patch) {
+    if is_deep(original, STORED_NESTING) {
         return Err(PatchError::too_deep());
     }
-    let object = |value: &Value| match value {
-        Value::Object(map) => Ok(map.clone()),
-        other => Err(not_an_object(other)),
+    apply_owned(schema, id, original.clone(), patch)
+}
+
+/// As [`apply`], without a copy of the object.
+///
+/// # Errors
+/// As [`apply`].
+pub fn apply_owned(
+    schema: &Schema,
+    id: TypeId,
+    original: Value,
+    patch: &Value,
+) -> Result<Value, PatchError> {
+    if is_deep(&original, STORED_NESTING) || is_deep_patch(patch) {
+        return Err(PatchError::too_deep());
+    }
+    let object = |value: Value| match value {
+        Value::Object(map) => Ok(map),
+        other => Err(not_an_object(&other)),
     };
     let merged = merge_map(
         object(original)?,
-        object(patch)?,
+        object(patch.clone())?,
         SchemaNode::root(schema, id),
     )?;
     Ok(Value::Object(merged))

@@ -52,20 +52,14 @@ impl<'a> Updater<'a> {
             typed: new.clone(),
             version: self.request.api_version.into(),
         };
-        let mut owners = self.reconcile(&live, &managed.owners)?;
+        let mut owners = self.reconcile(&live, std::mem::take(&mut managed.owners))?;
         let changes = self.take(&live, &new, &mut owners, id, true)?;
-        let before = owners
-            .get(id)
-            .map(|owned| owned.set.clone())
-            .unwrap_or_default();
-        let set = before
-            .difference(&changes.removed)
-            .union(&changes.modified)
-            .union(&changes.added)
-            .recursive_difference(self.request.reset);
-        if set.is_empty() {
-            owners.remove(id);
-        } else {
+        let mut set = owners.remove(id).map(|it| it.set).unwrap_or_default();
+        set.subtract(&changes.removed);
+        set.extend(changes.modified);
+        set.extend(changes.added);
+        set.subtract_recursively(self.request.reset);
+        if !set.is_empty() {
             let version = self.request.api_version.into();
             owners.insert(
                 id.into(),
@@ -97,7 +91,7 @@ impl<'a> Updater<'a> {
             typed: live.clone(),
             version: version(),
         };
-        let mut owners = self.reconcile(&live, &managed.owners)?;
+        let mut owners = self.reconcile(&live, std::mem::take(&mut managed.owners))?;
         let merged = live.typed.merge(applied);
         let set = applied
             .to_set()
@@ -143,8 +137,7 @@ impl<'a> Updater<'a> {
             Ok::<_, String>(comparison.without(self.request.reset))
         };
         let changes = compare(&live.typed, &new.typed)?;
-        let mut by_version =
-            BTreeMap::from([(self.request.api_version.to_owned(), changes.clone())]);
+        let mut by_version = BTreeMap::new();
         let mut clashes = Vec::new();
         let mut left = Owners::new();
         for (other, mut owned) in std::mem::take(owners) {
@@ -152,7 +145,8 @@ impl<'a> Updater<'a> {
                 left.insert(other, owned);
                 continue;
             }
-            if !by_version.contains_key(&owned.version) {
+            let is_same_version = owned.version == self.request.api_version;
+            if !is_same_version && !by_version.contains_key(&owned.version) {
                 let old = self
                     .convert(live, &owned.version)
                     .map_err(|error| format!("failed to convert old object: {error}"))?;
@@ -164,20 +158,18 @@ impl<'a> Updater<'a> {
                 };
                 by_version.insert(owned.version.clone(), compare(&old.typed, &new.typed)?);
             }
-            let Some(changes) = by_version.get(&owned.version) else {
-                continue;
-            };
-            let lost = owned
-                .set
-                .intersection(&changes.modified.union(&changes.added));
+            let changes = by_version.get(&owned.version).unwrap_or(&changes);
+            let mut lost = owned.set.intersection(&changes.modified);
+            lost.extend(owned.set.intersection(&changes.added));
+            owned.set.subtract(&lost);
+            owned.set.subtract(&changes.removed);
             if !lost.is_empty() {
                 clashes.push(Clash {
                     owner: owned.owner.clone(),
                     id: other.clone(),
-                    lost: lost.clone(),
+                    lost,
                 });
             }
-            owned.set = owned.set.difference(&lost).difference(&changes.removed);
             left.insert(other, owned);
         }
         if !force && !clashes.is_empty() {
@@ -304,14 +296,14 @@ impl<'a> Updater<'a> {
     }
 
     /// The owners by today's schema; those of versions that are no more are left out.
-    fn reconcile(&self, live: &Versioned<'_>, owners: &Owners) -> Result<Owners, String> {
+    fn reconcile(&self, live: &Versioned<'_>, owners: Owners) -> Result<Owners, String> {
         let mut reconciled = Owners::new();
         for (id, old) in owners {
             let Some(live) = self.convert(live, &old.version)? else {
                 continue;
             };
-            let set = live.typed.reconcile(&old.set);
-            reconciled.insert(id.clone(), Owned { set, ..old.clone() });
+            let set = live.typed.reconcile(old.set);
+            reconciled.insert(id, Owned { set, ..old });
         }
         Ok(reconciled)
     }

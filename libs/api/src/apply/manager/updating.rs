@@ -109,8 +109,8 @@ pub(super) fn take(
         })?;
     strip(managed, SELF);
     if let Some(mut taken) = managed.owners.remove(SELF) {
-        if let Some(before) = managed.owners.get(&id) {
-            taken.set = taken.set.union(&before.set);
+        if let Some(before) = managed.owners.remove(&id) {
+            taken.set.extend(before.set);
         }
         managed.owners.insert(id.clone(), taken);
         managed.times.insert(id, Some(request.now.into()));
@@ -138,7 +138,7 @@ pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Ow
 /// Takes from an owner what no manager owns.
 pub(super) fn strip(managed: &mut Managed, id: &str) {
     if let Some(owned) = managed.owners.get_mut(id) {
-        owned.set = owned.set.difference(&STRIPPED);
+        owned.set.subtract(&STRIPPED);
         if owned.set.is_empty() {
             managed.owners.remove(id);
         }

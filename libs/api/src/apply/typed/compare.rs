@@ -30,12 +30,11 @@ pub(in crate::apply) struct Comparison {
 
 impl Comparison {
     /// Returns the comparison without these fields and everything below them.
-    pub(in crate::apply) fn without(&self, fields: &FieldSet) -> Self {
-        Self {
-            added: self.added.recursive_difference(fields),
-            modified: self.modified.recursive_difference(fields),
-            removed: self.removed.recursive_difference(fields),
+    pub(in crate::apply) fn without(mut self, fields: &FieldSet) -> Self {
+        for set in [&mut self.added, &mut self.modified, &mut self.removed] {
+            set.subtract_recursively(fields);
         }
+        self
     }
 }
 

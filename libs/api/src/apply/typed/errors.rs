@@ -22,7 +22,7 @@ impl Errors {
     /// Runs `check` on a child, and prepends `element` to the paths of the errors that it adds.
     pub(super) fn within<T>(
         &mut self,
-        element: &PathElement,
+        element: &impl fmt::Display,
         check: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let from = self.0.len();

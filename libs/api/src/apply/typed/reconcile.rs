@@ -7,20 +7,15 @@ use super::atom::SchemaNode;
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
-/// Returns `set` with every path cut off at the first atomic container on it.
-pub(super) fn reconcile(node: SchemaNode<'_>, set: &FieldSet) -> FieldSet {
-    let mut result = FieldSet::new();
-    for member in set.members() {
-        result.add(member.clone());
-    }
-    for (element, below) in set.children() {
-        match child(node, element) {
-            Some(child) if is_atomic(child) => result.add(element.clone()),
-            Some(child) => result.put_below(element.clone(), reconcile(child, below)),
-            None => result.put_below(element.clone(), below.clone()),
-        }
-    }
-    result
+/// Cuts every path of `set` off at the first atomic container on it.
+pub(super) fn reconcile(node: SchemaNode<'_>, set: &mut FieldSet) {
+    set.cut(|element, below| {
+        let Some(child) = child(node, element) else {
+            return false;
+        };
+        reconcile(child, below);
+        is_atomic(child)
+    });
 }
 
 /// The schema of a child of `node`, if the schema describes its children.

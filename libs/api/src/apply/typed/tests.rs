@@ -147,6 +147,6 @@ fn parts_of_what_has_become_whole_are_owned_as_one() {
     let set = |value: Value| FieldSet::from_value(&json!({ "f:spec": value })).unwrap();
     let parts = set(json!({"f:nodeSelector": {".": {}, "f:a": {}}, "f:hostname": {}}));
     let whole = set(json!({"f:nodeSelector": {}, "f:hostname": {}}));
-    assert_eq!(pod.reconcile(&parts), whole);
-    assert_eq!(pod.reconcile(&whole), whole);
+    assert_eq!(pod.reconcile(parts), whole);
+    assert_eq!(pod.reconcile(whole.clone()), whole);
 }

@@ -82,14 +82,15 @@ fn validate_map(
     errors: &mut Errors,
 ) {
     for (name, value) in fields {
-        let element = PathElement::field(name);
         let node = map.value(name);
         if node.is_nothing() {
             // Upstream stops at the first one, whichever that is.
-            errors.push_at(&element, "field not declared in schema");
+            errors.push_at(&PathElement::field(name), "field not declared in schema");
             return;
         }
-        errors.within(&element, |errors| validate(node, value, duplicates, errors));
+        errors.within(&format_args!(".{name}"), |errors| {
+            validate(node, value, duplicates, errors)
+        });
     }
 }
 
