@@ -17,6 +17,7 @@ pub(crate) mod custom_shapes;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
+mod own_writes;
 mod reflector;
 mod shape;
 
@@ -58,6 +59,7 @@ pub struct Cache {
     shapes: shape::ShapeTable,
     /// Set once an object could not be decrypted. Never unset.
     has_corrupt: AtomicBool,
+    own_writes: own_writes::OwnWrites,
 }
 
 impl Cache {
@@ -75,6 +77,7 @@ impl Cache {
             events_last,
             shapes: shape::ShapeTable::default(),
             has_corrupt: AtomicBool::new(false),
+            own_writes: own_writes::OwnWrites::default(),
         }
     }
 
@@ -82,6 +85,12 @@ impl Cache {
     #[must_use]
     pub fn prefix(&self) -> &str {
         &self.prefix
+    }
+
+    /// Splits a key into its resource prefix and the rest.
+    fn split_key<'a>(&self, key: &'a [u8]) -> Option<(&'a str, &'a str)> {
+        let key = std::str::from_utf8(key).ok()?;
+        crate::storage::keys::split(key.strip_prefix(&*self.prefix)?)
     }
 
     /// The store that this is a copy of.

@@ -1,7 +1,7 @@
 //! A watch cache entry: one object's JSON, revision, labels and selectable fields.
 
 use bytes::Bytes;
-use serde::Deserialize;
+use serde::{Deserialize, Serializer as _};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -38,36 +38,52 @@ impl Entry {
         object: Result<Value, String>,
         shape: &ObjectShape,
     ) -> Self {
-        let mut made = Self {
-            key: key.into(),
-            revision,
-            lease,
-            version: Box::default(),
-            bare: Err(String::new()),
-            labels: Box::default(),
-            fields: Box::default(),
-        };
         match object {
             Ok(mut object) => {
-                if shape.is_custom {
-                    made.version = object["apiVersion"].as_str().unwrap_or_default().into();
-                }
+                let version = object["apiVersion"].as_str().filter(|_| shape.is_custom);
+                let version = version.unwrap_or_default().into();
                 if let Some(shapes) = &shape.shapes {
                     shapes.shape(&mut object);
                 }
                 set_revision(&mut object, revision);
-                if let Some(object) = object.as_object_mut() {
-                    object.remove("apiVersion");
-                    object.remove("kind");
+                Self {
+                    revision,
+                    lease,
+                    version,
+                    ..Self::of_tree(key, &object, shape)
                 }
-                made.labels = labels(&object);
-                let values = shape.selectable.values(&object).into_iter();
-                made.fields = values.map(String::into_boxed_str).collect();
-                made.bare = serialize(&object);
             }
-            Err(reason) => made.bare = Err(reason),
+            Err(reason) => Self {
+                key: key.into(),
+                revision,
+                lease,
+                version: Box::default(),
+                bare: Err(reason),
+                labels: Box::default(),
+                fields: Box::default(),
+            },
         }
-        made
+    }
+
+    /// The entry of a built-in object without a resource version, for [`Entry::with_revision`] to complete.
+    pub(super) fn unwritten(key: &str, object: &mut Value, shape: &ObjectShape) -> Self {
+        set_revision(object, 0);
+        let entry = Self::of_tree(key, object, shape);
+        crate::object::set(object, "resourceVersion", None);
+        entry
+    }
+
+    fn of_tree(key: &str, object: &Value, shape: &ObjectShape) -> Self {
+        let values = shape.selectable.values(object).into_iter();
+        Self {
+            key: key.into(),
+            revision: 0,
+            lease: 0,
+            version: Box::default(),
+            bare: serialize(object),
+            labels: labels(object),
+            fields: values.map(String::into_boxed_str).collect(),
+        }
     }
 
     /// The namespace; empty if the object lies in none.
@@ -102,18 +118,25 @@ impl Entry {
     /// Returns a copy of the entry with another revision.
     #[must_use]
     pub fn as_of(&self, revision: i64) -> Self {
-        let bare = match &self.bare {
-            Ok(bare) => Ok(with_revision(bare, revision).unwrap_or_else(|| bare.clone())),
-            Err(reason) => Err(reason.clone()),
-        };
-        Self {
+        let copy = Self {
             key: self.key.clone(),
-            revision,
-            lease: self.lease,
             version: self.version.clone(),
-            bare,
+            bare: self.bare.clone(),
             labels: self.labels.clone(),
             fields: self.fields.clone(),
+            ..*self
+        };
+        copy.with_revision(revision)
+    }
+
+    pub(super) fn with_revision(self, revision: i64) -> Self {
+        let bare = self
+            .bare
+            .map(|bare| with_revision(&bare, revision).unwrap_or(bare));
+        Self {
+            revision,
+            bare,
+            ..self
         }
     }
 
@@ -160,10 +183,14 @@ struct Outline<T> {
     metadata: T,
 }
 
-/// Serializes into an allocation of the exact size; a grown vector's spare capacity would stay in the cache.
+/// Serializes all but `apiVersion` and `kind`, into an allocation of the exact size; a grown vector's spare capacity
+/// would stay in the cache.
 fn serialize(object: &Value) -> Result<Bytes, String> {
     let mut buffer = Vec::with_capacity(8 << 10);
-    serde_json::to_writer(&mut buffer, object).map_err(|error| error.to_string())?;
+    let fields = object.as_object().into_iter().flatten();
+    let fields = fields.filter(|(name, _)| !matches!(name.as_str(), "apiVersion" | "kind"));
+    let serialized = serde_json::Serializer::new(&mut buffer).collect_map(fields);
+    serialized.map_err(|error| error.to_string())?;
     Ok(Bytes::copy_from_slice(&buffer))
 }
 

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::shape::Held;
 use super::{Cache, Entry};
-use crate::storage::keys::{after_prefix, split};
+use crate::storage::keys::after_prefix;
 use crate::storage::{Change, StoreError, Stored, WatchBatch, encoding};
 
 /// Keys of one page of the list.
@@ -205,12 +205,12 @@ fn take_in(cache: &Cache, told: WatchBatch) {
     for change in told.changes {
         match change {
             Change::Put(stored) => {
-                if let Some((folder, entry)) = entry(cache, &shapes, &stored) {
+                if let Some((folder, entry)) = event_entry(cache, &shapes, &stored) {
                     cache.bucket(&folder).put(entry);
                 }
             }
             Change::Delete { key, revision } => {
-                if let Some((folder, rest)) = place(cache, &key) {
+                if let Some((folder, rest)) = cache.split_key(&key) {
                     cache.bucket(folder).remove(rest, revision);
                 }
             }
@@ -223,14 +223,21 @@ fn take_in(cache: &Cache, told: WatchBatch) {
     });
 }
 
-/// Splits a key into its resource prefix and the rest.
-fn place<'a>(cache: &Cache, key: &'a [u8]) -> Option<(&'a str, &'a str)> {
-    let key = std::str::from_utf8(key).ok()?;
-    split(key.strip_prefix(&*cache.prefix)?)
+/// As [`entry`], without decoding a value that this server has written.
+fn event_entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
+    let Some(own) = cache.own_writes.take(stored) else {
+        return entry(cache, shapes, stored);
+    };
+    debug_assert_eq!(
+        entry(cache, shapes, stored).map(|(_, decoded)| decoded.bare),
+        Some(own.bare.clone()),
+        "an object is not read back as it was written"
+    );
+    Some((cache.split_key(&stored.key)?.0.to_owned(), own))
 }
 
 fn entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
-    let (folder, rest) = place(cache, &stored.key)?;
+    let (folder, rest) = cache.split_key(&stored.key)?;
     let object = encoding::decode_stored(folder, stored);
     if let Err(error) = &object {
         tracing::warn!(%error, "failed to decode stored object");

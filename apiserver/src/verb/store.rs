@@ -116,11 +116,18 @@ async fn put(
 ) -> Result<Outcome> {
     let store = ctx.store(cache);
     loop {
-        let value = encode(cache, ctx, object).await?;
+        let value = encode(cache, ctx, key, object).await?;
         let outcome = match replaces {
-            Some(revision) => store.update(key.as_bytes(), revision, value, lease).await,
-            None => store.create(key.as_bytes(), value, lease).await,
+            Some(revision) => {
+                store
+                    .update(key.as_bytes(), revision, value.clone(), lease)
+                    .await
+            }
+            None => store.create(key.as_bytes(), value.clone(), lease).await,
         };
+        if ctx.query.is_dry_run() || !matches!(outcome, Ok(Ok(_))) {
+            cache.forget_write(key, &value);
+        }
         let is_retried = matches!(outcome, Err(StoreError::TooLarge))
             && patch::patch_type(ctx) != Ok(PatchType::Apply)
             && object::metadata(object).remove("managedFields").is_some();
@@ -131,7 +138,12 @@ async fn put(
 }
 
 /// Encodes an object in its storage version. After a conversion webhook, `object` becomes what a read will return.
-async fn encode(cache: &Cache, ctx: &RequestContext, object: &mut Value) -> Result<Bytes> {
+async fn encode(
+    cache: &Cache,
+    ctx: &RequestContext,
+    key: &str,
+    object: &mut Value,
+) -> Result<Bytes> {
     if let Some(custom) = &ctx.endpoint.custom {
         let mut stored = object.clone();
         match custom.converter() {
@@ -149,14 +161,22 @@ async fn encode(cache: &Cache, ctx: &RequestContext, object: &mut Value) -> Resu
         return encoding::encode(&mut stored, false)
             .map_err(|error| Status::internal(error.to_string()));
     }
-    if let Some(kept) = ctx.endpoint.kept_as {
-        let mut stored = object.clone();
-        api::versions::convert(&mut stored, kept).map_err(Status::internal)?;
-        return encoding::encode(&mut stored, true)
-            .map_err(|error| Status::internal(error.to_string()));
-    }
-    let is_protobuf = ctx.endpoint.has_protobuf() && encoding::is_protobuf(&ctx.endpoint.group);
-    encoding::encode(object, is_protobuf).map_err(|error| Status::internal(error.to_string()))
+    let mut converted;
+    let (stored, is_protobuf) = match ctx.endpoint.kept_as {
+        Some(kept) => {
+            converted = object.clone();
+            api::versions::convert(&mut converted, kept).map_err(Status::internal)?;
+            (&mut converted, true)
+        }
+        None => (
+            object,
+            ctx.endpoint.has_protobuf() && encoding::is_protobuf(&ctx.endpoint.group),
+        ),
+    };
+    let value = encoding::encode(stored, is_protobuf)
+        .map_err(|error| Status::internal(error.to_string()))?;
+    cache.expect_write(key, &value, stored);
+    Ok(value)
 }
 
 /// Updates an object as `decide` says. It may be called several times: first with the cached object, then with the

@@ -1,0 +1,71 @@
+//! Cache entries for this server's writes in flight, so that the reflector need not decode what was just encoded.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use super::{Cache, Entry};
+use crate::storage::Stored;
+
+/// The resources that are written most. Their objects are read back as they were written; debug builds check that.
+const RESOURCES: [&str; 3] = ["pods", "leases", "events"];
+/// Bounds on what writes can leave behind whose outcome never became known.
+const MAX_WRITES: usize = 256;
+const MAX_BYTES: usize = 32 << 10;
+
+/// Oldest first, which is about the order of their events.
+#[derive(Debug, Default)]
+pub(super) struct OwnWrites(Mutex<VecDeque<Write>>);
+
+#[derive(Debug)]
+struct Write {
+    key: Box<str>,
+    value: Bytes,
+    entry: Entry,
+}
+
+impl OwnWrites {
+    fn remove(&self, key: &[u8], value: &Bytes) -> Option<Entry> {
+        let mut writes = self.0.lock();
+        let is_same = |write: &Write| write.key.as_bytes() == key && write.value == *value;
+        let position = writes.iter().position(is_same)?;
+        writes.remove(position).map(|write| write.entry)
+    }
+
+    /// The entry for a stored value, if this server has written it.
+    pub(super) fn take(&self, stored: &Stored) -> Option<Entry> {
+        let mut entry = self.remove(&stored.key, &stored.value)?;
+        entry.lease = stored.lease;
+        Some(entry.with_revision(stored.revision))
+    }
+}
+
+impl Cache {
+    /// Announces that `value`, the encoding of `object`, is about to be written. `object` is left as it was.
+    pub(crate) fn expect_write(&self, key: &str, value: &Bytes, object: &mut Value) {
+        let Some((folder, rest)) = self.split_key(key.as_bytes()) else {
+            return;
+        };
+        if !RESOURCES.contains(&folder) || value.len() > MAX_BYTES {
+            return;
+        }
+        let shape = self.shapes.hold().of(folder, Some(object));
+        let write = Write {
+            key: key.into(),
+            value: value.clone(),
+            entry: Entry::unwritten(rest, object, &shape),
+        };
+        let mut writes = self.own_writes.0.lock();
+        if writes.len() == MAX_WRITES {
+            writes.pop_front();
+        }
+        writes.push_back(write);
+    }
+
+    /// Withdraws [`Cache::expect_write`] for a write that has failed.
+    pub(crate) fn forget_write(&self, key: &str, value: &Bytes) {
+        self.own_writes.remove(key.as_bytes(), value);
+    }
+}
