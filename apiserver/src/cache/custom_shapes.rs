@@ -38,7 +38,8 @@ impl Shapes {
             if version["storage"] == true {
                 made.stored.clone_from(&whole);
             }
-            made.schemas.insert(whole, crd::schema(definition, name)?);
+            made.schemas
+                .insert(whole, crd::structure(definition, name)?);
         }
         Ok(made)
     }

@@ -56,18 +56,24 @@ impl Custom {
         name: &str,
         shapes: &Arc<Shapes>,
     ) -> Result<Self, SchemaError> {
-        Self::lazy(definition, definition, name, shapes)
+        let (schema, id) = crd::schema(definition, name)?;
+        let lazy = Self::lazy(definition, definition, name, shapes)?;
+        Ok(Self { schema, id, ..lazy })
     }
 
     /// As [`Custom::new`], but `definition`, `declared` and `validator` are those of `outline`: the CRD without its
-    /// schemas, which take megabytes as trees.
+    /// schemas, which take megabytes as trees. `schema` has no value validations.
     pub(crate) fn lazy(
         definition: &Value,
         outline: &Arc<Value>,
         name: &str,
         shapes: &Arc<Shapes>,
     ) -> Result<Self, SchemaError> {
-        let (schema, id) = crd::schema(definition, name)?;
+        let group = definition["spec"]["group"].as_str().unwrap_or_default();
+        let (schema, id) = match shapes.schema(&format!("{group}/{name}")) {
+            Some((schema, id)) => (schema.clone(), id),
+            None => crd::structure(definition, name)?,
+        };
         let version =
             |crd| crd::version(crd, name).ok_or_else(|| SchemaError::NoVersion(name.to_owned()));
         let declared = version(definition)?;

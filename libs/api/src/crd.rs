@@ -40,6 +40,6 @@ pub use lists::duplicates;
 pub use object::{validate_embedded, validate_kind, validate_scale};
 pub use prepare::{default_definition, prepare};
 pub use scale::{ScaleError, ScalePaths};
-pub use schema::{SchemaError, schema, type_name, version};
+pub use schema::{SchemaError, schema, structure, type_name, version};
 pub use values::{Correlation, Validator, validate_value};
 pub use warnings::definition_warnings;

@@ -9,7 +9,7 @@
 mod table;
 
 use std::collections::HashMap;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use serde_json::Value;
 
@@ -19,11 +19,11 @@ pub use table::TableError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TypeId(u32);
 
-/// Types that refer to one another.
+/// Types that refer to one another. Clones share them until one is changed.
 #[derive(Clone, Debug, Default)]
 pub struct Schema {
-    types: Vec<Type>,
-    names: HashMap<Box<str>, TypeId>,
+    types: Arc<Vec<Type>>,
+    names: Arc<HashMap<Box<str>, TypeId>>,
     kinds: HashMap<Gvk, TypeId>,
 }
 
@@ -143,9 +143,12 @@ impl Type {
     /// The position of the field of this JSON name in [`Self::fields`].
     #[must_use]
     pub fn position(&self, json: &str) -> Option<usize> {
-        let found = self
-            .by_json
-            .binary_search_by(|at| (*self.fields[usize::from(*at)].json).cmp(json));
+        // Most names differ in their first byte, which saves the call of `memcmp`.
+        let found = self.by_json.binary_search_by(|at| {
+            let name = &*self.fields[usize::from(*at)].json;
+            let first = name.bytes().next().cmp(&json.bytes().next());
+            first.then_with(|| name.cmp(json))
+        });
         found.ok().map(|at| usize::from(self.by_json[at]))
     }
 
@@ -350,7 +353,7 @@ impl Schema {
         for kind in &of.kinds {
             self.kinds.insert(kind.clone(), id);
         }
-        self.types[id.0 as usize] = of;
+        Arc::make_mut(&mut self.types)[id.0 as usize] = of;
         id
     }
 
@@ -361,8 +364,8 @@ impl Schema {
             return *id;
         }
         let id = TypeId(u32::try_from(self.types.len()).expect("fewer types than that"));
-        self.types.push(Type::new(name, Vec::new()));
-        self.names.insert(name.into(), id);
+        Arc::make_mut(&mut self.types).push(Type::new(name, Vec::new()));
+        Arc::make_mut(&mut self.names).insert(name.into(), id);
         id
     }
 

@@ -37,6 +37,24 @@ pub fn version<'d>(definition: &'d Value, name: &str) -> Option<&'d Value> {
 ///
 /// If the definition has no such version, or if its schema nests deeper than [`MOST_NESTING`].
 pub fn schema(definition: &Value, version: &str) -> Result<(Schema, TypeId), SchemaError> {
+    build(definition, version, true)
+}
+
+/// As [`schema`], without the value validations, which are most of its size. It suffices to decode, prune, default and
+/// merge objects.
+///
+/// # Errors
+///
+/// As [`schema`].
+pub fn structure(definition: &Value, version: &str) -> Result<(Schema, TypeId), SchemaError> {
+    build(definition, version, false)
+}
+
+fn build(
+    definition: &Value,
+    version: &str,
+    with_rules: bool,
+) -> Result<(Schema, TypeId), SchemaError> {
     let declared =
         self::version(definition, version).ok_or_else(|| SchemaError::NoVersion(version.into()))?;
     let spec = &definition["spec"];
@@ -48,6 +66,7 @@ pub fn schema(definition: &Value, version: &str) -> Result<(Schema, TypeId), Sch
         schema: Schema::new(),
         depth: 0,
         preserve: spec["preserveUnknownFields"] == true,
+        with_rules,
     };
     builder.meta();
     let mut of = builder
@@ -71,6 +90,7 @@ struct Builder {
     depth: usize,
     /// Nothing is pruned at any level, which was the default for CRDs of `v1beta1`.
     preserve: bool,
+    with_rules: bool,
 }
 
 impl Builder {
@@ -132,6 +152,7 @@ impl Builder {
             fields.push(field("metadata", Slot::of(Shape::Object(meta)), false));
         }
         self.depth -= 1;
+        fields.shrink_to_fit();
         let mut of = Type::new(name, fields);
         of.loose = true;
         of.embedded = embedded && !root;
@@ -144,7 +165,9 @@ impl Builder {
         let mut slot = Slot::of(self.shape(name, schema)?);
         slot.default = schema.get("default").cloned();
         slot.nullable = schema["nullable"] == true;
-        slot.rules = rules(schema);
+        if self.with_rules {
+            slot.rules = rules(schema);
+        }
         Some(slot)
     }
 
