@@ -16,7 +16,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::{Client, ResourceExt};
+use kube::Client;
 use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
@@ -63,9 +63,7 @@ impl Controller for Autoscalers {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let SharedInformers {
-            autoscalers, pods, ..
-        } = &self.informers;
+        let autoscalers = &self.informers.autoscalers;
         let queue = Arc::new(Queue::new(PERIOD).named("horizontalpodautoscaler"));
         let add = queue.clone();
         let _autoscalers = autoscalers.listen(&client, move |change| {
@@ -75,8 +73,7 @@ impl Controller for Autoscalers {
                 add.add(change.key.clone());
             }
         });
-        let _pods = pods.keep(&client);
-        tokio::join!(autoscalers.synced(), pods.synced());
+        autoscalers.synced().await;
         let sync = Sync {
             events: Recorder::new(&client, "horizontal-pod-autoscaler"),
             informers: &self.informers,
@@ -288,17 +285,14 @@ impl Sync<'_> {
             return Err(Error::Malformed("selector is required".to_owned()));
         }
         let metrics = autoscaler.spec.metrics.clone().unwrap_or_default();
-        let parsed = LabelSelector::parse(&selector);
-        let parsed = parsed.map_err(|error| Error::Malformed(error.to_string()))?;
+        LabelSelector::parse(&selector).map_err(|error| Error::Malformed(error.to_string()))?;
         let behavior = autoscaler.spec.behavior.clone();
         let status_replicas = scale["status"]["replicas"].as_i64().unwrap_or_default();
         let workload = Workload {
             client: &self.client,
             namespace: &key.namespace,
             selector: &selector,
-            pods: self.informers.pods.within(&key.namespace, |pod| {
-                parsed.matches(|label| pod.labels().get(label).map(String::as_str))
-            }),
+            pods: metrics::list_pods(&self.client, &key.namespace, &selector).await?,
             spec_replicas: current,
             status_replicas: i32::try_from(status_replicas).unwrap_or(i32::MAX),
             behavior: behavior.as_ref(),

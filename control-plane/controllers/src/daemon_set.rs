@@ -256,9 +256,8 @@ impl Sync<'_> {
 
     async fn claim(&self, set: &DaemonSet, selector: &Selector) -> Result<Vec<Arc<Pod>>, Error> {
         let informer = &self.informers.pods;
-        let all = informer.within(&set.namespace().unwrap_or_default(), |pod| {
-            owner::controller(&pod.metadata).is_none() || owner::controls(set, pod)
-        });
+        let namespace = set.namespace().unwrap_or_default();
+        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref());
         let matches = |pod: &Pod| selector.matches(pod);
         owner::claim_all(&self.client, set, informer, all, matches).await
     }

@@ -153,10 +153,7 @@ impl Sync<'_> {
             return Ok(Next::Done);
         };
         let selector = selector(&budget);
-        let pods = self
-            .informers
-            .pods
-            .within(&key.namespace, |pod| selector.matches(pod));
+        let pods = self.informers.pods.matching(&key.namespace, &selector.0);
         if pods.is_empty() {
             self.events.record(
                 &*budget,

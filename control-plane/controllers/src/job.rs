@@ -184,9 +184,8 @@ impl Sync<'_> {
     async fn claim(&self, job: &Job) -> Result<Vec<Arc<Pod>>, Error> {
         let selector = Selector::new(job.spec.as_ref().and_then(|spec| spec.selector.as_ref()));
         let informer = &self.informers.pods;
-        let all = informer.within(&job.namespace().unwrap_or_default(), |pod| {
-            owner::controller(&pod.metadata).is_none() || owner::controls(job, pod)
-        });
+        let namespace = job.namespace().unwrap_or_default();
+        let all = informer.claimable_by(&namespace, job.metadata.uid.as_deref());
         let matches = |pod: &Pod| selector.matches(pod);
         owner::claim_all(&self.client, job, informer, all, matches).await
     }

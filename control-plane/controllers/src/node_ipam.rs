@@ -4,11 +4,14 @@
 
 pub mod range;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ipnet::IpNet;
 use k8s_openapi::api::core::v1::Node;
 use kube::Client;
+use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error};
@@ -31,6 +34,9 @@ pub struct NodeIpam {
     ranges: Vec<Range>,
 }
 
+/// The pod CIDRs of all nodes, by node name.
+type Allocated = Mutex<HashMap<String, Vec<IpNet>>>;
+
 impl NodeIpam {
     /// Gives out parts of these ranges, one of each to every node.
     #[must_use]
@@ -39,16 +45,21 @@ impl NodeIpam {
         Self { informers, ranges }
     }
 
-    async fn sync(&self, client: &Client, events: &Recorder, name: String) -> Result<Next, Error> {
+    async fn sync(
+        &self,
+        client: &Client,
+        events: &Recorder,
+        allocated: &Allocated,
+        name: String,
+    ) -> Result<Next, Error> {
         let Some(node) = self.informers.nodes.find("", &name) else {
             return Ok(Next::Done);
         };
         if !given(&node).is_empty() {
             return Ok(Next::Done);
         }
-        let all = self.informers.nodes.all();
-        let taken: Vec<String> = all.iter().flat_map(|(_, node)| given(node)).collect();
-        let free: Option<Vec<String>> = self.ranges.iter().map(|it| it.free(&taken)).collect();
+        let free = |range: &Range| range.free_among(allocated.lock().values().flatten().copied());
+        let free: Option<Vec<String>> = self.ranges.iter().map(free).collect();
         let Some(free) = free else {
             let message = format!("Node {name} status is now: CIDRNotAvailable");
             events.record(&*node, EventType::Normal, "CIDRNotAvailable", message);
@@ -62,14 +73,10 @@ impl NodeIpam {
     }
 }
 
-fn given(node: &Node) -> Vec<String> {
-    let spec = node.spec.clone().unwrap_or_default();
-    let all = spec.pod_cidrs.unwrap_or_default();
-    if all.is_empty() {
-        spec.pod_cidr.into_iter().collect()
-    } else {
-        all
-    }
+fn given(node: &Node) -> &[String] {
+    let Some(spec) = &node.spec else { return &[] };
+    let all = spec.pod_cidrs.as_deref().filter(|all| !all.is_empty());
+    all.unwrap_or(spec.pod_cidr.as_slice())
 }
 
 #[async_trait]
@@ -80,23 +87,27 @@ impl Controller for NodeIpam {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let queue = Arc::new(Queue::default().named("cidrallocator_node"));
-        let add = queue.clone();
-        let _nodes = self
-            .informers
-            .nodes
-            .listen(&client, move |change: &Change<Node>| {
-                if change
-                    .new
-                    .as_ref()
-                    .is_some_and(|node| given(node).is_empty())
-                {
-                    add.add(change.key.name.clone());
+        let allocated = Arc::new(Allocated::default());
+        let (add, record) = (queue.clone(), allocated.clone());
+        let on_change = move |change: &Change<Node>| {
+            let name = &change.key.name;
+            match change.new.as_deref().map(given) {
+                None => drop(record.lock().remove(name)),
+                Some([]) => {
+                    record.lock().remove(name);
+                    add.add(name.clone());
                 }
-            });
+                Some(cidrs) => {
+                    let cidrs = cidrs.iter().filter_map(|text| range::parse(text));
+                    record.lock().insert(name.clone(), cidrs.collect());
+                }
+            }
+        };
+        let _nodes = self.informers.nodes.listen(&client, on_change);
         self.informers.nodes.synced().await;
         let events = Recorder::new(&client, "cidrAllocator");
         work(&stop, &queue, WORKERS, NAME, |name| {
-            self.sync(&client, &events, name)
+            self.sync(&client, &events, &allocated, name)
         })
         .await
     }

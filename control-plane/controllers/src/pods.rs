@@ -8,7 +8,7 @@ mod tests;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{Pod, PodCondition, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, ResourceExt};
 use reconcile::Error;
@@ -95,11 +95,29 @@ pub(crate) fn trim(pod: &mut Pod) {
     if let Some(volumes) = &mut spec.volumes {
         volumes.retain(|it| it.persistent_volume_claim.is_some() || it.ephemeral.is_some());
     }
+    // Services refer to ports by name.
+    let has_named_port = |it: &Container| it.ports.iter().flatten().any(|port| port.name.is_some());
+    spec.containers.retain(has_named_port);
     let init_containers = spec.init_containers.iter_mut().flatten();
     for container in spec.containers.iter_mut().chain(init_containers) {
         (container.command, container.args) = (None, None);
         (container.env, container.volume_mounts) = (None, None);
+        container.resources = None;
     }
+    // A Job's failure policy may refer to any condition or container of a pod that has failed or is terminating.
+    if !is_active(pod) {
+        return;
+    }
+    let Some(status) = &mut pod.status else {
+        return;
+    };
+    if let Some(conditions) = &mut status.conditions {
+        conditions.retain(|it| matches!(&*it.type_, "Ready" | "DisruptionTarget"));
+    }
+    if let Some(containers) = &mut status.container_statuses {
+        containers.retain(|it| it.restart_count > 0);
+    }
+    (status.allocated_resources, status.resources) = (None, None);
 }
 
 /// The pod that `parent` makes from a template; the server finds the end of its name.

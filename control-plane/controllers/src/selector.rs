@@ -7,7 +7,7 @@ use kube::Resource;
 
 /// What the labels of an object must be.
 #[derive(Clone, Debug)]
-pub(crate) struct Selector(api::selector::LabelSelector);
+pub(crate) struct Selector(pub(crate) api::selector::LabelSelector);
 
 impl Selector {
     /// `None` and what is malformed select nothing, `{}` selects everything.

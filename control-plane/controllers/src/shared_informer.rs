@@ -30,7 +30,7 @@ use kube::{Api, Client, Resource, ResourceExt};
 use parking_lot::{Mutex, RwLock};
 use reconcile::Error;
 use reconcile::informer::{self, Key};
-use reconcile::list_watch::{self, Event};
+use reconcile::list_watch::{self, Event, ManagedFields};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -194,7 +194,12 @@ impl<K: Kind> SharedInformer<K> {
         if listeners.list_watch_task.is_none() {
             let (informer, api) = (self.clone(), Api::all(client.clone()));
             let handle = move |event| informer.handle(event);
-            let list_watch_task = tokio::spawn(list_watch::run(api, informer::config(), handle));
+            let list_watch_task = tokio::spawn(list_watch::run_with(
+                api,
+                informer::config(),
+                ManagedFields::Drop,
+                handle,
+            ));
             listeners.list_watch_task = Some(list_watch_task.abort_handle());
         }
         let informer = self.clone();

@@ -20,6 +20,8 @@ use crate::{events, source};
 
 /// Maximum concurrent binding cycles; at the limit the next scheduling cycle waits.
 const AT_ONCE: usize = 64;
+/// Scheduling cycles between two yields. On a busy runtime a yield takes ten times as long as a cycle.
+const BATCH: usize = 16;
 
 /// The scheduler's control loop.
 #[derive(Clone, Debug, Default)]
@@ -65,6 +67,7 @@ async fn work(actor: Actor) {
     let places = Arc::new(Semaphore::new(AT_ONCE));
     let mut acting = JoinSet::new();
     let pending = PendingPods::new();
+    let mut cycles = 0;
     loop {
         while acting.try_join_next().is_some() {}
         let Ok(place) = places.clone().acquire_owned().await else {
@@ -83,8 +86,10 @@ async fn work(actor: Actor) {
                 actor.act(work, started).await;
                 drop(place);
             });
-            // Those who follow the API server get their turn.
-            tokio::task::yield_now().await;
+            cycles = (cycles + 1) % BATCH;
+            if cycles == 0 {
+                tokio::task::yield_now().await;
+            }
             continue;
         }
         drop(place);

@@ -14,6 +14,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass};
 use kube::api::Api;
 use kube::{Client, Resource};
+use parking_lot::Mutex;
 use reconcile::informer::{self, Change, Key, Store};
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -25,6 +26,7 @@ use crate::shared::Shared;
 use crate::snapshot::Owner;
 use crate::state::State;
 use crate::view::budget::Budget;
+use crate::view::compact::Compactor;
 use crate::view::csi::{self, Capacity, Driver, Handle};
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{self, Labels};
@@ -86,12 +88,14 @@ impl Following<'_> {
                 }
                 Change::Synced => {}
             };
-            informer::follow(api, config, store, read, tell).await;
+            informer::follow_without_managed_fields(api, config, store, read, tell).await;
         });
     }
 
     fn pods(&mut self) {
-        self.one::<Pod, view::Pod>(LIVING, Into::into, |state, _, pod, old| match pod {
+        let compactor = Mutex::new(Compactor::default());
+        let read = move |pod: Pod| compactor.lock().compact(pod.into());
+        self.one(LIVING, read, |state, _, pod, old| match pod {
             Some(pod) => state.set_pod(pod, Instant::now()),
             None => state.remove_pod(old, Instant::now()),
         });

@@ -3,6 +3,7 @@
 
 pub mod affinity;
 pub mod budget;
+pub(crate) mod compact;
 pub(crate) mod csi;
 pub mod node;
 pub mod node_affinity;

@@ -27,6 +27,11 @@ pub const LATEST: &str = "9999-12-30T22:00:00";
 /// The members of a JSON object, not yet decoded. Reading this has no nesting limit.
 type Members<'a> = BTreeMap<String, &'a RawValue>;
 
+#[derive(Deserialize)]
+struct Outline<T> {
+    metadata: T,
+}
+
 /// Decodes one object.
 ///
 /// # Errors
@@ -34,6 +39,25 @@ type Members<'a> = BTreeMap<String, &'a RawValue>;
 /// If it is not a `K` even with the allowances described in the module.
 pub fn object<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
     serde_json::from_str(text).or_else(|_| from_value(value(text)?))
+}
+
+/// Decodes one object without `metadata.managedFields`, which take longer to decode than the rest of a pod.
+///
+/// # Errors
+///
+/// As [`object`].
+pub fn without_managed_fields<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
+    #[derive(Deserialize)]
+    struct Metadata<'a> {
+        #[serde(borrow, rename = "managedFields")]
+        managed: &'a RawValue,
+    }
+    let Ok(Outline::<Metadata<'_>> { metadata }) = serde_json::from_str(text) else {
+        return object(text);
+    };
+    let managed = metadata.managed.get();
+    let start = managed.as_ptr().addr() - text.as_ptr().addr();
+    object(&[&text[..start], "null", &text[start + managed.len()..]].concat())
 }
 
 /// Decodes an object from a JSON tree.
@@ -74,10 +98,6 @@ pub fn restore_times(object: &mut Value, live: &Value) {
 /// If `text` is not an object with metadata.
 pub fn identity(text: &str) -> Result<ObjectMeta, Error> {
     #[derive(Deserialize)]
-    struct Object {
-        metadata: Identity,
-    }
-    #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Identity {
         name: Option<String>,
@@ -86,7 +106,7 @@ pub fn identity(text: &str) -> Result<ObjectMeta, Error> {
         resource_version: Option<String>,
         owner_references: Option<Vec<OwnerReference>>,
     }
-    let Object { metadata } = serde_json::from_str(text)?;
+    let Outline::<Identity> { metadata } = serde_json::from_str(text)?;
     Ok(ObjectMeta {
         name: metadata.name,
         namespace: metadata.namespace,
@@ -116,12 +136,7 @@ pub(crate) fn metadata_only(text: &str) -> Result<Value, Error> {
 
 /// The metadata of an object without `managedFields`.
 fn metadata(text: &str) -> Result<Value, Error> {
-    #[derive(Deserialize)]
-    struct Object<'a> {
-        #[serde(borrow)]
-        metadata: Members<'a>,
-    }
-    let Object { mut metadata } = serde_json::from_str(text)?;
+    let Outline::<Members<'_>> { mut metadata } = serde_json::from_str(text)?;
     metadata.remove("managedFields");
     serde_json::from_str(&serde_json::to_string(&metadata)?)
 }

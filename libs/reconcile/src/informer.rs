@@ -266,13 +266,34 @@ pub async fn follow<K, T>(
     config: watcher::Config,
     store: Store<T>,
     extract: impl Fn(K) -> T,
-    mut tell: impl FnMut(Change<T>),
+    tell: impl FnMut(Change<T>),
 ) where
     K: kube::Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
+    list_watch::run(api, config, handler(store, extract, tell)).await;
+}
+
+/// As [`follow`], without the cost of decoding `metadata.managedFields`.
+pub async fn follow_without_managed_fields<K, T>(
+    api: Api<K>,
+    config: watcher::Config,
+    store: Store<T>,
+    extract: impl Fn(K) -> T,
+    on_change: impl FnMut(Change<T>),
+) where
+    K: kube::Resource + DeserializeOwned,
+{
+    let handle = handler(store, extract, on_change);
+    list_watch::run_with(api, config, list_watch::ManagedFields::Drop, handle).await;
+}
+
+fn handler<K: kube::Resource, T>(
+    store: Store<T>,
+    extract: impl Fn(K) -> T,
+    mut on_change: impl FnMut(Change<T>),
+) -> impl FnMut(Event<K>) {
     let mut listed = None;
-    let handle = move |event| digest(event, &store, &mut listed, &extract, &mut tell);
-    list_watch::run(api, config, handle).await;
+    move |event| digest(event, &store, &mut listed, &extract, &mut on_change)
 }
 
 /// Waits until `check` returns a value for the object `name`, which it is given as `None` while there is none.

@@ -65,6 +65,27 @@ pub async fn run<K>(api: Api<K>, config: Config, handle: impl FnMut(Event<K>))
 where
     K: Resource + DeserializeOwned,
 {
+    run_with(api, config, ManagedFields::Keep, handle).await;
+}
+
+/// Whether objects are reported with `metadata.managedFields`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ManagedFields {
+    /// They are decoded.
+    Keep,
+    /// They are skipped, which halves the cost of a pod.
+    Drop,
+}
+
+/// As [`run`], with a choice of what is decoded.
+pub async fn run_with<K>(
+    api: Api<K>,
+    config: Config,
+    managed_fields: ManagedFields,
+    handle: impl FnMut(Event<K>),
+) where
+    K: Resource + DeserializeOwned,
+{
     let path = api.resource_url().to_owned();
     let mut source = Source {
         name: match &config.field_selector {
@@ -74,6 +95,7 @@ where
         requests: Request::new(path),
         client: api.into_client(),
         config,
+        managed_fields,
         handle,
         failures: FailureLog::default(),
         backoff: MIN_BACKOFF,
@@ -106,6 +128,7 @@ struct Source<F> {
     requests: Request,
     client: Client,
     config: Config,
+    managed_fields: ManagedFields,
     handle: F,
     failures: FailureLog,
     backoff: Duration,
@@ -255,7 +278,11 @@ impl<F> Source<F> {
         K: Resource + DeserializeOwned,
         F: FnMut(Event<K>),
     {
-        let (version, event) = match decode::object::<K>(object.get()) {
+        let decoded: Result<K, _> = match self.managed_fields {
+            ManagedFields::Keep => decode::object(object.get()),
+            ManagedFields::Drop => decode::without_managed_fields(object.get()),
+        };
+        let (version, event) = match decoded {
             Ok(object) => (
                 object.meta().resource_version.clone(),
                 Event::Applied(object),

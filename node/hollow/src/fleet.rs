@@ -125,7 +125,7 @@ async fn serve(client: &Client, flags: &Flags) {
     for (number, store) in (0..).zip(&stores) {
         let (queue, name) = (queue.clone(), node::name(flags, number));
         let config = informer::config().fields(&format!("spec.nodeName={name}"));
-        watches.spawn(informer::follow(
+        watches.spawn(informer::follow_without_managed_fields(
             Api::<Pod>::all(client.clone()),
             config.timeout(WATCH_SECONDS.start + number % WATCH_SECONDS.len() as u32),
             store.clone(),

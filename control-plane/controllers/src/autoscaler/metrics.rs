@@ -330,6 +330,28 @@ impl Workload<'_> {
     }
 }
 
+/// Lists the pods of a scale target. The shared informer has them without their resource requests.
+pub(super) async fn list_pods(
+    client: &Client,
+    namespace: &str,
+    selector: &str,
+) -> Result<Vec<Arc<Pod>>, reconcile::Error> {
+    let selector = escape(selector);
+    let path = format!("/api/v1/namespaces/{namespace}/pods?labelSelector={selector}");
+    let decode = |pod| {
+        let failed =
+            |error| reconcile::Error::Malformed(format!("failed to decode a pod: {error}"));
+        reconcile::decode::from_value(pod)
+            .map(Arc::new)
+            .map_err(failed)
+    };
+    call::list(client, &path)
+        .await?
+        .into_iter()
+        .map(decode)
+        .collect()
+}
+
 fn escape(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }

@@ -102,6 +102,16 @@ impl Seen {
         let metadata = object.metadata;
         let finalizers = metadata.finalizers.unwrap_or_default();
         let has = |name: &str| finalizers.iter().any(|finalizer| finalizer == name);
+        let references = metadata.owner_references.unwrap_or_default();
+        // `collect` would reuse the allocation of the references, which has spare capacity.
+        let mut owners = Vec::with_capacity(references.len());
+        owners.extend(references.into_iter().map(|owner| Owner {
+            api_version: owner.api_version,
+            kind: owner.kind,
+            name: owner.name,
+            uid: owner.uid.into(),
+            blocks: owner.block_owner_deletion.unwrap_or_default(),
+        }));
         Self {
             identity: Identity {
                 api_version: resource.api_version(),
@@ -110,18 +120,7 @@ impl Seen {
                 uid: metadata.uid.unwrap_or_default().into(),
                 namespace: metadata.namespace.unwrap_or_default(),
             },
-            owners: metadata
-                .owner_references
-                .unwrap_or_default()
-                .into_iter()
-                .map(|owner| Owner {
-                    api_version: owner.api_version,
-                    kind: owner.kind,
-                    name: owner.name,
-                    uid: owner.uid.into(),
-                    blocks: owner.block_owner_deletion.unwrap_or_default(),
-                })
-                .collect(),
+            owners,
             deleting: metadata.deletion_timestamp.is_some(),
             orphan: has(ORPHAN),
             foreground: has(FOREGROUND),

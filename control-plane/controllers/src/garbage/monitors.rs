@@ -101,7 +101,7 @@ async fn follow(
 ) {
     let api = informer::metadata_api(&collector.client, &resource, "");
     let extract = |object| Seen::of(&resource, object);
-    informer::follow(api, informer::config(), store, extract, |change| {
+    informer::follow_without_managed_fields(api, informer::config(), store, extract, |change| {
         let effects = match change {
             Change::Applied(_, seen) => collector.graph.lock().observe(&seen),
             Change::Deleted(_, seen) => collector.graph.lock().vanish(&seen.identity),

@@ -73,13 +73,13 @@ impl Range {
     /// The first node CIDR that overlaps none of `taken`.
     #[must_use]
     pub fn free(&self, taken: &[String]) -> Option<String> {
+        self.free_among(taken.iter().filter_map(|text| parse(text)))
+    }
+
+    pub(super) fn free_among(&self, taken: impl Iterator<Item = IpNet>) -> Option<String> {
         // Another allocator may have assigned subnets of other sizes.
         let (mut occupied, mut larger) = (HashSet::new(), Vec::new());
-        for subnet in taken
-            .iter()
-            .filter_map(|text| parse(text))
-            .chain(self.services)
-        {
+        for subnet in taken.chain(self.services) {
             if subnet.prefix_len() < self.part {
                 larger.push(subnet);
             } else if let Ok(enclosing) = IpNet::new(subnet.addr(), self.part) {
@@ -94,7 +94,7 @@ impl Range {
     }
 }
 
-fn parse(text: &str) -> Option<IpNet> {
+pub(super) fn parse(text: &str) -> Option<IpNet> {
     let (address, length) = gocompat::net::parse_cidr(text)?;
     Some(IpNet::new(address, length).ok()?.trunc())
 }

@@ -60,3 +60,36 @@ async fn what_fails_for_all_is_tried_once() {
     .unwrap();
     assert_eq!(all.load(Ordering::Relaxed), 100);
 }
+
+#[test]
+fn trimming_keeps_what_controllers_read() {
+    let status = |name, restarts| json!({"name": name, "restartCount": restarts, "image": "i", "imageID": "", "ready": true});
+    let trimmed = |phase| {
+        let mut pod: Pod = serde_json::from_value(json!({
+            "spec": {"containers": [
+                {"name": "a", "ports": [{"containerPort": 1}]},
+                {"name": "b", "ports": [{"containerPort": 2, "name": "web"}], "args": ["x"]},
+            ]},
+            "status": {
+                "phase": phase,
+                "conditions": [{"type": "Custom", "status": "True"}, {"type": "Ready", "status": "True"}],
+                "containerStatuses": [status("a", 3), status("b", 0)],
+            },
+        }))
+        .unwrap();
+        trim(&mut pod);
+        serde_json::to_value(pod).unwrap()
+    };
+    let running = trimmed("Running");
+    assert_eq!(
+        running["spec"]["containers"],
+        json!([{"name": "b", "ports": [{"containerPort": 2, "name": "web"}]}])
+    );
+    assert_eq!(
+        running["status"],
+        json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [status("a", 3)]})
+    );
+    let failed = trimmed("Failed");
+    assert_eq!(failed["status"]["conditions"][0]["type"], "Custom");
+    assert_eq!(failed["status"]["containerStatuses"][1], status("b", 0));
+}

@@ -6,6 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::ops::Deref;
 use std::sync::Arc;
 
+use api::selector::{LabelSelector, Operator};
 use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::ResourceExt as _;
 use reconcile::informer::Key;
@@ -143,6 +144,20 @@ impl<K: Kind> SharedInformer<K> {
             let has = |(key, value)| object.labels().get(key).is_some_and(|it| it == value);
             labels.clone().all(has)
         });
+        found
+    }
+
+    /// The objects that a label selector matches.
+    pub(crate) fn matching(&self, namespace: &str, selector: &LabelSelector) -> Vec<Arc<K>> {
+        let requirements = selector.requirements().iter();
+        let required = requirements.filter_map(|it| match (it.operator, &it.values[..]) {
+            (Operator::Equals | Operator::DoubleEquals | Operator::In, [value]) => {
+                Some((&*it.key, &**value))
+            }
+            _ => None,
+        });
+        let mut found = self.labeled(namespace, required);
+        found.retain(|it| selector.matches(|key| it.labels().get(key).map(String::as_str)));
         found
     }
 

@@ -203,6 +203,17 @@ fn indexes_follow_changes_of_owner_labels_and_node() {
         ""
     );
     assert_eq!(names(pods.labeled("x", [])), "abc");
+    for (selector, expected) in [
+        ("", "abc"),
+        ("app=shop", "ac"),
+        ("app in (blog)", "b"),
+        ("app in (blog,shop)", "abc"),
+        ("tier=web,app!=shop", "b"),
+        ("app=shop,app=blog", ""),
+    ] {
+        let parsed = api::selector::LabelSelector::parse(selector).unwrap();
+        assert_eq!(names(pods.matching("x", &parsed)), expected, "{selector}");
+    }
 
     let service = |namespace, name, selector| json!({"metadata": {"namespace": namespace, "name": name}, "spec": {"selector": selector}});
     let services: SharedInformer<Service> = running([

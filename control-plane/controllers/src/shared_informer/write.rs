@@ -141,7 +141,7 @@ impl<K: Kind> SharedInformer<K> {
     ) -> Result<K, Error> {
         let request = request.map_err(kube::Error::BuildRequest)?;
         let text = client.request_text(request).await?;
-        let object: K = decode::object(&text).map_err(|error| {
+        let object: K = decode::without_managed_fields(&text).map_err(|error| {
             let metadata = decode::identity(&text).unwrap_or_default();
             let (kind, key) = (K::kind(&()), Key::of(&metadata));
             self.put_undecodable(metadata, false);

@@ -70,3 +70,15 @@ fn the_metadata_of_a_deep_object_is_read() {
     let expected = json!({"metadata": {"name": "a", "uid": "1"}});
     assert_eq!(metadata_only(&text).unwrap(), expected);
 }
+
+#[test]
+fn only_the_managed_fields_of_the_metadata_are_dropped() {
+    let others = r#""data": {"managedFields": "ä"}"#;
+    for managed in [r#""managedFields": [{"manager": "é]"}], "#, ""] {
+        let text = format!(r#"{{{others}, "metadata": {{{managed}"name": "a"}}}}"#);
+        let map: k8s_openapi::api::core::v1::ConfigMap = without_managed_fields(&text).unwrap();
+        assert_eq!(map.metadata.managed_fields, None);
+        assert_eq!(map.metadata.name.unwrap(), "a");
+        assert_eq!(map.data.unwrap()["managedFields"], "ä");
+    }
+}

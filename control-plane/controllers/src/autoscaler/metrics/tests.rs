@@ -42,25 +42,30 @@ fn respond(uri: &str) -> Option<Value> {
 
 /// The recommendation for a workload of ready pods, and the metric's current value.
 async fn recommend(replicas: i32, behavior: Value, metric: Value) -> Result<(i32, Value), String> {
-    let service = tower::service_fn(async |request: http::Request<Body>| {
-        let found = respond(&request.uri().to_string());
+    let service = tower::service_fn(move |request: http::Request<Body>| {
+        let uri = request.uri().to_string();
+        let pod = |at| {
+            let status =
+                json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
+            json!({"metadata": {"name": format!("p{at}")}, "status": status})
+        };
+        let found = if uri.starts_with("/api/v1/namespaces/shop/pods?labelSelector=app%3Dweb&") {
+            Some(json!({"metadata": {}, "items": (0..replicas).map(pod).collect::<Value>()}))
+        } else {
+            respond(&uri)
+        };
         let response = http::Response::builder().status(if found.is_some() { 200 } else { 404 });
         let body = Body::from(found.unwrap_or_default().to_string().into_bytes());
-        Ok::<_, Infallible>(response.body(body).unwrap())
+        std::future::ready(Ok::<_, Infallible>(response.body(body).unwrap()))
     });
-    let pod = |at| {
-        let status =
-            json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
-        let pod = json!({"metadata": {"name": format!("p{at}")}, "status": status});
-        Arc::new(serde_json::from_value(pod).unwrap())
-    };
+    let client = &Client::new(service, "default");
     let behavior: Option<HorizontalPodAutoscalerBehavior> =
         serde_json::from_value(behavior).unwrap();
     let workload = Workload {
-        client: &Client::new(service, "default"),
+        client,
         namespace: "shop",
         selector: "app=web",
-        pods: (0..replicas).map(pod).collect(),
+        pods: list_pods(client, "shop", "app=web").await.unwrap(),
         spec_replicas: replicas,
         status_replicas: replicas,
         behavior: behavior.as_ref(),

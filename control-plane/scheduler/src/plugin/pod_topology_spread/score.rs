@@ -1,8 +1,6 @@
 //! PodTopologySpread score (`ScheduleAnyway`): prefers topology domains with fewer matching pods. Constraints with many
 //! domains weigh more, so that zone spreading does not drown out node spreading.
 
-use std::collections::HashSet;
-
 use super::{HOSTNAME, Rule, is_in_all};
 use crate::plugin::BEST;
 use crate::snapshot::{NodeInfo, Snapshot};
@@ -29,14 +27,20 @@ pub(super) fn score(
         let is_by_node = rule.constraint.topology == HOSTNAME;
         // What is counted, by slot for nodes and by part for everything else.
         let (there, parts) = if is_by_node {
-            let slots = world.hosts().map(|host| host.slot + 1).max().unwrap_or(0);
+            let slots = hosts.iter().map(|host| host.slot + 1).max().unwrap_or(0);
             let mut there = vec![0_i64; slots];
-            rule.each_counted(pod, world, |slot, count| there[slot] += count);
+            rule.each_counted(pod, world, |slot, count| {
+                if let Some(sum) = there.get_mut(slot) {
+                    *sum += count;
+                }
+            });
             (there, judged)
         } else {
-            let judged = hosts.iter().filter(|host| counts(host.slot));
-            let known: HashSet<Option<usize>> =
-                judged.map(|host| column.value(host.slot)).collect();
+            // The last domain is that of nodes without the label.
+            let mut known = vec![false; column.bound() + 1];
+            for host in hosts.iter().filter(|host| counts(host.slot)) {
+                known[column.value(host.slot).unwrap_or(column.bound())] = true;
+            }
             let mut there = vec![0; column.bound()];
             rule.each_counted(pod, world, |slot, count| {
                 let part = column.value(slot);
@@ -46,14 +50,14 @@ pub(super) fn score(
                         .is_some_and(|host| rule.honors(pod, &host.node))
                 };
                 if let Some(part) = part
-                    && known.contains(&Some(part))
+                    && known[part]
                     && counts(slot)
                     && honors()
                 {
                     there[part] += count;
                 }
             });
-            (there, known.len())
+            (there, known.iter().filter(|is_known| **is_known).count())
         };
         let weight = ((parts + 2) as f64).ln();
         for (sum, host) in sums.iter_mut().zip(hosts) {
