@@ -27,6 +27,8 @@ pub(crate) struct Used {
     pub(crate) rss_mib: f64,
     /// The same, but what several share is divided among them.
     pub(crate) pss_mib: f64,
+    /// Bytes written to disk since they started.
+    pub(crate) written_bytes: u64,
 }
 
 impl Drop for Cluster {
@@ -61,7 +63,12 @@ impl Cluster {
         let log = self.folder.path().join("log");
         let began = Instant::now();
         let mut child = Command::new(&self.program)
-            .args(["up", "--node-name=one", "--data-dir"])
+            .args([
+                "up",
+                "--node-name=one",
+                "--kubelet-arg=max-pods=250",
+                "--data-dir",
+            ])
             .arg(self.data_dir())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -146,6 +153,7 @@ impl Cluster {
                 .context("no Pss field in the process's memory statistics")?
                 .parse()?;
             used.cpu += usage.cpu;
+            used.written_bytes += usage.written_bytes;
             used.rss_mib += usage.rss_kib as f64 / 1024.0;
             used.pss_mib += f64::from(pss) / 1024.0;
         }

@@ -16,6 +16,8 @@ pub(crate) enum Unit {
     Mebibytes,
     /// Processor time by wall-clock time.
     PercentOfCore,
+    /// Of disk writes.
+    MegabytesPerDay,
 }
 
 /// One line of the table.
@@ -50,6 +52,7 @@ impl Figure {
             Unit::Milliseconds => "ms",
             Unit::Mebibytes => "MiB",
             Unit::PercentOfCore => "% of a core",
+            Unit::MegabytesPerDay => "MB a day",
         };
         let verdict = match self.bar {
             None => "",
@@ -93,7 +96,7 @@ pub(crate) fn print(
     markdown: Option<&Path>,
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
-    let head = ["figure", "value", "bar", "verdict"].map(str::to_owned);
+    let head = ["figure", "value", "goal", "result"].map(str::to_owned);
     let mut grid = Grid::new(head.to_vec(), 1);
     for figure in figures {
         grid.push(figure.cells());
@@ -104,7 +107,7 @@ pub(crate) fn print(
             writeln!(file, "# A whole cluster on one machine\n")?;
             writeln!(
                 file,
-                "- machine: {} cores, {} MiB, Linux {}; who measures shares them\n",
+                "- machine: {} cores, {} MiB, Linux {}, shared with the load generator\n",
                 about.cores, about.memory_mib, about.kernel
             )?;
             grid.markdown(file)

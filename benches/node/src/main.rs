@@ -40,7 +40,7 @@ struct Cli {
     #[arg(long, default_value_t = 50)]
     pods: usize,
     /// Number of pods started at once
-    #[arg(long, default_value_t = 100)]
+    #[arg(long, default_value_t = 250)]
     crowd: usize,
     /// Number of Services
     #[arg(long, default_value_t = 1_000)]
@@ -128,9 +128,14 @@ async fn measure(cli: &Cli, figures: &mut Vec<Figure>) -> anyhow::Result<()> {
     let after = cluster.usage()?;
     let percent = (after.cpu - before.cpu).as_secs_f64() * 100.0
         / Duration::from_secs(cli.idle.max(1)).as_secs_f64();
-    figures
-        .push(Figure::new("idle: resident memory", after.rss_mib, Unit::Mebibytes).at_most(100.0));
-    figures.push(Figure::new("idle: processor time", percent, Unit::PercentOfCore).at_most(0.5));
+    let written = (after.written_bytes - before.written_bytes) as f64 / 1e6;
+    let daily = written * 86_400.0 / cli.idle.max(1) as f64;
+    figures.extend([
+        Figure::new("idle: RSS", after.rss_mib, Unit::Mebibytes),
+        Figure::new("idle: PSS", after.pss_mib, Unit::Mebibytes).at_most(50.0),
+        Figure::new("idle: CPU", percent, Unit::PercentOfCore).at_most(0.5),
+        Figure::new("idle: disk writes", daily, Unit::MegabytesPerDay).at_most(20.0),
+    ]);
     let image = harness::image::write(cluster.folder(), pods::IMAGE)?;
     cluster.pintle(&["image", "import", &image.to_string_lossy()])?;
     let client = cluster.client().await?;

@@ -140,6 +140,7 @@ pub(crate) async fn at_once(
 ) -> anyhow::Result<()> {
     let pods: Api<Pod> = Api::default_namespaced(client.clone());
     let names: Vec<String> = (0..count).map(|at| format!("crowd-{at}")).collect();
+    let before = cluster.usage()?;
     let began = Instant::now();
     run(&pods, &names).await?;
     figures.push(Figure::new(
@@ -147,12 +148,18 @@ pub(crate) async fn at_once(
         millis(began.elapsed()),
         Unit::Milliseconds,
     ));
-    let used = cluster.usage()?;
-    figures.push(Figure::new(
-        format!("{count} pods: memory of all that is ours"),
-        used.pss_mib,
-        Unit::Mebibytes,
-    ));
+    // The allocator returns what the start has freed.
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    let pss = cluster.usage()?.pss_mib;
+    let per_pod = (pss - before.pss_mib) / count.max(1) as f64;
+    figures.extend([
+        Figure::new(
+            format!("{count} pods: PSS of Pintle and its shims"),
+            pss,
+            Unit::Mebibytes,
+        ),
+        Figure::new("PSS added by each pod", per_pod, Unit::Mebibytes).at_most(1.0),
+    ]);
     figures.push(Figure::new(
         format!("{count} pods, until all are gone"),
         millis(clear(&pods).await?),
