@@ -1,9 +1,8 @@
 //! `cargo xtask bench`: builds and runs the benchmarks of our servers against the reference implementations.
 //!
-//! `bench apiserver ...` compares the API server with k8s.io/apiextensions-apiserver, and `bench node ...` measures a
-//! whole cluster on this machine. `bench plane ...` measures the control plane at scale and beside Kubernetes' own, and
-//! `bench gateway` compares the built-in proxy with nginx. All other arguments go to `load`, which compares the store
-//! with etcd.
+//! `bench plane ...` measures the control plane at scale and beside Kubernetes' own; `bench apiserver` is short for
+//! `bench plane compare`. `bench node ...` measures a whole cluster on this machine, and `bench gateway` compares the
+//! built-in proxy with nginx. All other arguments go to `load`, which compares the store with etcd.
 
 mod earlier;
 
@@ -26,15 +25,9 @@ const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     crate::peers::run(workspace)?;
     match arguments.split_first() {
-        Some((first, rest)) if first == "apiserver" => {
-            crate::peers::reference(workspace)?;
+        Some((first, _)) if first == "apiserver" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
-            cargo(workspace, &["build", "--release", "-p", "apiload"])?;
-            let last = ["--last", RESULTS].map(str::to_owned);
-            match rest {
-                [] => measure(workspace, "release/apiload", &last),
-                given => measure(workspace, "release/apiload", given),
-            }
+            plane(workspace, &["compare".to_owned()])
         }
         Some((first, rest)) if first == "node" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;

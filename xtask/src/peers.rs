@@ -26,9 +26,6 @@ const BINARIES: [(&str, &str); 3] = [
 /// The same of Kubernetes' programs: kubectl's module leaves it to others to be a program, so ours is one.
 const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 
-/// The official library that serves custom resources, which `cargo xtask bench` measures ours beside.
-const REFERENCE: [(&str, &str); 1] = [("./apiextensions-apiserver", "apiextensions-apiserver")];
-
 /// The real API server, which only `cargo xtask test apidiff` needs.
 const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];
 
@@ -80,12 +77,6 @@ const PACKAGES: [(&str, &str); 22] = [
 
 /// What is said where Go is missing.
 const NO_GO: &str = "failed to start `go`: install Go 1.26 or newer";
-
-/// Builds what the API server is measured beside; tests do without it.
-pub(crate) fn reference(workspace: &Path) -> anyhow::Result<()> {
-    let module = workspace.join("tests/peers/apiextensions");
-    build(&module, &workspace.join("target/peers"), &REFERENCE, &[])
-}
 
 /// Builds the real API server, which takes several minutes.
 pub(crate) fn api_server(workspace: &Path) -> anyhow::Result<()> {

@@ -106,8 +106,7 @@ fn work_of_another_kind_than_etcds_is_measured_by_the_generator() {
 #[test]
 fn the_results_that_are_kept_can_be_read() {
     let results = Path::new(env!("CARGO_MANIFEST_DIR")).join("../results");
-    let mut tables = files(&results).unwrap();
-    tables.retain(|file| !file.ends_with("apiserver.json"));
+    let tables = files(&results).unwrap();
     assert!(!tables.is_empty());
     for table in tables {
         let earlier: Earlier = serde_json::from_slice(&std::fs::read(&table).unwrap())
