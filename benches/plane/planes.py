@@ -19,6 +19,7 @@ from typing import Any
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
 # Room for 8,192 nodes.
 CLUSTER_CIDR = "--cluster-cidr=10.128.0.0/11"
+MAX_IDLE_SECONDS = 10
 
 
 def free_ports(count: int) -> list[int]:
@@ -169,6 +170,9 @@ class Plane:
     ) -> http.client.HTTPResponse:
         """Sends a request on this thread's connection. Raises an HTTPException unless it succeeds."""
         connection = self.local.__dict__.pop("connection", None)
+        # The server closes a connection that has been idle for long.
+        if connection and time.monotonic() - self.local.used > MAX_IDLE_SECONDS:
+            connection.close()
         connection = connection or http.client.HTTPSConnection(
             "127.0.0.1", self.port, context=self.tls, timeout=300
         )
@@ -182,7 +186,7 @@ class Plane:
             raise http.client.HTTPException(
                 f"{method} {path}: {response.read()[:300]!r}"
             )
-        self.local.connection = connection
+        self.local.connection, self.local.used = connection, time.monotonic()
         return response
 
     def request(
