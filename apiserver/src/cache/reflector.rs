@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use failures::FailureLog;
 use tokio::sync::watch;
+use tokio::task::JoinError;
 
 use super::shape::Held;
 use super::{Cache, Entry};
@@ -41,7 +42,7 @@ struct Position {
     is_restored: bool,
 }
 
-async fn keep(cache: &Cache) {
+async fn keep(cache: &Arc<Cache>) {
     let (mut position, failures) = (Position::default(), FailureLog::default());
     loop {
         let error = tokio::select! {
@@ -85,7 +86,7 @@ async fn check_history(cache: &Cache, position: &Position) -> Result<(), StoreEr
 }
 
 /// Lists if need be, then watches until that fails.
-async fn follow(cache: &Cache, position: &mut Position) -> StoreError {
+async fn follow(cache: &Arc<Cache>, position: &mut Position) -> StoreError {
     if !cache.is_filled() {
         match fill(cache, position).await {
             Ok(revision) => cache.revision.send_replace(revision),
@@ -119,35 +120,32 @@ async fn follow(cache: &Cache, position: &mut Position) -> StoreError {
 }
 
 /// Lists the store into the cache, which was at revision `position.lost` before.
-async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError> {
+async fn fill(cache: &Arc<Cache>, position: &mut Position) -> Result<i64, StoreError> {
     let prefix = cache.prefix.as_bytes();
     let end = after_prefix(prefix);
-    let mut start = prefix.to_vec();
-    let mut revision = 0;
+    let first = cache.store.list(prefix, &end, PAGE, 0).await?;
+    let (revision, mut page) = (first.revision, first.items);
     let mut newest: Option<Stored> = None;
     let mut found: HashMap<String, Vec<Entry>> = HashMap::new();
-    loop {
-        let page = cache.store.list(&start, &end, PAGE, revision).await?;
-        if revision == 0 {
-            revision = page.revision;
-        }
-        let is_last = page.items.len() < PAGE as usize;
-        for (folder, entry) in decode_page(cache, &page.items) {
-            found.entry(folder).or_default().push(entry);
-        }
-        for stored in page.items {
-            start.clear();
-            start.extend_from_slice(&stored.key);
-            start.push(0);
-            if newest
-                .as_ref()
-                .is_none_or(|it| it.revision < stored.revision)
-            {
-                newest = Some(stored);
+    while let Some(last) = page.last() {
+        let candidates = page.iter().chain(&newest);
+        newest = candidates.max_by_key(|it| it.revision).cloned();
+        let entries = if page.len() < PAGE as usize {
+            decode(cache, &std::mem::take(&mut page))
+        } else {
+            // The next page is read while this one is decoded.
+            let (start, shared) = ([&last.key[..], &[0]].concat(), cache.clone());
+            let decoding = tokio::task::spawn_blocking(move || decode_in_parallel(&shared, &page));
+            page = cache.store.list(&start, &end, PAGE, revision).await?.items;
+            match decoding.await.map_err(JoinError::try_into_panic) {
+                Ok(entries) => entries,
+                Err(Ok(panic)) => std::panic::resume_unwind(panic),
+                // The runtime is shutting down.
+                Err(Err(_)) => std::future::pending().await,
             }
-        }
-        if is_last {
-            break;
+        };
+        for (folder, entry) in entries {
+            found.entry(folder).or_default().push(entry);
         }
     }
     // Before it is asked which buckets there are: those that are made later know of it.
@@ -180,20 +178,20 @@ async fn fill(cache: &Cache, position: &mut Position) -> Result<i64, StoreError>
     Ok(revision)
 }
 
-/// Decodes a page on all cores: nothing is served until the cache is filled.
-fn decode_page(cache: &Cache, page: &[Stored]) -> Vec<(String, Entry)> {
+fn decode(cache: &Cache, values: &[Stored]) -> Vec<(String, Entry)> {
     let shapes = cache.shapes.hold();
-    let decode = |part: &[Stored]| -> Vec<_> {
-        let entries = part.iter().filter_map(|it| entry(cache, &shapes, it));
-        entries.collect()
-    };
-    if page.len() < PAGE as usize {
-        return decode(page);
-    }
+    let entries = values.iter().filter_map(|it| entry(cache, &shapes, it));
+    entries.collect()
+}
+
+/// Decodes a page on all cores: nothing is served until the cache is filled.
+fn decode_in_parallel(cache: &Cache, page: &[Stored]) -> Vec<(String, Entry)> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
         let parts = page.chunks(page.len().div_ceil(cores));
-        let threads: Vec<_> = parts.map(|part| scope.spawn(|| decode(part))).collect();
+        let threads: Vec<_> = parts
+            .map(|part| scope.spawn(|| decode(cache, part)))
+            .collect();
         let joined = threads.into_iter().map(|thread| thread.join());
         let joined = joined.flat_map(|it| it.unwrap_or_else(|it| std::panic::resume_unwind(it)));
         joined.collect()

@@ -11,6 +11,7 @@ mod admission_config;
 mod admission_webhooks;
 mod audit;
 mod auth;
+mod cache;
 mod conversion_webhooks;
 mod documents;
 mod encryption;

@@ -1,0 +1,54 @@
+//! The watch cache serves what the store holds.
+
+use futures::StreamExt as _;
+use serde_json::json;
+
+use crate::support::{ApiServer, Environment};
+
+const ALWAYS_ALLOW: &str = "--authorization-mode=AlwaysAllow";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_reads_several_pages_of_objects_as_they_were_written() {
+    let environment = Environment::new();
+    let first = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
+    let client = &first.client;
+    let create = async |number| {
+        let lease = json!({"metadata": {"name": format!("l{number}")}});
+        client.post(LEASES, &lease).await.ok();
+    };
+    let numbers = futures::stream::iter(0..2100);
+    numbers.for_each_concurrent(16, create).await;
+    let before = client.get(LEASES).await.ok()["items"].take();
+    assert_eq!(before.as_array().unwrap().len(), 2100);
+    drop(first);
+
+    let second = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
+    assert_eq!(second.client.get(LEASES).await.ok()["items"], before);
+}
+
+#[tokio::test]
+async fn a_patch_keeps_managed_fields_unless_it_sets_them() {
+    let server = ApiServer::start(&[]).await;
+    let client = &server.client;
+    let lease = json!({"metadata": {"name": "a"}, "spec": {"holderIdentity": "a"}});
+    let path = format!("{LEASES}?fieldManager=first");
+    client.post(&path, &lease).await.ok();
+    let managers = async |query: &str, kind, patch| {
+        let path = format!("{LEASES}/a");
+        let patching = format!("{path}?fieldManager=second{query}");
+        client.patch(&patching, kind, &patch).await.ok();
+        let lease = client.get(&path).await.ok();
+        let entries = lease["metadata"]["managedFields"].as_array();
+        let names = entries.into_iter().flatten();
+        let names: Vec<_> = names.map(|it| it["manager"].as_str().unwrap()).collect();
+        names.join(" ")
+    };
+    let label = |value| json!({"metadata": {"labels": {"a": value}}});
+    assert_eq!(managers("&dryRun=All", "merge", label("1")).await, "first");
+    for kind in ["merge", "strategic-merge"] {
+        assert_eq!(managers("", kind, label(kind)).await, "first second");
+    }
+    let reset = json!({"metadata": {"managedFields": [{}]}});
+    assert_eq!(managers("", "merge", reset).await, "");
+}
