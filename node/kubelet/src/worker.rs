@@ -28,7 +28,7 @@ use tonic::Status;
 
 use crate::objects::Followed;
 use crate::observed::RuntimePodStatus;
-use crate::plan::{Plan, Step, plan};
+use crate::plan::{Cause, Plan, Step, plan};
 use crate::pod::PodExt;
 use crate::pod_certificates::PodCertificates;
 use crate::probe::Probes;
@@ -77,6 +77,8 @@ pub(crate) struct Worker {
     resize_error: Option<Failure>,
     /// Nothing of the pod runs, and its volumes are gone.
     is_closed: bool,
+    /// The last sync has stopped a container for another reason than a failed probe, such as a new image.
+    is_replacing: bool,
     /// Held while the runtime makes something.
     making: Arc<Mutex<()>>,
     first_seen: Instant,
@@ -118,6 +120,7 @@ impl Worker {
             ended: rejected,
             resize_error: None,
             is_closed: false,
+            is_replacing: false,
             making: Arc::default(),
             first_seen: Instant::now(),
         }
@@ -200,7 +203,21 @@ impl Worker {
             finished,
         } = plan(pod, &observed, &self.memory, now);
         self.note_waits(pod, &steps);
-        self.update_status(pod, &observed, false);
+        // Kubernetes stops and starts a changed container in one sync, so the pod does not become unready in between.
+        let starts = steps.iter().any(|it| matches!(it, Step::Start { .. }));
+        if !(self.is_replacing && starts) {
+            self.update_status(pod, &observed, false);
+        }
+        let replaces = |step: &Step| {
+            matches!(
+                step,
+                Step::Kill {
+                    cause: Cause::Other,
+                    ..
+                }
+            )
+        };
+        self.is_replacing = steps.iter().any(replaces);
         if finished {
             return self.finish(pod).await;
         }

@@ -92,6 +92,28 @@ async fn a_pod_runs_restarts_and_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_pod_stays_ready_while_its_image_is_replaced() {
+    let cluster = Cluster::start().await;
+    let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });
+    cluster.create(&spec).await;
+    let mut pod = cluster.until_phase("Running").await;
+    let version = pod["metadata"]["resourceVersion"].take();
+    pod["spec"]["containers"][0]["image"] = "nginx:2".into();
+    cluster.put(cluster::POD, &pod).await;
+    let restarted =
+        |pod: &serde_json::Value| pod["status"]["containerStatuses"][0]["restartCount"] == 1;
+    cluster.until(cluster::POD, restarted).await;
+    let states = cluster.pods_since(version.as_str().unwrap()).await;
+    assert!(states.iter().any(restarted));
+    for pod in states {
+        assert_eq!(
+            pod["status"]["containerStatuses"][0]["ready"], true,
+            "{pod}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pod_that_is_removed_by_force_ends_all_the_same() {
     let cluster = Cluster::start().await;
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });

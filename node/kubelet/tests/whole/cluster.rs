@@ -163,6 +163,15 @@ impl Cluster {
         last
     }
 
+    /// The states of the pods since a resource version.
+    pub(crate) async fn pods_since(&self, version: &str) -> Vec<Value> {
+        let path = format!("/api/v1/pods?watch=1&timeoutSeconds=1&resourceVersion={version}");
+        let request = http::Request::get(path).body(Vec::new()).unwrap();
+        let events = self.client.request_text(request).await.unwrap();
+        let object = |line| serde_json::from_str::<Value>(line).unwrap()["object"].take();
+        events.lines().map(object).collect()
+    }
+
     pub(crate) async fn until_phase(&self, phase: &str) -> Value {
         self.until(POD, |pod| pod["status"]["phase"] == phase).await
     }
