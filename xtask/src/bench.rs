@@ -25,7 +25,10 @@ const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     crate::peers::run(workspace)?;
     match arguments.split_first() {
-        Some((first, _)) if first == "apiserver" => {
+        Some((first, rest)) if first == "apiserver" => {
+            if !rest.is_empty() {
+                crate::say("warning: `bench apiserver` ignores its arguments")?;
+            }
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
             plane(workspace, &["compare".to_owned()])
         }
