@@ -235,7 +235,7 @@ impl AuthChain {
             following.spawn(follow_kind(
                 cache.clone(),
                 folder,
-                follow::whole,
+                follow::WHOLE,
                 move |namespace, name, object| {
                     let mut rules = rules.write();
                     match object {
@@ -253,9 +253,9 @@ impl AuthChain {
                     cache.clone(),
                     folder,
                     if kind == "Pod" {
-                        follow::pod_references
+                        follow::POD_REFERENCES
                     } else {
-                        follow::whole
+                        follow::WHOLE
                     },
                     move |namespace, name, object| {
                         let graph = &mut nodes.write().graph;

@@ -17,9 +17,11 @@ pub(crate) mod custom_shapes;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
+mod listing;
 mod own_writes;
 mod reflector;
 mod shape;
+mod trees;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -39,6 +41,9 @@ use crate::storage::{Leases, Store, StoreError};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_cache::*;
+
+/// The resource prefix of Events.
+const EVENTS: &str = "events";
 
 /// The watch cache: one bucket per resource, and the revision they have reached.
 #[derive(Debug)]
@@ -60,6 +65,9 @@ pub struct Cache {
     /// Set once an object could not be decrypted. Never unset.
     has_corrupt: AtomicBool,
     own_writes: own_writes::OwnWrites,
+    pub(crate) trees: trees::Trees,
+    /// True from [`Cache::with_deferred_events`] until the Events are cached.
+    events_pending: watch::Sender<bool>,
 }
 
 impl Cache {
@@ -78,6 +86,23 @@ impl Cache {
             shapes: shape::ShapeTable::default(),
             has_corrupt: AtomicBool::new(false),
             own_writes: own_writes::OwnWrites::default(),
+            trees: trees::Trees::default(),
+            events_pending: watch::Sender::new(false),
+        }
+    }
+
+    /// Lets the cache count as filled before it has the Events, which are most objects of a large cluster. Their
+    /// readers must wait for [`Cache::has_resource`].
+    pub(crate) fn with_deferred_events(self) -> Self {
+        self.events_pending.send_replace(true);
+        self
+    }
+
+    /// Waits until a resource is no longer deferred.
+    pub(crate) async fn has_resource(&self, folder: &str) {
+        if folder == EVENTS {
+            // The sender lives as long as this cache does.
+            let _ = self.events_pending.subscribe().wait_for(|it| !it).await;
         }
     }
 
@@ -121,7 +146,7 @@ impl Cache {
     /// # Errors
     /// The store cannot be written.
     pub async fn lease(&self, folder: &str) -> Result<i64, StoreError> {
-        if folder != "events" || self.events_last <= 0 {
+        if folder != EVENTS || self.events_last <= 0 {
             return Ok(0);
         }
         self.leases.of(&self.store, self.events_last).await

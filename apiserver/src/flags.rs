@@ -37,6 +37,9 @@ pub struct Options {
     /// Whether the nodes enforce NetworkPolicies, so that writing one gets no warning.
     #[arg(skip)]
     pub enforces_network_policy: bool,
+    /// Direct writes to a store in the same process.
+    #[arg(skip)]
+    pub local_txn: Option<crate::storage::route::LocalTxn>,
     /// External authenticators and authorizers.
     #[command(flatten)]
     pub auth: auth::AuthFlags,
@@ -54,6 +57,7 @@ impl From<Flags> for Options {
             production: production::ProductionFlags::default(),
             type_check_admission_policies: false,
             enforces_network_policy: false,
+            local_txn: None,
             auth: auth::AuthFlags::default(),
             admission_control_config_file: None,
         }

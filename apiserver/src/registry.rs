@@ -115,6 +115,9 @@ impl ServedResource {
     pub fn fill(&self, object: &mut Value) -> Result<(), DecodeError> {
         if let Some(kept) = self.kept_as {
             set_kind(object, &self.gvk());
+            if versions::is_lossless(&self.kind) {
+                return Ok(());
+            }
             versions::convert(object, kept)?;
             versions::convert(object, &self.api_version())?;
         }

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use crate::cache::Entry;
 use crate::cache::encodings::Framing;
+use crate::cache::{Cache, Entry};
 use crate::chain::joined;
 use crate::chain::media::{self, Accepted, Encoding, Form};
 use crate::chain::reply::with;
@@ -80,6 +80,29 @@ pub fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Respons
             encoded(code, encoding, &table)
         }
     })
+}
+
+/// As [`object`], for an object that the request has stored. Reuses the JSON that was made for the watch cache.
+pub(crate) fn written(
+    cache: &Cache,
+    ctx: &RequestContext,
+    code: u16,
+    written: &Value,
+) -> Result<Response<Body>> {
+    let endpoint = &ctx.endpoint;
+    let is_plain = (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Json, Form::Plain);
+    let text = |field| crate::object::text(written, field);
+    if is_plain
+        && endpoint.shows_bytes()
+        && !ctx.query.is_dry_run()
+        && let Ok(revision) = text("resourceVersion").parse()
+        && let rest = endpoint.rest(text("namespace"), text("name"))
+        && let Some(json) = cache.written_json(&endpoint.folder, &rest, revision)
+    {
+        let body = [&endpoint.head[..], &json[1..], b"\n"].concat();
+        return Ok(bytes(code, "application/json", body));
+    }
+    object(ctx, code, written)
 }
 
 /// Builds the response for a cached object, reusing its bytes if the client accepts them unchanged.

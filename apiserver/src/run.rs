@@ -163,11 +163,13 @@ pub async fn serve_on(
     let metrics = Metrics::new()?;
     let production = production::Production::new(&mut options, metrics.registry()).await?;
     let flags = options.flags;
-    let store =
-        Store::measured(route, metrics.store.clone()).with_encryption(production.encryption);
+    let store = Store::measured(route, metrics.store.clone())
+        .with_local_txn(options.local_txn)
+        .with_encryption(production.encryption);
     let events_last = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
-    let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, events_last));
+    let cache = Cache::new(store.clone(), &flags.etcd_prefix, events_last);
+    let cache = Arc::new(cache.with_deferred_events());
     let gate = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let mut plugin_config =

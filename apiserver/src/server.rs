@@ -358,6 +358,9 @@ impl Server {
             Box::pin(self.provision_namespace(ctx)).await?;
         }
         let is_create = ctx.info.verb == "create" && has(Verb::Create);
+        if !is_create {
+            cache.has_resource(&ctx.endpoint.folder).await;
+        }
         // To the end of the request.
         let mut held = self.bodies.held();
         match ctx.part.as_ref().map_or("", |part| &part.name) {

@@ -309,7 +309,7 @@ def full(pintle: str, nodes: int = 5000) -> None:
 
 
 def churn(pintle: str) -> None:
-    """Memory during an hour in which namespaces of 1,000 pods are created and deleted"""
+    """Memory during an hour in which a namespace of 1,000 pods is created and deleted every 20 s"""
     with Plane(pintle, False) as plane:
         plane.start_nodes(100, 1000)
         start = time.monotonic()
@@ -318,6 +318,7 @@ def churn(pintle: str) -> None:
             deploy(plane, "churn", 20, 50, True)
             delete_namespace(plane, "churn")
             report(f"RSS after {elapsed:.0f} s, MiB", plane.memory_mib("VmRSS"))
+            time.sleep(max(0, start + elapsed + 20 - time.monotonic()))
 
 
 if __name__ == "__main__":

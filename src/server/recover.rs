@@ -65,7 +65,9 @@ async fn force_new_cluster(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
     ];
     let flags = [&flags[..], &crate::up::store::tls_flags(data_dir)].concat();
     let (stop, stopped) = watch::channel(false);
-    let Store { serving, routes } = Store::start(&flags, stopped)?;
+    let Store {
+        serving, routes, ..
+    } = Store::start(&flags, stopped)?;
     let stopping = async {
         let started = routes.await;
         let _ = stop.send(true);

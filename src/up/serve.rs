@@ -2,7 +2,7 @@
 
 use anyhow::{anyhow, bail};
 use apiserver::run::Ready;
-use apiserver::storage::route;
+use apiserver::storage::route::{self, LocalTxn};
 use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
@@ -27,6 +27,7 @@ impl Up {
         let Store {
             mut serving,
             routes,
+            kv,
         } = Store::start(
             &self.server.roles.etcd(self.store_flags(peer)),
             store_stopped,
@@ -42,7 +43,13 @@ impl Up {
                 encryption::check_not_needed(&self.data_dir, route.clone()).await?;
             }
             let backups = self.server.snapshots.run(&self.data_dir, route.clone());
-            let flags = self.api_flags(pki, node_config, peer)?;
+            let mut flags = self.api_flags(pki, node_config, peer)?;
+            flags.local_txn = kv.await.ok().map(|kv| {
+                LocalTxn::new(move |request| {
+                    let kv = kv.clone();
+                    Box::pin(async move { kv.txn(request).await })
+                })
+            });
             let api = apiserver::run::serve_on(flags, route.clone(), stop, ready);
             tokio::select! {
                 ended = api => ended.map_err(|error| anyhow!("API server failed: {error}")),

@@ -17,6 +17,8 @@ pub(crate) struct Store {
     pub(crate) serving: LocalBoxFuture<'static, anyhow::Result<()>>,
     /// Its gRPC services, once it knows a leader.
     pub(crate) routes: oneshot::Receiver<Routes>,
+    /// Its KV service without gRPC; available when `routes` is.
+    pub(crate) kv: oneshot::Receiver<store::rpc::LocalKv>,
 }
 
 impl Store {
@@ -27,11 +29,16 @@ impl Store {
         let mut start = store::etcd::prepare(config, stop).map_err(|error| anyhow!("{error}"))?;
         let (sender, routes) = oneshot::channel();
         start.routes = Some(sender);
+        let (sender, kv) = oneshot::channel();
         let serving = Box::pin(async {
-            let served = store::member::serve(start).await;
+            let served = store::member::serve_embedded(start, sender).await;
             served.map_err(|error| anyhow!("store failed: {error}"))
         });
-        Ok(Self { serving, routes })
+        Ok(Self {
+            serving,
+            routes,
+            kv,
+        })
     }
 }
 

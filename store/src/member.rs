@@ -20,7 +20,7 @@ pub use bootstrap::Ask;
 pub use copy::{Copy, CopyError, data_dir_of, restore_from};
 pub use open::{Opened, open};
 pub use run::{Running, start};
-pub use serve::serve;
+pub use serve::{serve, serve_embedded};
 
 use std::path::PathBuf;
 

@@ -127,6 +127,22 @@ pub struct Member {
     pub directory: std::path::PathBuf,
 }
 
+/// The KV service of a member, for callers in its process: requests and responses are not encoded.
+#[derive(Clone)]
+pub struct LocalKv(pub(crate) Arc<Member>);
+
+impl LocalKv {
+    /// Runs a transaction, as a gRPC request without metadata does.
+    ///
+    /// # Errors
+    /// As the gRPC method.
+    pub async fn txn(&self, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
+        let service = kv::Service(self.0.clone());
+        let response = pb::kv_server::Kv::txn(&service, tonic::Request::new(request)).await?;
+        Ok(response.into_inner())
+    }
+}
+
 impl Member {
     /// All services of the client port.
     pub fn routes(self: &Arc<Self>) -> Routes {

@@ -42,7 +42,7 @@ impl Plugin for NamespaceLifecycle {
             return Ok(());
         }
         let name = request.namespace;
-        let Some(namespace) = lookup.get("", "namespaces", "", name) else {
+        let Some(namespace) = lookup.get_shared("", "namespaces", "", name) else {
             return Err(Status::not_found("", "namespaces", name));
         };
         if unstructured::text(&namespace["status"]["phase"]) != "Terminating" {

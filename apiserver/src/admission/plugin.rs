@@ -1,6 +1,7 @@
 //! The admission plugin trait, and the lookup through which plugins read other objects.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde_json::Value;
 
@@ -14,6 +15,29 @@ pub trait Lookup {
 
     /// All objects of a namespace, in the order of their names; those of all namespaces if it is empty.
     fn list(&self, group: &str, resource: &str, namespace: &str) -> Vec<Value>;
+
+    /// As [`Lookup::get`], for an object that most requests read. It may be decoded once for all of them.
+    fn get_shared(
+        &self,
+        group: &str,
+        resource: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Arc<Value>> {
+        self.get(group, resource, namespace, name).map(Arc::new)
+    }
+
+    /// As [`Lookup::list`] and [`Lookup::get_shared`].
+    fn list_shared(&self, group: &str, resource: &str, namespace: &str) -> Vec<Arc<Value>> {
+        let objects = self.list(group, resource, namespace);
+        objects.into_iter().map(Arc::new).collect()
+    }
+
+    /// Returns a label of a Node.
+    fn node_label(&self, node: &str, key: &str) -> Option<String> {
+        let node = self.get("", "nodes", "", node)?;
+        node["metadata"]["labels"][key].as_str().map(str::to_owned)
+    }
 }
 
 /// An admission plugin, with a mutating and a validating phase.

@@ -128,7 +128,7 @@ fn validate_pod(
     if IGNORED.contains(&request.subresource) || is_exempt(config, request, object) {
         return Ok(());
     }
-    let Some(namespace) = lookup.get("", "namespaces", "", request.namespace) else {
+    let Some(namespace) = lookup.get_shared("", "namespaces", "", request.namespace) else {
         let name = quote(request.namespace);
         return Err(Status::internal(format!(
             "failed to lookup namespace {name}"
@@ -169,7 +169,7 @@ fn warn_of(config: &Configured, request: &Request<'_>, template: &Value, lookup:
     if is_exempt(config, request, template) {
         return;
     }
-    let Some(namespace) = lookup.get("", "namespaces", "", request.namespace) else {
+    let Some(namespace) = lookup.get_shared("", "namespaces", "", request.namespace) else {
         let name = request.namespace;
         let missing = Status::not_found("", "namespaces", name);
         let text = format!("failed to lookup namespace {}: {missing}", quote(name));

@@ -42,11 +42,8 @@ impl Plugin for PodTopologyLabels {
         if node.is_empty() {
             return Ok(());
         }
-        let Some(node) = lookup.get("", "nodes", "", node) else {
-            return Ok(());
-        };
-        for key in LABELS {
-            if let Some(value) = unstructured::label(&node, key) {
+        for (key, value) in LABELS.map(|key| (key, lookup.node_label(node, key))) {
+            if let Some(value) = value {
                 let labels = unstructured::map(unstructured::field(object, "metadata"), "labels");
                 labels.insert(key.to_owned(), value.into());
             }

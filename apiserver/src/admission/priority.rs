@@ -1,5 +1,7 @@
 //! `Priority` admission plugin: resolves a pod's PriorityClass to its priority, and allows only one default class.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -76,10 +78,10 @@ impl Plugin for Priority {
 }
 
 /// The class of pods that name none: the lowest of those marked so.
-fn default_class(lookup: &dyn Lookup) -> Option<Value> {
-    let mut classes = lookup.list(GROUP, CLASSES, "");
+fn default_class(lookup: &dyn Lookup) -> Option<Arc<Value>> {
+    let mut classes = lookup.list_shared(GROUP, CLASSES, "");
     classes.retain(|class| class["globalDefault"] == true);
-    let value = |class: &Value| class["value"].as_i64().unwrap_or(0);
+    let value = |class: &Arc<Value>| class["value"].as_i64().unwrap_or(0);
     classes.into_iter().min_by_key(value)
 }
 
@@ -89,7 +91,7 @@ fn fill(request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<(
     let class = if named.is_empty() {
         default_class(lookup)
     } else {
-        let found = lookup.get(GROUP, CLASSES, "", &named);
+        let found = lookup.get_shared(GROUP, CLASSES, "", &named);
         Some(found.ok_or_else(|| {
             let why = format!("no PriorityClass with name {named} was found");
             request.forbidden(Some(pod), why)

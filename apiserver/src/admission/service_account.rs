@@ -1,6 +1,7 @@
 //! `ServiceAccount` admission plugin: gives every pod a service account and mounts its projected token.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use api::status::Reason;
 use serde_json::{Value, json};
@@ -66,7 +67,7 @@ impl Plugin for ServiceAccount {
         }
         let account = account_of(request, object, lookup)?;
         let spec = unstructured::field(object, "spec");
-        let wishes = [spec, &account].map(|of| of["automountServiceAccountToken"].as_bool());
+        let wishes = [&*spec, &*account].map(|of| of["automountServiceAccountToken"].as_bool());
         if wishes.into_iter().flatten().next().unwrap_or(true) {
             self.mount(spec);
         }
@@ -123,10 +124,10 @@ impl Plugin for ServiceAccount {
     }
 }
 
-fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Value> {
+fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Arc<Value>> {
     let name = unstructured::text(&pod["spec"]["serviceAccountName"]);
     let namespace = request.namespace;
-    let found = lookup.get("", "serviceaccounts", namespace, name);
+    let found = lookup.get_shared("", "serviceaccounts", namespace, name);
     found.ok_or_else(|| {
         let missing = match &api::validate::name::path_segment(name, false)[..] {
             [] => Status::not_found("", "serviceaccount", name).to_string(),

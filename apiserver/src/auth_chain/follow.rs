@@ -1,8 +1,10 @@
 //! Feeds an authorizer with the objects of one resource from the watch cache.
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
+use api::selector::Selectable;
+use api::wire::json::span;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -11,12 +13,56 @@ use crate::cache::{Bucket, Cache, Entry, EventKind};
 /// Events that are taken in at once.
 const BATCH: usize = 256;
 
-pub(super) fn whole(entry: &Entry) -> Option<Value> {
+/// How the objects of a resource are read.
+#[derive(Clone, Copy)]
+pub(super) struct Reader {
+    decode: fn(&Entry) -> Option<Value>,
+    /// Whether an update changes nothing that the authorizer reads.
+    is_same: fn(&Entry, &Entry) -> bool,
+}
+
+pub(super) const WHOLE: Reader = Reader {
+    decode: whole,
+    is_same: |_, _| false,
+};
+
+pub(super) const POD_REFERENCES: Reader = Reader {
+    decode: pod_references,
+    is_same: has_same_references,
+};
+
+fn whole(entry: &Entry) -> Option<Value> {
     entry.tree().ok()
 }
 
+fn is_unbound(pod: &Entry) -> bool {
+    node_name(pod).is_some_and(str::is_empty)
+}
+
+fn node_name(pod: &Entry) -> Option<&str> {
+    static POSITION: LazyLock<Option<usize>> =
+        LazyLock::new(|| Selectable::builtin("", "Pod").find("spec.nodeName").ok());
+    pod.fields.get((*POSITION)?).map(|name| &**name)
+}
+
+/// A bound pod's references change only with its ephemeral containers and its ResourceClaims.
+fn has_same_references(old: &Entry, new: &Entry) -> bool {
+    fn fixed(pod: &Entry) -> Option<(&str, &[u8])> {
+        let json = pod.bare.as_ref().ok()?;
+        let mut mutable = ["ephemeralContainers", "esourceClaimStatus"].into_iter();
+        if mutable.any(|name| memchr::memmem::find(json, name.as_bytes()).is_some()) {
+            return None;
+        }
+        Some((
+            node_name(pod)?,
+            &json[span::find(json, &["metadata", "uid"])?],
+        ))
+    }
+    node_name(old) == node_name(new) && fixed(new).is_some_and(|new| Some(new) == fixed(old))
+}
+
 /// What the Node authorizer reads of a pod, which is a quarter of it.
-pub(super) fn pod_references(entry: &Entry) -> Option<Value> {
+fn pod_references(entry: &Entry) -> Option<Value> {
     #[derive(Deserialize)]
     struct Pod {
         metadata: Metadata,
@@ -34,6 +80,9 @@ pub(super) fn pod_references(entry: &Entry) -> Option<Value> {
     struct Status {
         resource_claim_statuses: Value,
         extended_resource_claim_status: Value,
+    }
+    if is_unbound(entry) {
+        return None;
     }
     let Ok(Pod {
         metadata,
@@ -58,7 +107,7 @@ pub(super) fn pod_references(entry: &Entry) -> Option<Value> {
 pub(super) async fn follow_kind(
     cache: Arc<Cache>,
     folder: String,
-    decode: fn(&Entry) -> Option<Value>,
+    Reader { decode, is_same }: Reader,
     on_change: impl Fn(&str, &str, Option<Value>),
 ) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
@@ -79,6 +128,7 @@ pub(super) async fn follow_kind(
             on_change(entry.namespace(), entry.name(), decode(entry));
         }
         let mut cursor = bucket.follow_on(&snapshot);
+        drop(snapshot);
         // A cursor that was left behind begins anew.
         while let Ok(events) = cursor.take(BATCH) {
             if events.is_empty() {
@@ -87,7 +137,9 @@ pub(super) async fn follow_kind(
             }
             for event in events {
                 let entry = &event.object;
+                let is_same = |before: &Arc<Entry>| is_same(before, entry);
                 let object = match event.kind {
+                    EventKind::Modified if event.before.as_ref().is_some_and(is_same) => continue,
                     EventKind::Deleted => {
                         told.remove(&entry.key);
                         None
@@ -99,6 +151,46 @@ pub(super) async fn follow_kind(
                 };
                 on_change(entry.namespace(), entry.name(), object);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::schema::Gvk;
+
+    use super::*;
+    use crate::cache::ObjectShape;
+
+    fn pod(patch: Value) -> Entry {
+        let pod = json!({"metadata": {"uid": "1"}, "spec": {"nodeName": "a"}});
+        let pod = api::patch::merge::apply(pod, patch).unwrap();
+        Entry::new(
+            "n/p",
+            1,
+            0,
+            Ok(pod),
+            &ObjectShape::of(&Gvk::new("", "v1", "Pod")),
+        )
+    }
+
+    #[test]
+    fn only_updates_that_keep_the_references_are_skipped() {
+        let plain = pod(json!({}));
+        assert!(has_same_references(
+            &plain,
+            &pod(json!({"status": {"phase": "Running"}}))
+        ));
+        for patch in [
+            json!({"metadata": {"uid": "2"}}),
+            json!({"spec": {"nodeName": null}}),
+            json!({"spec": {"ephemeralContainers": [{"name": "debug"}]}}),
+            json!({"status": {"resourceClaimStatuses": [{"name": "gpu"}]}}),
+            json!({"status": {"extendedResourceClaimStatus": {"resourceClaimName": "gpu"}}}),
+        ] {
+            let other = pod(patch.clone());
+            assert!(!has_same_references(&plain, &other), "{patch}");
+            assert!(!has_same_references(&other, &plain), "{patch}");
         }
     }
 }

@@ -1,9 +1,9 @@
 //! A watch cache entry: one object's JSON, revision, labels and selectable fields.
 
+use api::wire::json::span;
 use bytes::Bytes;
-use serde::{Deserialize, Serializer as _};
+use serde::Serializer as _;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::ObjectShape;
 
@@ -65,7 +65,7 @@ impl Entry {
         }
     }
 
-    /// The entry of a built-in object without a resource version, for [`Entry::with_revision`] to complete.
+    /// The entry of a built-in object without a resource version, for [`Entry::set_revision`] to complete.
     pub(super) fn unwritten(key: &str, object: &mut Value, shape: &ObjectShape) -> Self {
         set_revision(object, 0);
         let entry = Self::of_tree(key, object, shape);
@@ -118,7 +118,7 @@ impl Entry {
     /// Returns a copy of the entry with another revision.
     #[must_use]
     pub fn as_of(&self, revision: i64) -> Self {
-        let copy = Self {
+        let mut copy = Self {
             key: self.key.clone(),
             version: self.version.clone(),
             bare: self.bare.clone(),
@@ -126,17 +126,16 @@ impl Entry {
             fields: self.fields.clone(),
             ..*self
         };
-        copy.with_revision(revision)
+        copy.set_revision(revision);
+        copy
     }
 
-    pub(super) fn with_revision(self, revision: i64) -> Self {
-        let bare = self
-            .bare
-            .map(|bare| with_revision(&bare, revision).unwrap_or(bare));
-        Self {
-            revision,
-            bare,
-            ..self
+    pub(super) fn set_revision(&mut self, revision: i64) {
+        if std::mem::replace(&mut self.revision, revision) != revision
+            && let Ok(json) = &mut self.bare
+            && let Some(changed) = with_revision(json, revision)
+        {
+            *json = changed;
         }
     }
 
@@ -161,8 +160,8 @@ impl Entry {
 
     /// The JSON of the object's metadata, found without decoding the object.
     pub(crate) fn metadata_json(&self) -> Option<&str> {
-        let found = serde_json::from_slice::<Outline<&RawValue>>(self.bare.as_ref().ok()?);
-        Some(found.ok()?.metadata.get())
+        let json = self.bare.as_ref().ok()?;
+        std::str::from_utf8(&json[span::find(json, &["metadata"])?]).ok()
     }
 
     /// Appends the JSON of the object with what comes before it: `{"kind":…,"apiVersion":…,`.
@@ -178,11 +177,6 @@ impl Entry {
     }
 }
 
-#[derive(Deserialize)]
-struct Outline<T> {
-    metadata: T,
-}
-
 /// Serializes all but `apiVersion` and `kind`, into an allocation of the exact size; a grown vector's spare capacity
 /// would stay in the cache.
 fn serialize(object: &Value) -> Result<Bytes, String> {
@@ -196,16 +190,9 @@ fn serialize(object: &Value) -> Result<Bytes, String> {
 
 /// Replaces the resource version in an object's JSON; `None` if it has none.
 fn with_revision(json: &[u8], revision: i64) -> Option<Bytes> {
-    #[derive(Deserialize)]
-    struct Metadata<'a> {
-        #[serde(borrow, rename = "resourceVersion")]
-        version: &'a RawValue,
-    }
-    let outline: Outline<Metadata<'_>> = serde_json::from_slice(json).ok()?;
-    let old = outline.metadata.version.get();
-    let start = old.as_ptr().addr() - json.as_ptr().addr();
+    let old = span::find(json, &["metadata", "resourceVersion"])?;
     let new = format!("\"{revision}\"");
-    let parts = [&json[..start], new.as_bytes(), &json[start + old.len()..]];
+    let parts = [&json[..old.start], new.as_bytes(), &json[old.end..]];
     Some(parts.concat().into())
 }
 
@@ -217,10 +204,10 @@ pub fn set_revision(object: &mut Value, revision: i64) {
 }
 
 fn labels(object: &Value) -> Box<[(Box<str>, Box<str>)]> {
-    let labels = object
-        .pointer("/metadata/labels")
-        .and_then(Value::as_object);
-    let pairs = labels.into_iter().flatten();
+    let pairs = object["metadata"]["labels"]
+        .as_object()
+        .into_iter()
+        .flatten();
     pairs
         .filter_map(|(key, value)| Some((key.as_str().into(), value.as_str()?.into())))
         .collect()

@@ -38,7 +38,8 @@ impl OwnWrites {
     pub(super) fn take(&self, stored: &Stored) -> Option<Entry> {
         let mut entry = self.remove(&stored.key, &stored.value)?;
         entry.lease = stored.lease;
-        Some(entry.with_revision(stored.revision))
+        entry.set_revision(stored.revision);
+        Some(entry)
     }
 }
 
@@ -62,6 +63,33 @@ impl Cache {
             writes.pop_front();
         }
         writes.push_back(write);
+    }
+
+    /// Completes [`Cache::expect_write`] for a write that has succeeded.
+    pub(crate) fn confirm_write(&self, key: &str, value: &Bytes, revision: i64) {
+        let mut writes = self.own_writes.0.lock();
+        let is_same = |write: &&mut Write| *write.key == *key && write.value == *value;
+        if let Some(write) = writes.iter_mut().find(is_same) {
+            write.entry.set_revision(revision);
+        }
+    }
+
+    /// The JSON that a write has stored, as in [`Entry::bare`], if it is at hand.
+    pub(crate) fn written_json(&self, folder: &str, rest: &str, revision: i64) -> Option<Bytes> {
+        if !RESOURCES.contains(&folder) {
+            return None;
+        }
+        let json = |entry: &Entry| {
+            let is_it = entry.revision == revision && *entry.key == *rest;
+            entry.bare.as_ref().ok().filter(|_| is_it).cloned()
+        };
+        let pending = self
+            .own_writes
+            .0
+            .lock()
+            .iter()
+            .find_map(|it| json(&it.entry));
+        pending.or_else(|| json(&*self.bucket(folder).get(rest)?))
     }
 
     /// Withdraws [`Cache::expect_write`] for a write that has failed.

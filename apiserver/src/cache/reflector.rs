@@ -3,22 +3,22 @@
 //! An interrupted watch is resumed only if the store still has the history that the cache was built from. etcd
 //! accepts a watch from a future revision, so a store restored from a snapshot would otherwise go unnoticed.
 
-use std::collections::HashMap;
+use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use failures::FailureLog;
+use futures::future::{BoxFuture, Either, select};
 use tokio::sync::watch;
-use tokio::task::JoinError;
 
+use super::listing::{Listing, entry};
 use super::shape::Held;
-use super::{Cache, Entry};
+use super::{Cache, EVENTS, Entry};
 use crate::storage::keys::after_prefix;
-use crate::storage::{Change, StoreError, Stored, WatchBatch, encoding};
+use crate::storage::{Change, StoreError, Stored, WatchBatch};
 
-/// Keys of one page of the list.
-const PAGE: i64 = 1000;
 /// The delay before the reflector retries after a store error.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -46,7 +46,7 @@ async fn keep(cache: &Arc<Cache>) {
     let (mut position, failures) = (Position::default(), FailureLog::default());
     loop {
         let error = tokio::select! {
-            error = follow(cache, &mut position) => Some(error),
+            Err(error) = follow(cache, &mut position) => Some(error),
             () = cache.store.keys_changed() => None,
         };
         match error {
@@ -61,7 +61,10 @@ async fn keep(cache: &Arc<Cache>) {
             Some(error) => {
                 failures.warn("watch the store", &cache.prefix, error);
                 tokio::time::sleep(RETRY_INTERVAL).await;
-                continue;
+                // The changes of Events that were held back are lost with the watch.
+                if !*cache.events_pending.borrow() {
+                    continue;
+                }
             }
         }
         position.lost = position.lost.max(cache.revision.send_replace(0));
@@ -86,68 +89,84 @@ async fn check_history(cache: &Cache, position: &Position) -> Result<(), StoreEr
 }
 
 /// Lists if need be, then watches until that fails.
-async fn follow(cache: &Arc<Cache>, position: &mut Position) -> StoreError {
-    if !cache.is_filled() {
-        match fill(cache, position).await {
-            Ok(revision) => cache.revision.send_replace(revision),
-            Err(error) => return error,
-        };
-    } else if let Err(error) = check_history(cache, position).await {
-        return error;
+async fn follow(cache: &Arc<Cache>, position: &mut Position) -> Result<Infallible, StoreError> {
+    if cache.is_filled() {
+        check_history(cache, position).await?;
+    } else {
+        let defers_events = *cache.events_pending.borrow() && position.lost == 0;
+        let revision = fill(cache, position, defers_events).await?;
+        cache.events_pending.send_replace(defers_events);
+        cache.revision.send_replace(revision);
     }
-    let prefix = cache.prefix.as_bytes();
+    let (prefix, listed) = (cache.prefix.as_bytes(), cache.revision());
     let end = after_prefix(prefix);
-    let started = cache.store.watch(prefix, &end, cache.revision() + 1).await;
-    let mut watching = match started {
-        Ok(watching) => watching,
-        Err(error) => return error,
-    };
+    let mut watching = cache.store.watch(prefix, &end, listed + 1).await?;
     cache
         .fresh
         .set_progress_requester(watching.progress_requester());
+    let mut deferred = cache.events_pending.borrow().then(|| DeferredEvents {
+        listing: Box::pin(list_events(cache, listed)),
+        changes: Vec::new(),
+    });
     loop {
-        match watching.next().await {
-            Ok(told) => {
-                let mut changes = told.changes.iter().rev();
-                if let Some(Change::Put(put)) = changes.find(|it| matches!(it, Change::Put(_))) {
-                    position.last_put = Some(put.clone());
+        let mut next = pin!(watching.next());
+        if let Some(events) = &mut deferred {
+            match select(&mut events.listing, next.as_mut()).await {
+                Either::Left((entries, _)) => {
+                    cache.bucket(EVENTS).reset(entries?, listed);
+                    apply(cache, std::mem::take(&mut events.changes));
+                    cache.events_pending.send_replace(false);
                 }
-                take_in(cache, told);
+                Either::Right((batch, _)) => {
+                    take_in(cache, position, batch?, Some(&mut events.changes));
+                    continue;
+                }
             }
-            Err(error) => return error,
         }
+        deferred = None;
+        take_in(cache, position, next.await?, None);
     }
 }
 
+/// Events are listed while everything else is served; their changes are held back until then.
+struct DeferredEvents<'a> {
+    listing: BoxFuture<'a, Result<Vec<Entry>, StoreError>>,
+    changes: Vec<Change>,
+}
+
+fn events_prefix(cache: &Cache) -> Vec<u8> {
+    format!("{}{EVENTS}/", cache.prefix).into_bytes()
+}
+
+async fn list_events(cache: &Arc<Cache>, revision: i64) -> Result<Vec<Entry>, StoreError> {
+    let start = events_prefix(cache);
+    let mut listing = Listing {
+        revision,
+        ..Listing::default()
+    };
+    listing.read(cache, &start, &after_prefix(&start)).await?;
+    Ok(listing.entries.remove(EVENTS).unwrap_or_default())
+}
+
 /// Lists the store into the cache, which was at revision `position.lost` before.
-async fn fill(cache: &Arc<Cache>, position: &mut Position) -> Result<i64, StoreError> {
-    let prefix = cache.prefix.as_bytes();
-    let end = after_prefix(prefix);
-    let first = cache.store.list(prefix, &end, PAGE, 0).await?;
-    let (revision, mut page) = (first.revision, first.items);
-    let mut newest: Option<Stored> = None;
-    let mut found: HashMap<String, Vec<Entry>> = HashMap::new();
-    while let Some(last) = page.last() {
-        let candidates = page.iter().chain(&newest);
-        newest = candidates.max_by_key(|it| it.revision).cloned();
-        let entries = if page.len() < PAGE as usize {
-            decode(cache, &std::mem::take(&mut page))
-        } else {
-            // The next page is read while this one is decoded.
-            let (start, shared) = ([&last.key[..], &[0]].concat(), cache.clone());
-            let decoding = tokio::task::spawn_blocking(move || decode_in_parallel(&shared, &page));
-            page = cache.store.list(&start, &end, PAGE, revision).await?.items;
-            match decoding.await.map_err(JoinError::try_into_panic) {
-                Ok(entries) => entries,
-                Err(Ok(panic)) => std::panic::resume_unwind(panic),
-                // The runtime is shutting down.
-                Err(Err(_)) => std::future::pending().await,
-            }
-        };
-        for (folder, entry) in entries {
-            found.entry(folder).or_default().push(entry);
-        }
+async fn fill(
+    cache: &Arc<Cache>,
+    position: &mut Position,
+    defers_events: bool,
+) -> Result<i64, StoreError> {
+    let mut start = cache.prefix.as_bytes().to_vec();
+    let (end, mut listing) = (after_prefix(&start), Listing::default());
+    if defers_events {
+        let events = events_prefix(cache);
+        listing.read(cache, &start, &events).await?;
+        start = after_prefix(&events);
     }
+    listing.read(cache, &start, &end).await?;
+    let Listing {
+        revision,
+        newest,
+        entries: mut found,
+    } = listing;
     // Before it is asked which buckets there are: those that are made later know of it.
     cache.listed.store(revision, Ordering::SeqCst);
     let known: Vec<Box<str>> = cache.buckets.read().keys().cloned().collect();
@@ -178,29 +197,35 @@ async fn fill(cache: &Arc<Cache>, position: &mut Position) -> Result<i64, StoreE
     Ok(revision)
 }
 
-fn decode(cache: &Cache, values: &[Stored]) -> Vec<(String, Entry)> {
-    let shapes = cache.shapes.hold();
-    let entries = values.iter().filter_map(|it| entry(cache, &shapes, it));
-    entries.collect()
+/// Applies a batch. Changes of Events are put into `held_back`, if that is given.
+fn take_in(
+    cache: &Cache,
+    position: &mut Position,
+    mut batch: WatchBatch,
+    held_back: Option<&mut Vec<Change>>,
+) {
+    let mut changes = batch.changes.iter().rev();
+    if let Some(Change::Put(put)) = changes.find(|it| matches!(it, Change::Put(_))) {
+        position.last_put = Some(put.clone());
+    }
+    if let Some(held_back) = held_back {
+        let prefix = events_prefix(cache);
+        held_back.extend(batch.changes.extract_if(.., |change| {
+            let (Change::Put(Stored { key, .. }) | Change::Delete { key, .. }) = change;
+            key.starts_with(&prefix)
+        }));
+    }
+    apply(cache, batch.changes);
+    cache.revision.send_if_modified(|now| {
+        let is_further = batch.revision > *now;
+        *now = batch.revision.max(*now);
+        is_further
+    });
 }
 
-/// Decodes a page on all cores: nothing is served until the cache is filled.
-fn decode_in_parallel(cache: &Cache, page: &[Stored]) -> Vec<(String, Entry)> {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    std::thread::scope(|scope| {
-        let parts = page.chunks(page.len().div_ceil(cores));
-        let threads: Vec<_> = parts
-            .map(|part| scope.spawn(|| decode(cache, part)))
-            .collect();
-        let joined = threads.into_iter().map(|thread| thread.join());
-        let joined = joined.flat_map(|it| it.unwrap_or_else(|it| std::panic::resume_unwind(it)));
-        joined.collect()
-    })
-}
-
-fn take_in(cache: &Cache, told: WatchBatch) {
+fn apply(cache: &Cache, changes: Vec<Change>) {
     let shapes = cache.shapes.hold();
-    for change in told.changes {
+    for change in changes {
         match change {
             Change::Put(stored) => {
                 if let Some((folder, entry)) = event_entry(cache, &shapes, &stored) {
@@ -214,11 +239,6 @@ fn take_in(cache: &Cache, told: WatchBatch) {
             }
         }
     }
-    cache.revision.send_if_modified(|now| {
-        let is_further = told.revision > *now;
-        *now = told.revision.max(*now);
-        is_further
-    });
 }
 
 /// As [`entry`], without decoding a value that this server has written.
@@ -232,18 +252,4 @@ fn event_entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(Str
         "an object is not read back as it was written"
     );
     Some((cache.split_key(&stored.key)?.0.to_owned(), own))
-}
-
-fn entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
-    let (folder, rest) = cache.split_key(&stored.key)?;
-    let object = encoding::decode_stored(folder, stored);
-    if let Err(error) = &object {
-        tracing::warn!(%error, "failed to decode stored object");
-        if error.starts_with(encoding::CORRUPT) {
-            cache.has_corrupt.store(true, Ordering::SeqCst);
-        }
-    }
-    let shape = shapes.of(folder, object.as_ref().ok());
-    let entry = Entry::new(rest, stored.revision, stored.lease, object, &shape);
-    Some((folder.to_owned(), entry))
 }

@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use dial::{Stream, Target};
+use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
+use proto::etcdserverpb::{TxnRequest, TxnResponse};
 use tonic::transport::{Channel, Endpoint};
 use tower::ServiceExt as _;
 use tower::util::BoxCloneSyncService;
@@ -108,4 +110,28 @@ pub fn to_own(routes: tonic::service::Routes) -> Route {
             response.map(tonic::body::Body::new)
         });
     BoxCloneSyncService::new(service.map_err(|error| match error {}))
+}
+
+type Txn = dyn Fn(TxnRequest) -> BoxFuture<'static, tonic::Result<TxnResponse>> + Send + Sync;
+
+/// Runs transactions on the store of this process without gRPC, which costs as much as the write itself.
+#[derive(Clone)]
+pub struct LocalTxn(pub(super) Arc<Txn>);
+
+impl LocalTxn {
+    /// `call` must reach the same store as the [`Route`] that this is used with.
+    pub fn new(
+        call: impl Fn(TxnRequest) -> BoxFuture<'static, tonic::Result<TxnResponse>>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
+        Self(Arc::new(call))
+    }
+}
+
+impl std::fmt::Debug for LocalTxn {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("LocalTxn").finish_non_exhaustive()
+    }
 }

@@ -21,6 +21,7 @@ use proto::etcdserverpb::{
 use tonic::Code;
 use tower::util::BoxCloneSyncService;
 
+use super::route::LocalTxn;
 use super::timings::{Operation, Timings};
 
 /// A gRPC transport: a network connection, or the in-process store.
@@ -35,10 +36,14 @@ pub struct Lost(pub String);
 /// The maximum response size, enough for a page of large objects.
 const ANSWER_BYTES_MAX: usize = 512 * 1024 * 1024;
 
+/// Larger values are written through gRPC, which has a size limit of its own.
+const LOCAL_BYTES_MAX: usize = 256 * 1024;
+
 /// An etcd client. Cheap to clone.
 #[derive(Clone)]
 pub struct Store {
     kv: KvClient<Route>,
+    local_txn: Option<LocalTxn>,
     lease: LeaseClient<Route>,
     maintenance: MaintenanceClient<Route>,
     pub(super) watch: WatchClient<Route>,
@@ -130,6 +135,7 @@ impl Store {
     pub fn new(route: Route) -> Self {
         Self {
             kv: KvClient::new(route.clone()).max_decoding_message_size(ANSWER_BYTES_MAX),
+            local_txn: None,
             lease: LeaseClient::new(route.clone()),
             maintenance: MaintenanceClient::new(route.clone()),
             watch: WatchClient::new(route).max_decoding_message_size(ANSWER_BYTES_MAX),
@@ -146,6 +152,11 @@ impl Store {
             timings: Some(timings),
             ..Self::new(route)
         }
+    }
+
+    /// Returns a client that writes through `local_txn`, if that is given.
+    pub(crate) fn with_local_txn(self, local_txn: Option<LocalTxn>) -> Self {
+        Self { local_txn, ..self }
     }
 
     /// A handle to the same store on which `create`, `update` and `delete` check their condition and change
@@ -305,6 +316,9 @@ impl Store {
             });
         }
         let key = Bytes::copy_from_slice(key);
+        let is_small = put
+            .as_ref()
+            .is_none_or(|(value, _)| value.len() <= LOCAL_BYTES_MAX);
         let request = match put {
             Some((value, lease)) => Request::RequestPut(PutRequest {
                 key: key.clone(),
@@ -336,8 +350,12 @@ impl Store {
                 request: Some(read),
             }],
         };
-        let answer = self.kv.clone().txn(transaction).await?.into_inner();
-        let mut outcome = outcome(answer);
+        let mut outcome = outcome(match &self.local_txn {
+            Some(local) if is_small => (local.0)(transaction).await?,
+            _ => Box::pin(self.kv.clone().txn(transaction))
+                .await?
+                .into_inner(),
+        });
         if let Err(current) = &mut outcome {
             self.decrypt(current.stored.as_mut_slice()).await;
         }

@@ -5,12 +5,14 @@
 
 mod connect;
 mod dynamic;
+mod lookup;
 
 use std::pin::Pin;
 
 use serde_json::Value;
 
 pub(crate) use self::connect::connect;
+use self::lookup::CacheLookup;
 use super::deletion::Options;
 use super::store::{self, Change};
 use crate::admission::dynamic::Scope;
@@ -21,36 +23,9 @@ use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-use crate::storage::keys;
 
 /// How many times a quota charge is tried when its status update conflicts.
 const TRIES: usize = 16;
-
-/// Looks up objects for admission plugins in the watch cache.
-struct CacheLookup<'a>(&'a Cache);
-
-impl Lookup for CacheLookup<'_> {
-    fn get(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value> {
-        let bucket = self.0.bucket(&keys::resource_prefix(group, resource));
-        let key = if namespace.is_empty() {
-            name.to_owned()
-        } else {
-            format!("{namespace}/{name}")
-        };
-        bucket.get(&key)?.tree().ok()
-    }
-
-    fn list(&self, group: &str, resource: &str, namespace: &str) -> Vec<Value> {
-        let snapshot = self.0.snapshot(&keys::resource_prefix(group, resource));
-        let prefix = if namespace.is_empty() {
-            String::new()
-        } else {
-            format!("{namespace}/")
-        };
-        let entries = snapshot.from(&prefix, "");
-        entries.filter_map(|entry| entry.tree().ok()).collect()
-    }
-}
 
 /// The admission chain, bound to one request.
 pub struct Admission<'a> {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::admit::Admission;
 use super::decode::{self, Expected};
 pub use super::eviction::evict;
-use super::store::{self, Change};
+use super::store::{Attempts, Change};
 use super::{create, strategy};
 use crate::admission::Operation;
 use crate::cache::Cache;
@@ -38,13 +38,12 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
     let pods = served.find("", "v1", "pods");
     let pods = pods.ok_or_else(Status::no_such_resource)?.clone();
     let own = &ctx.of_own(pods, &ctx.info.namespace, &name);
-    let rest = own.rest();
-    let written = store::update(cache, own, &rest, |found| {
-        let stored = &found.ok_or_else(|| own.not_found())?.object;
+    let decide = |pod: Option<Value>| {
+        let mut pod = pod.ok_or_else(|| own.not_found())?;
         for field in ["uid", "resourceVersion"] {
-            strategy::check_precondition(cache, own, field, &binding, stored)?;
+            strategy::check_precondition(cache, own, field, &binding, &pod)?;
         }
-        if let Some(why) = obstacle(stored) {
+        if let Some(why) = obstacle(&pod) {
             return Err(Status::conflict(
                 "",
                 "pods/binding",
@@ -52,12 +51,16 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
                 format!("pod {name} {why}"),
             ));
         }
-        let mut pod = stored.clone();
         assign(&mut pod, &binding, own);
         Ok(Change::Write(pod))
-    });
-    written.await?;
-    Ok(created(ctx))
+    };
+    let mut attempts = Attempts::begin(cache, own, &own.rest(), None).await?;
+    loop {
+        let change = decide(attempts.take_object());
+        if attempts.commit(change).await?.is_some() {
+            return Ok(created(ctx));
+        }
+    }
 }
 
 /// The response to a create that stores no object of its own.

@@ -40,7 +40,7 @@ const SYSTEM_FIELDS: [&str; 5] = [
 pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let object = decode::object(ctx, body, &Expected::of(ctx)?)?;
     let made = insert(cache, ctx, object).await?;
-    response::object(ctx, 201, &made)
+    response::written(cache, ctx, 201, &made)
 }
 
 /// Writes a new object.

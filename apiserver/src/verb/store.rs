@@ -125,8 +125,11 @@ async fn put(
             }
             None => store.create(key.as_bytes(), value.clone(), lease).await,
         };
-        if ctx.query.is_dry_run() || !matches!(outcome, Ok(Ok(_))) {
-            cache.forget_write(key, &value);
+        match outcome {
+            Ok(Ok(revision)) if !ctx.query.is_dry_run() => {
+                cache.confirm_write(key, &value, revision)
+            }
+            _ => cache.forget_write(key, &value),
         }
         let is_retried = matches!(outcome, Err(StoreError::TooLarge))
             && patch::patch_type(ctx) != Ok(PatchType::Apply)
@@ -273,6 +276,12 @@ impl<'a> Attempts<'a> {
     /// Returns the object of this attempt, in the requested version.
     pub(crate) fn found(&self) -> Option<&Found> {
         self.found.as_ref()
+    }
+
+    /// Moves the object of this attempt out, to be changed without a copy. Only for a write that is not admitted, of a
+    /// kind without allocations: both compare with the old object.
+    pub(crate) fn take_object(&mut self) -> Option<Value> {
+        self.found.as_mut().map(|found| found.object.take())
     }
 
     /// Whether a failure of [`Attempts::commit`] is that the object does not exist.

@@ -16,7 +16,7 @@ use super::admit::Admission;
 use super::apply::Configuration;
 use super::decode::{self, Expected};
 use super::patch::Document;
-use super::store::{Attempts, Change, Found};
+use super::store::{Attempts, Change, Found, Written};
 use super::{
     allocation, baseline, convert, create, managed_fields, owner_references, scale, strategy,
     unenforced,
@@ -99,11 +99,13 @@ pub(super) async fn respond(
     let admission = Admission::begin(cache, ctx, Operation::Update).await?;
     let mut tries = 1;
     loop {
-        if let Some(mut object) = write(cache, ctx, &admission, edit).await? {
-            if ctx.info.subresource == "scale" {
-                object = scale::of(ctx, &object)?;
-            }
-            return response::object(ctx, 200, &object);
+        if let Some(written) = write(cache, ctx, &admission, edit).await? {
+            let object = &written.object;
+            return match ctx.info.subresource.as_str() {
+                "scale" => response::object(ctx, 200, &scale::of(ctx, object)?),
+                _ if written.is_deleted => response::object(ctx, 200, object),
+                _ => response::written(cache, ctx, 200, object),
+            };
         }
         let new = edit.create(cache, ctx)?;
         create::may_create(ctx)?;
@@ -171,7 +173,7 @@ async fn write(
     ctx: &RequestContext,
     admission: &Admission<'_>,
     edit: &Edit<'_>,
-) -> Result<Option<Value>> {
+) -> Result<Option<Written>> {
     let mut attempts = Attempts::begin(cache, ctx, &ctx.rest(), Some(admission)).await?;
     loop {
         let (mut reserved, mut released) = (Value::Null, None);
@@ -190,7 +192,10 @@ async fn write(
         }
         match outcome {
             Ok(None) => {}
-            Ok(Some(written)) => return Ok(Some(released.unwrap_or(written.object))),
+            Ok(Some(written)) => {
+                let object = released.unwrap_or(written.object);
+                return Ok(Some(Written { object, ..written }));
+            }
             Err(status) if attempts.is_absent(&status) => return Ok(None),
             Err(status) => return Err(status),
         }

@@ -11,7 +11,6 @@ mod image;
 mod rbac;
 mod services;
 
-use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
@@ -45,12 +44,15 @@ struct Rules {
     fields: Vec<(&'static Field, Value)>,
     /// What depends on other fields; before the table's.
     rule: Option<Rule>,
+    /// Whether this type, or one within it, changes anything.
+    is_needed: bool,
 }
 
 const TABLE: &str = include_str!("defaults/table.txt");
 
-static RULES: LazyLock<HashMap<TypeId, Rules>> = LazyLock::new(|| {
-    let mut rules: HashMap<TypeId, Rules> = HashMap::new();
+/// By [`TypeId::index`].
+static RULES: LazyLock<Vec<Rules>> = LazyLock::new(|| {
+    let mut rules: Vec<_> = builtin().types().map(|_| Rules::default()).collect();
     let named = |name: &str| builtin().named(&format!("io.k8s.{name}"));
     let mut current = None;
     for line in TABLE
@@ -67,7 +69,7 @@ static RULES: LazyLock<HashMap<TypeId, Rules>> = LazyLock::new(|| {
                     .get(id)
                     .field(field)
                     .expect("the table names fields that are there");
-                rules.entry(id).or_default().fields.push((field, value));
+                rules[id.index()].fields.push((field, value));
             }
         }
     }
@@ -81,32 +83,62 @@ static RULES: LazyLock<HashMap<TypeId, Rules>> = LazyLock::new(|| {
     ];
     for (name, rule) in functions.into_iter().flatten() {
         let id = named(name).expect("rules are of types that are there");
-        rules.entry(id).or_default().rule = Some(*rule);
+        rules[id.index()].rule = Some(*rule);
     }
+    for (id, of) in builtin().types() {
+        let own = &mut rules[id.index()];
+        let declared = of.fields.iter();
+        let declared = declared.filter_map(|field| Some((field, field.slot.default.clone()?)));
+        own.fields.extend(declared);
+        own.is_needed = own.rule.is_some()
+            || !own.fields.is_empty()
+            || of.fields.iter().any(|field| is_resource_list(of, field));
+    }
+    propagate_need(&mut rules);
     rules
 });
+
+/// Marks the types that contain a needed one.
+fn propagate_need(rules: &mut [Rules]) {
+    let mut is_changed = true;
+    while std::mem::take(&mut is_changed) {
+        for (id, of) in builtin().types() {
+            let mut inner = of.fields.iter().filter_map(|it| inner_type(&it.slot));
+            if !rules[id.index()].is_needed && inner.any(|it| rules[it.index()].is_needed) {
+                (rules[id.index()].is_needed, is_changed) = (true, true);
+            }
+        }
+    }
+}
+
+fn inner_type(slot: &Slot) -> Option<TypeId> {
+    match &slot.shape {
+        Shape::Object(id) => Some(*id),
+        Shape::List(list) => inner_type(&list.item),
+        Shape::Map(map) => inner_type(&map.value),
+        _ => None,
+    }
+}
 
 fn object_of(schema: &Schema, id: TypeId, object: &mut Value, depth: usize) {
     let Value::Object(fields) = object else {
         return;
     };
-    if depth > DEPTH_MAX {
+    let rules = &RULES[id.index()];
+    if depth > DEPTH_MAX || !rules.is_needed {
         return;
     }
-    let of = schema.get(id);
-    if let Some(rules) = RULES.get(&id) {
-        if let Some(rule) = rules.rule {
-            rule(fields);
-        }
-        for (field, value) in &rules.fields {
-            set_default(fields, field, value);
-        }
+    if let Some(rule) = rules.rule {
+        rule(fields);
     }
-    for field in &of.fields {
-        if let Some(default) = &field.slot.default {
-            set_default(fields, field, default);
-        }
-        if let Some(value) = fields.get_mut(&*field.json) {
+    for (field, value) in &rules.fields {
+        set_default(fields, field, value);
+    }
+    let of = schema.get(id);
+    for (name, value) in fields {
+        if (value.is_object() || value.is_array())
+            && let Some(field) = of.field(name)
+        {
             if is_resource_list(of, field) {
                 round_to_milli(value);
             }

@@ -19,6 +19,13 @@ pub use table::TableError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TypeId(u32);
 
+impl TypeId {
+    /// The type's position in [`Schema::types`].
+    pub(crate) fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
 /// Types that refer to one another. Clones share them until one is changed.
 #[derive(Clone, Debug, Default)]
 pub struct Schema {
@@ -89,8 +96,23 @@ pub struct Type {
     pub loose: bool,
     /// Positions in `fields` by ascending JSON name.
     by_json: Vec<u16>,
+    /// The [`tag`] of each field.
+    tags: Box<[u8]>,
+    /// Positions of the fields that are not omitted when empty.
+    always: Box<[u16]>,
     /// The order of the fields in protobuf.
     layout: Vec<Step>,
+}
+
+/// Types with more fields than this are searched by name instead of by [`tag`].
+const MAX_TAGGED: usize = 64;
+
+/// A one-byte hash of a field's name.
+fn tag(name: &str) -> u8 {
+    let bytes = name.as_bytes();
+    let at = |index: usize| bytes.get(index).copied().map_or(0, usize::from);
+    let len = bytes.len();
+    (len * 37 + at(0) * 11 + at(len / 2) * 5 + at(len.wrapping_sub(1))).to_le_bytes()[0]
 }
 
 /// What comes next in the protobuf form of a type.
@@ -109,6 +131,11 @@ impl Type {
         let mut by_json: Vec<u16> = (0..fields.len())
             .map_while(|at| u16::try_from(at).ok())
             .collect();
+        let positions = by_json.iter().copied();
+        let always = positions
+            .filter(|at| !fields[usize::from(*at)].omit)
+            .collect();
+        let tags = fields.iter().map(|field| tag(&field.json)).collect();
         by_json.sort_by(|a, b| {
             fields[usize::from(*a)]
                 .json
@@ -124,6 +151,8 @@ impl Type {
             embedded: false,
             loose: false,
             by_json,
+            tags,
+            always,
             layout,
         }
     }
@@ -143,13 +172,19 @@ impl Type {
     /// The position of the field of this JSON name in [`Self::fields`].
     #[must_use]
     pub fn position(&self, json: &str) -> Option<usize> {
-        // Most names differ in their first byte, which saves the call of `memcmp`.
-        let found = self.by_json.binary_search_by(|at| {
-            let name = &*self.fields[usize::from(*at)].json;
-            let first = name.bytes().next().cmp(&json.bytes().next());
-            first.then_with(|| name.cmp(json))
-        });
+        if self.tags.len() <= MAX_TAGGED {
+            let wanted = tag(json);
+            let mut tags = self.tags.iter().zip(&self.fields);
+            return tags.position(|(tag, field)| *tag == wanted && *field.json == *json);
+        }
+        let name = |at: &u16| &*self.fields[usize::from(*at)].json;
+        let found = self.by_json.binary_search_by_key(&json, name);
         found.ok().map(|at| usize::from(self.by_json[at]))
+    }
+
+    /// The fields that JSON has even if they are empty.
+    pub(crate) fn never_omitted(&self) -> impl ExactSizeIterator<Item = &Field> {
+        self.always.iter().map(|at| &self.fields[usize::from(*at)])
     }
 
     /// The field of this protobuf number in the messages of these numbers.

@@ -34,6 +34,12 @@ pub fn kept_as(api_version: &str, kind: &str) -> Option<&'static str> {
     found.map(|(_, kept, _)| *kept)
 }
 
+/// Whether the versions of a kind differ only in the names of fields, so that a round trip changes nothing.
+#[must_use]
+pub fn is_lossless(kind: &str) -> bool {
+    kind == "Event"
+}
+
 /// The type that a kind has in a version, if its objects can be converted to it.
 #[must_use]
 pub fn type_of(api_version: &str, kind: &str) -> Option<TypeId> {

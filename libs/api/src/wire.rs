@@ -32,7 +32,7 @@ use serde_json::Value;
 
 pub use error::{DecodeError, EncodeError};
 pub use gocompat::duration::{format as print_duration, parse as parse_duration};
-pub use normal::normalize;
+pub use normal::{normalize, normalize_strictly};
 
 /// An object that is written nests at most so deep, apart from its managed fields. Go's bound for JSON is
 /// 10,000; no kind comes near this one, and a thread's stack holds it.

@@ -14,6 +14,7 @@ mod tests;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use api::wire::json::span;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::Resource;
 use serde::de::{DeserializeOwned, Error as _};
@@ -47,17 +48,10 @@ pub fn object<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
 ///
 /// As [`object`].
 pub fn without_managed_fields<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
-    #[derive(Deserialize)]
-    struct Metadata<'a> {
-        #[serde(borrow, rename = "managedFields")]
-        managed: &'a RawValue,
+    match span::find(text.as_bytes(), &["metadata", "managedFields"]) {
+        Some(span) => object(&[&text[..span.start], "null", &text[span.end..]].concat()),
+        None => object(text),
     }
-    let Ok(Outline::<Metadata<'_>> { metadata }) = serde_json::from_str(text) else {
-        return object(text);
-    };
-    let managed = metadata.managed.get();
-    let start = managed.as_ptr().addr() - text.as_ptr().addr();
-    object(&[&text[..start], "null", &text[start + managed.len()..]].concat())
 }
 
 /// Decodes an object from a JSON tree.
@@ -106,7 +100,10 @@ pub fn identity(text: &str) -> Result<ObjectMeta, Error> {
         resource_version: Option<String>,
         owner_references: Option<Vec<OwnerReference>>,
     }
-    let Outline::<Identity> { metadata } = serde_json::from_str(text)?;
+    let metadata: Identity = match span::find(text.as_bytes(), &["metadata"]) {
+        Some(span) => serde_json::from_str(&text[span])?,
+        None => serde_json::from_str::<Outline<_>>(text)?.metadata,
+    };
     Ok(ObjectMeta {
         name: metadata.name,
         namespace: metadata.namespace,

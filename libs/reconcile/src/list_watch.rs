@@ -134,12 +134,25 @@ struct Source<F> {
     backoff: Duration,
 }
 
-/// A line of a watch.
-#[derive(Deserialize)]
-struct Frame<'a> {
-    r#type: &'a str,
-    #[serde(borrow)]
-    object: &'a RawValue,
+/// Splits a line of a watch into the event's type and object.
+fn split_frame(line: &str) -> Result<(&str, &str), Error> {
+    #[derive(Deserialize)]
+    struct Frame<'a> {
+        r#type: &'a str,
+        #[serde(borrow)]
+        object: &'a RawValue,
+    }
+    // API servers write exactly this form, in which the object need not be scanned for its end.
+    let usual = || {
+        let (kind, rest) = line.strip_prefix(r#"{"type":""#)?.split_once('"')?;
+        let object = rest.strip_prefix(r#","object":"#)?.strip_suffix("}\n")?;
+        object.ends_with('}').then_some((kind, object))
+    };
+    if let Some(parts) = usual() {
+        return Ok(parts);
+    }
+    let frame: Frame<'_> = serde_json::from_str(line).map_err(malformed)?;
+    Ok((frame.r#type, frame.object.get()))
 }
 
 impl<F> Source<F> {
@@ -167,7 +180,7 @@ impl<F> Source<F> {
             let text = text.map_err(|_| Error::timeout(REQUEST_TIMEOUT))??;
             let page: decode::Page<'_> = serde_json::from_str(&text).map_err(malformed)?;
             for item in page.items.unwrap_or_default() {
-                self.apply(item)?;
+                self.apply(item.get())?;
             }
             params.continue_token = page.metadata.continue_.filter(|next| !next.is_empty());
             if params.continue_token.is_none() {
@@ -249,10 +262,10 @@ impl<F> Source<F> {
         K: Resource + DeserializeOwned,
         F: FnMut(Event<K>),
     {
-        let frame: Frame<'_> = serde_json::from_str(line).map_err(malformed)?;
-        let identity = || decode::identity(frame.object.get()).map_err(malformed);
-        let reached = match frame.r#type {
-            "ADDED" | "MODIFIED" => self.apply(frame.object)?,
+        let (kind, object) = split_frame(line)?;
+        let identity = || decode::identity(object).map_err(malformed);
+        let reached = match kind {
+            "ADDED" | "MODIFIED" => self.apply(object)?,
             "DELETED" => {
                 let identity = identity()?;
                 let reached = identity.resource_version.clone();
@@ -261,7 +274,7 @@ impl<F> Source<F> {
             }
             "BOOKMARK" => identity()?.resource_version,
             "ERROR" => {
-                let status: Status = serde_json::from_str(frame.object.get()).map_err(malformed)?;
+                let status: Status = serde_json::from_str(object).map_err(malformed)?;
                 return Err(kube::Error::Api(Box::new(status)).into());
             }
             other => return Err(Error::Malformed(format!("unknown event type {other:?}"))),
@@ -273,14 +286,14 @@ impl<F> Source<F> {
     }
 
     /// Reports one object and returns its resource version.
-    fn apply<K>(&mut self, object: &RawValue) -> Result<Option<String>, Error>
+    fn apply<K>(&mut self, object: &str) -> Result<Option<String>, Error>
     where
         K: Resource + DeserializeOwned,
         F: FnMut(Event<K>),
     {
         let decoded: Result<K, _> = match self.managed_fields {
-            ManagedFields::Keep => decode::object(object.get()),
-            ManagedFields::Drop => decode::without_managed_fields(object.get()),
+            ManagedFields::Keep => decode::object(object),
+            ManagedFields::Drop => decode::without_managed_fields(object),
         };
         let (version, event) = match decoded {
             Ok(object) => (
@@ -288,7 +301,7 @@ impl<F> Source<F> {
                 Event::Applied(object),
             ),
             Err(error) => {
-                let identity = decode::identity(object.get()).map_err(malformed)?;
+                let identity = decode::identity(object).map_err(malformed)?;
                 let name = identity.name.as_deref().unwrap_or_default();
                 let object = match &identity.namespace {
                     Some(namespace) => format!("{namespace}/{name} of {}", self.name),

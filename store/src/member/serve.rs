@@ -18,7 +18,7 @@ use crate::gateway;
 use crate::http::{self, Access, Probe};
 use crate::metrics::Metrics;
 use crate::peer::{self, Dialer, Peers};
-use crate::rpc::Member;
+use crate::rpc::{LocalKv, Member};
 use crate::serve::{self, Bound, Options, Services};
 use crate::snapshot_transfer::Inbox;
 use crate::spans::Spans;
@@ -51,6 +51,14 @@ enum End {
 /// # Errors
 /// The member cannot be opened or started, or its log failed.
 pub async fn serve(given: Start) -> Result<(), Failure> {
+    serve_embedded(given, oneshot::channel().0).await
+}
+
+/// As [`serve`]. `kv` is sent before [`Start::routes`].
+///
+/// # Errors
+/// As [`serve`].
+pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Result<(), Failure> {
     let Start {
         config,
         data,
@@ -115,8 +123,9 @@ pub async fn serve(given: Start) -> Result<(), Failure> {
     };
     let end = match joined {
         Ok(()) => {
+            // The receivers may have been dropped.
+            let _ = kv.send(LocalKv(running.member.clone()));
             if let Some(routes) = routes {
-                // Whoever asked for them may have gone.
                 let _ = routes.send(running.member.routes());
             }
             serve_clients(&running, &config, bound, spans.clone(), ready, end).await

@@ -4,7 +4,7 @@ use api::patch::{self, PatchError};
 use api::status::Reason;
 use api::status::field::{Error, Path};
 use api::validate::tree::map;
-use api::wire::{Read, json};
+use api::wire::{Read, json, normalize_strictly};
 use serde_json::Value;
 
 use super::PatchType;
@@ -43,14 +43,52 @@ impl<'a> Document<'a> {
         expected: &Expected<'_>,
     ) -> Result<Value> {
         let mut names = map(&self.parsed.value["metadata"]);
-        if self.kind != PatchType::Json
-            && !names.any(|(name, _)| name.contains(MANAGED_FIELDS))
-            && let Ok(new) = self.apply(ctx, without_managed_fields(object), expected)
-        {
-            return Ok(new);
+        if self.kind != PatchType::Json && !names.any(|(name, _)| name.contains(MANAGED_FIELDS)) {
+            let apply = || {
+                self.apply(ctx, without_managed_fields(object), expected)
+                    .ok()
+            };
+            let quick = self.apply_if_clean(ctx, object, expected);
+            debug_assert!(
+                quick.is_none() || quick == apply(),
+                "normalizing differs from decoding"
+            );
+            if let Some(new) = quick.or_else(apply) {
+                return Ok(new);
+            }
         }
         // An error may quote the whole object.
         self.apply(ctx, object.clone(), expected)
+    }
+
+    /// As [`Document::apply`] without `managedFields`, and without printing and decoding the result. `None` unless
+    /// the object is of a built-in kind and there is nothing to report.
+    fn apply_if_clean(
+        &self,
+        ctx: &RequestContext,
+        object: &Value,
+        expected: &Expected<'_>,
+    ) -> Option<Value> {
+        let ((schema, id), patch) = (expected.schema, &self.parsed.value);
+        ctx.field_validation().ok()?;
+        if decode::is_custom(ctx) || !self.parsed.problems.is_empty() || !patch.is_object() {
+            return None;
+        }
+        let object = without_managed_fields(object);
+        let mut new = match self.kind {
+            PatchType::Strategic => {
+                patch::strategic::apply_owned(schema, id, object, patch).ok()?
+            }
+            _ => patch::merge::apply(object, patch.clone())
+                .ok()
+                .filter(|new| decode::patched_kind_error(new, &expected.kind).is_none())?,
+        };
+        if !normalize_strictly(schema, id, &mut new).ok()? {
+            return None;
+        }
+        decode::default(ctx, expected, &mut new).ok()?;
+        decode::name(&mut new, &expected.kind);
+        Some(new)
     }
 
     /// Returns the patched object, decoded and defaulted.

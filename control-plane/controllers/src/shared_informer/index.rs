@@ -1,12 +1,14 @@
 //! The objects of an informer, with indexes by controller, label and node, and of Services by selector.
 
 use std::any::Any;
-use std::collections::{BTreeMap, HashMap};
-use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::collections::BTreeMap;
+use std::hash::BuildHasher as _;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use api::selector::{LabelSelector, Operator};
+use foldhash::quality::RandomState;
+use foldhash::{HashMap, HashMapExt as _};
 use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::ResourceExt as _;
 use reconcile::informer::Key;
@@ -28,9 +30,8 @@ enum Term<'a> {
 impl Term<'_> {
     /// The index has only these, so a lookup checks what it finds.
     fn digest(self) -> u64 {
-        let mut hasher = DefaultHasher::new();
-        self.hash(&mut hasher);
-        hasher.finish()
+        static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::default);
+        HASHER.hash_one(self)
     }
 }
 

@@ -51,6 +51,36 @@ impl<'a> Typed<'a> {
         errors.or(Self { schema, id, value })
     }
 
+    /// As [`Typed::new`] with duplicates allowed, for another version of this tree. Its managed fields, and the
+    /// top-level fields that both have in common, are not checked again.
+    pub(super) fn other_version(&self, value: &'a Value) -> Result<Self, Errors> {
+        let is_valid = |name: &str, value: &Value, parent: SchemaNode<'_>| {
+            let (node, mut errors) = (parent.member(name), Errors::default());
+            node.is_some_and(|node| {
+                validate::validate(node, value, Duplicates::Allowed, &mut errors);
+                errors.or(()).is_ok()
+            })
+        };
+        let is_valid = |(name, value): (&String, &Value)| match (value, self.node().member(name)) {
+            (Value::Object(fields), Some(node)) if name == "metadata" => fields
+                .iter()
+                .all(|(name, value)| name == "managedFields" || is_valid(name, value, node)),
+            _ => self.value.get(name) == Some(value) || is_valid(name, value, self.node()),
+        };
+        if value.as_object().is_some_and(|it| it.iter().all(is_valid)) {
+            return Ok(Self {
+                value: Cow::Borrowed(value),
+                ..*self
+            });
+        }
+        Self::new(
+            self.schema,
+            self.id,
+            Cow::Borrowed(value),
+            Duplicates::Allowed,
+        )
+    }
+
     fn node(&self) -> SchemaNode<'a> {
         SchemaNode::root(self.schema, self.id)
     }

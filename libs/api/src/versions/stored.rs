@@ -9,6 +9,7 @@ mod convert;
 mod fill;
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher as _, Hash as _, Hasher as _};
 use std::sync::LazyLock;
 
 use serde_json::Value;
@@ -184,9 +185,19 @@ impl Version {
     }
 }
 
+/// A hash of all but the managed fields, which have no defaults.
 fn fingerprint(object: &Value) -> u64 {
-    use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(object)
+    let mut hasher = foldhash::quality::FixedState::default().build_hasher();
+    for (name, value) in object.as_object().into_iter().flatten() {
+        match value {
+            Value::Object(metadata) if name == "metadata" => {
+                let others = metadata.iter().filter(|(key, _)| *key != "managedFields");
+                others.for_each(|member| member.hash(&mut hasher));
+            }
+            value => (name, value).hash(&mut hasher),
+        }
+    }
+    hasher.finish()
 }
 
 fn unreadable(api_version: &str, kind: &str) -> DecodeError {

@@ -12,16 +12,20 @@ pub(super) fn place(
     field: &Field,
     value: Value,
 ) {
-    let nothing = match &value {
+    if !is_absent(schema, loose, field, &value) {
+        map.insert(field.json.to_string(), value);
+    }
+}
+
+/// Whether a value counts as not set.
+pub(super) fn is_absent(schema: &Schema, loose: bool, field: &Field, value: &Value) -> bool {
+    match value {
         // What Go has a struct for is not there if it is null.
         Value::Null if loose => matches!(&field.slot.shape,
             Shape::Object(id) if !schema.get(*id).loose),
         _ if loose => false,
         Value::Null => !field.slot.nullable,
         value => field.omit && empty(schema, field, value),
-    };
-    if !nothing {
-        map.insert(field.json.to_string(), value);
     }
 }
 
@@ -53,15 +57,19 @@ pub(super) fn fill(schema: &Schema, of: &Type, map: &mut Map<String, Value>) {
     if of.loose {
         return;
     }
-    for field in &of.fields {
-        if !field.omit && !map.contains_key(&*field.json) {
-            let value = if field.pointer {
-                Value::Null
-            } else {
-                zero(schema, &field.slot.shape)
-            };
-            map.insert(field.json.to_string(), value);
+    for field in of.never_omitted() {
+        if !map.contains_key(&*field.json) {
+            map.insert(field.json.to_string(), unset(schema, field));
         }
+    }
+}
+
+/// The value of a field that is not set, and not omitted.
+pub(super) fn unset(schema: &Schema, field: &Field) -> Value {
+    if field.pointer {
+        Value::Null
+    } else {
+        zero(schema, &field.slot.shape)
     }
 }
 

@@ -7,6 +7,7 @@ mod metadata;
 mod path;
 mod scan;
 mod seen;
+pub mod span;
 mod unquote;
 
 pub use kind::kind;

@@ -133,8 +133,25 @@ fn quantity(token: &Token<'_>) -> Result<Value, LeafError> {
         Token::Text(_, raw) => std::str::from_utf8(raw).unwrap_or("?"),
         Token::Array | Token::Object => "?",
     };
-    let value = Quantity::parse(text.trim()).map_err(|error| LeafError::Now(error.to_string()))?;
-    Ok(Value::String(value.to_string()))
+    let canonical = canonical_quantity(text.trim()).map_err(LeafError::Now)?;
+    Ok(Value::String(canonical))
+}
+
+/// The canonical spelling of a quantity.
+pub(super) fn canonical_quantity(text: &str) -> Result<String, String> {
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    // No larger suffix fits a whole number below 1,000.
+    if (1..=3).contains(&digits)
+        && !text.starts_with('0')
+        && matches!(
+            &text[digits..],
+            "" | "m" | "k" | "M" | "G" | "Ki" | "Mi" | "Gi"
+        )
+    {
+        return Ok(text.to_owned());
+    }
+    let parsed = Quantity::parse(text).map_err(|error| error.to_string())?;
+    Ok(parsed.to_string())
 }
 
 fn int_or_string(token: &Token<'_>) -> Result<Value, LeafError> {
@@ -175,4 +192,20 @@ fn duration(token: &Token<'_>) -> Result<Value, LeafError> {
     };
     let nanos = time::parse_duration(text).map_err(LeafError::Now)?;
     Ok(Value::String(time::print_duration(nanos)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_quantities_are_spelled_as_if_parsed() {
+        for number in 0..=1025 {
+            for suffix in ["", "m", "k", "M", "G", "Ki", "Mi", "Gi"] {
+                let text = format!("{number}{suffix}");
+                let parsed = Quantity::parse(&text).unwrap();
+                assert_eq!(canonical_quantity(&text), Ok(parsed.to_string()));
+            }
+        }
+    }
 }

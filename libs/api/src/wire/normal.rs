@@ -14,23 +14,37 @@ use crate::schema::{Schema, Shape, Slot, TypeId};
 ///
 /// If a value is not of its field's type, with Kubernetes' messages. The tree is damaged then.
 pub fn normalize(schema: &Schema, id: TypeId, value: &mut Value) -> Result<(), DecodeError> {
+    normalize_strictly(schema, id, value).map(drop)
+}
+
+/// As [`normalize`]. Returns `false` if [`super::json::read`] would have had something to report, such as an unknown
+/// field.
+///
+/// # Errors
+///
+/// As [`normalize`].
+pub fn normalize_strictly(
+    schema: &Schema,
+    id: TypeId,
+    value: &mut Value,
+) -> Result<bool, DecodeError> {
     let mut normalizer = Normalizer {
         schema,
         root: id,
-        path: Vec::new(),
+        path: Vec::with_capacity(16),
         depth: 0,
         loose: false,
+        is_strict: true,
     };
-    let of = Slot::of(Shape::Object(id));
-    let taken = std::mem::take(value);
-    let made = normalizer.slot(&of, taken).map_err(DecodeError::Value)?;
-    *value = match made {
-        Value::Null => canon::zero_object(schema, id),
-        made => made,
-    };
-    Ok(())
+    let normalized = normalizer.slot(&Shape::Object(id), value);
+    normalized.map_err(DecodeError::Value)?;
+    if value.is_null() {
+        *value = canon::zero_object(schema, id);
+    }
+    Ok(normalizer.is_strict)
 }
 
+/// Works in place: most trees are canonical already, and then nothing is moved.
 struct Normalizer<'s> {
     schema: &'s Schema,
     root: TypeId,
@@ -38,37 +52,39 @@ struct Normalizer<'s> {
     depth: usize,
     /// Within a loose type, values of another type stay.
     loose: bool,
+    /// Whether a strict decoder would have accepted everything so far.
+    is_strict: bool,
 }
 
 impl Normalizer<'_> {
-    fn slot(&mut self, slot: &Slot, value: Value) -> Result<Value, String> {
-        let (shape, value) = match (&slot.shape, value) {
-            (_, Value::Null) => return Ok(Value::Null),
-            (Shape::Raw | Shape::Fields | Shape::Any, value) => return Ok(value),
-            // The most frequent value is moved.
-            (Shape::String, value @ Value::String(_)) => return Ok(value),
-            (
-                Shape::SchemaOrList(_) | Shape::SchemaOrBool(_) | Shape::SchemaOrStrings(_),
-                value,
-            ) => return self.schema_or(&slot.shape, value),
-            (Shape::Object(id), Value::Object(map)) => return self.object(*id, map),
-            (Shape::List(list), Value::Array(items)) => return self.list(&list.item, items),
-            (Shape::Strings, Value::Array(items)) => {
-                return self.list(&Slot::of(Shape::String), items);
+    fn slot(&mut self, shape: &Shape, value: &mut Value) -> Result<(), String> {
+        match (shape, &mut *value) {
+            (_, Value::Null)
+            | (Shape::Raw | Shape::Fields | Shape::Any, _)
+            | (Shape::String, Value::String(_))
+            | (Shape::Bool, Value::Bool(_)) => {}
+            (Shape::Int64, Value::Number(number)) if number.is_i64() => {}
+            (Shape::Int32, Value::Number(number))
+                if number.as_i64().is_some_and(|it| i32::try_from(it).is_ok()) => {}
+            (Shape::SchemaOrList(_) | Shape::SchemaOrBool(_) | Shape::SchemaOrStrings(_), _) => {
+                self.schema_or(shape, value)?;
             }
-            (Shape::Map(of), Value::Object(map)) => return self.map(&of.value, map),
+            (Shape::Object(id), Value::Object(map)) => self.object(*id, map)?,
+            (Shape::List(list), Value::Array(items)) => self.items(&list.item, items)?,
+            (Shape::Strings, Value::Array(items)) => self.items(&Slot::of(Shape::String), items)?,
+            (Shape::Map(of), Value::Object(map)) => self.items(&of.value, map.values_mut())?,
             (Shape::Bytes, Value::Array(items)) => {
-                let numbers = self.list(&Slot::of(Shape::Int64), items)?;
-                return leaf::from_numbers(&numbers).map_err(|number| {
+                self.items(&Slot::of(Shape::Int64), items)?;
+                *value = leaf::from_numbers(value).map_err(|number| {
                     self.path.push(Step::Index(0));
                     self.misplaced(&format!("number {number}"))
-                });
+                })?;
             }
-            (Shape::Object(id), value) if self.keeps(*id) => return Ok(value),
-            (shape, value) if self.loose && !matches!(shape, Shape::Object(_)) => return Ok(value),
-            (shape, value) => (shape, value),
-        };
-        self.leaf(shape, &value)
+            (Shape::Object(id), _) if self.keeps(*id) => {}
+            _ if self.loose && !matches!(shape, Shape::Object(_)) => {}
+            _ => *value = self.leaf(shape, value)?,
+        }
+        Ok(())
     }
 
     /// Whether what is no object stays where one of this type belongs.
@@ -86,77 +102,79 @@ impl Normalizer<'_> {
         made
     }
 
-    fn object(&mut self, id: TypeId, map: Map<String, Value>) -> Result<Value, String> {
+    fn object(&mut self, id: TypeId, map: &mut Map<String, Value>) -> Result<(), String> {
         self.nested(|normalizer| {
             let schema = normalizer.schema;
             let of = schema.get(id);
             let around = std::mem::replace(&mut normalizer.loose, of.loose);
-            let mut made = Map::new();
-            for (key, value) in map {
-                let Some(at) = of.position(&key) else {
-                    if of.preserve {
-                        made.insert(key, value);
+            let (mut removed, mut missing) = (Vec::new(), of.never_omitted().len());
+            for (key, value) in map.iter_mut() {
+                let Some(field) = of.field(key) else {
+                    if !of.preserve {
+                        normalizer.is_strict = false;
+                        removed.push(key.clone());
                     }
                     continue;
                 };
-                let field = &of.fields[at];
                 normalizer.path.push(Step::Field(of, field));
-                let value = normalizer.slot(&field.slot, value)?;
+                normalizer.slot(&field.slot.shape, value)?;
                 normalizer.path.pop();
-                canon::place(schema, of.loose, &mut made, field, value);
+                missing = missing.saturating_sub(usize::from(!field.omit));
+                match canon::is_absent(schema, of.loose, field, value) {
+                    true if field.omit || of.loose => removed.push(key.clone()),
+                    true => *value = canon::unset(schema, field),
+                    false => {}
+                }
             }
-            canon::fill(schema, of, &mut made);
+            for key in removed {
+                map.remove(&key);
+            }
+            if missing > 0 {
+                canon::fill(schema, of, map);
+            }
             normalizer.loose = around;
-            Ok(Value::Object(made))
+            Ok(())
         })
     }
 
-    fn list(&mut self, item: &Slot, mut items: Vec<Value>) -> Result<Value, String> {
+    /// The items of a list, or the values of a map.
+    fn items<'v>(
+        &mut self,
+        slot: &Slot,
+        items: impl IntoIterator<Item = &'v mut Value>,
+    ) -> Result<(), String> {
         self.nested(|normalizer| {
-            for value in &mut items {
-                let taken = std::mem::take(value);
-                *value = normalizer.held(item, taken)?;
+            // No message says which one it is.
+            normalizer.path.push(Step::Index(0));
+            for value in items {
+                normalizer.slot(&slot.shape, value)?;
+                if value.is_null() && !slot.nullable && !normalizer.loose {
+                    *value = canon::zero(normalizer.schema, &slot.shape);
+                }
             }
-            Ok(Value::Array(items))
+            normalizer.path.pop();
+            Ok(())
         })
     }
 
-    fn map(&mut self, of: &Slot, mut map: Map<String, Value>) -> Result<Value, String> {
-        self.nested(|normalizer| {
-            for value in map.values_mut() {
-                let taken = std::mem::take(value);
-                *value = normalizer.held(of, taken)?;
-            }
-            Ok(Value::Object(map))
-        })
-    }
-
-    fn held(&mut self, slot: &Slot, value: Value) -> Result<Value, String> {
-        // Which one it is does not show in any message.
-        self.path.push(Step::Index(0));
-        let value = self.slot(slot, value)?;
-        self.path.pop();
-        if value.is_null() && !slot.nullable && !self.loose {
-            return Ok(canon::zero(self.schema, &slot.shape));
-        }
-        Ok(value)
-    }
-
-    fn schema_or(&mut self, shape: &Shape, value: Value) -> Result<Value, String> {
+    fn schema_or(&mut self, shape: &Shape, value: &mut Value) -> Result<(), String> {
         match (shape, value) {
             (
                 Shape::SchemaOrBool(id) | Shape::SchemaOrList(id) | Shape::SchemaOrStrings(id),
                 Value::Object(map),
             ) => self.object(*id, map),
             (Shape::SchemaOrList(id), Value::Array(items)) => {
-                self.list(&Slot::of(Shape::Object(*id)), items)
+                self.items(&Slot::of(Shape::Object(*id)), items)
             }
             (Shape::SchemaOrStrings(_), Value::Array(items)) => {
-                self.list(&Slot::of(Shape::String), items)
+                self.items(&Slot::of(Shape::String), items)
             }
-            (Shape::SchemaOrBool(_), value @ Value::Bool(_)) => Ok(value),
+            (Shape::SchemaOrBool(_), Value::Bool(_)) => Ok(()),
             (Shape::SchemaOrBool(_), _) => Err("boolean or JSON schema expected".into()),
-            _ => Ok(Value::Null),
+            (_, value) => {
+                *value = Value::Null;
+                Ok(())
+            }
         }
     }
 
@@ -169,7 +187,11 @@ impl Normalizer<'_> {
                 literal = number.to_string();
                 Token::Number(&literal)
             }
-            Value::String(text) => Token::Text(text, text.as_bytes()),
+            Value::String(text) => {
+                // JSON escapes these, and a quantity is read with its escapes.
+                self.is_strict &= !text.bytes().any(|byte| byte < b' ');
+                Token::Text(text, text.as_bytes())
+            }
             Value::Array(_) => Token::Array,
             Value::Object(_) => Token::Object,
         };

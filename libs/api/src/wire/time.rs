@@ -45,15 +45,12 @@ impl Moment {
     fn put(self, out: &mut String) {
         let (year, month, day) = civil(self.seconds.div_euclid(DAY));
         let rest = self.seconds.rem_euclid(DAY);
-        let sign = if year < 0 { "-" } else { "" };
-        let _ = write!(
-            out,
-            "{sign}{:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}",
-            year.abs(),
-            rest / 3600,
-            rest / 60 % 60,
-            rest % 60
-        );
+        let _ = write!(out, "{}{:04}", if year < 0 { "-" } else { "" }, year.abs());
+        let parts = [month, day, rest / 3600, rest / 60 % 60, rest % 60];
+        for (separator, part) in ['-', '-', 'T', ':', ':'].into_iter().zip(parts) {
+            let digit = |value: i64| char::from(b'0' + value.to_le_bytes()[0]);
+            out.extend([separator, digit(part / 10), digit(part % 10)]);
+        }
     }
 }
 

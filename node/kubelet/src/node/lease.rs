@@ -5,7 +5,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::api::core::v1::Node;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta, OwnerReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
+    ManagedFieldsEntry, MicroTime, ObjectMeta, OwnerReference,
+};
 use kube::api::{Api, PostParams};
 use reconcile::call;
 use reconcile::decode::Lenient;
@@ -59,6 +61,8 @@ async fn write(
     };
     if let Some(mut lease) = known {
         lease.0.spec = Some(spec);
+        // An empty entry clears the managed fields. They would double what an idle cluster writes to its log.
+        lease.0.metadata.managed_fields = Some(vec![ManagedFieldsEntry::default()]);
         return api.replace(name, &PostParams::default(), &lease).await;
     }
     let nodes: Api<Lenient<Node>> = Api::all(shared.client.clone());

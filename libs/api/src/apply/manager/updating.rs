@@ -9,7 +9,7 @@ use super::owners::{Managed, Owner, entries, is_reset, set_entries};
 use super::updater::Updater;
 use super::{Request, STRIPPED, cap};
 use crate::apply::STORED_DEPTH;
-use crate::apply::typed::{Duplicates, Typed};
+use crate::apply::typed::{Duplicates, Errors, Typed};
 use crate::patch::{MAX_DEPTH, is_deep};
 
 /// The new object with the managed fields it has after a create, an update, or a patch that is no apply.
@@ -81,22 +81,22 @@ pub(super) fn take(
 ) -> Result<(), Failure> {
     // The changes are gathered apart, so that it can be seen whether there are any.
     const SELF: &str = "current-operation";
-    let typed = |what: &str, value| {
-        let made = Typed::new(
-            request.schema,
-            request.id,
-            Cow::Borrowed(value),
-            Duplicates::Allowed,
-        );
-        made.map_err(|errors| {
-            let named = named(request, value);
-            Failure::Other(format!(
-                "failed to convert {what} object ({named}) to smd typed: {errors}"
-            ))
-        })
+    let untyped = |what: &str, value: &Value, errors: Errors| {
+        let named = named(request, value);
+        Failure::Other(format!(
+            "failed to convert {what} object ({named}) to smd typed: {errors}"
+        ))
     };
-    let new_typed = typed("new", new)?;
-    let live_typed = typed("live", live)?;
+    let new_typed = Typed::new(
+        request.schema,
+        request.id,
+        Cow::Borrowed(new),
+        Duplicates::Allowed,
+    )
+    .map_err(|errors| untyped("new", new, errors))?;
+    let live_typed = new_typed
+        .other_version(live)
+        .map_err(|errors| untyped("live", live, errors))?;
     let owner = owner(request, manager, "Update");
     let id = owner.id();
     Updater::new(request)

@@ -70,6 +70,11 @@ const GRANULAR: [(&str, &str); 1] = [("io.k8s.api.core.v1.PersistentVolumeSpec",
 const EMPTY: [(&str, &str); 1] = [("io.k8s.api.core.v1.LocalObjectReference", "name")];
 
 impl<'a> SchemaNode<'a> {
+    /// The node of a member, if this one describes an object that may have it.
+    pub(super) fn member(self, name: &str) -> Option<Self> {
+        Some(self.atom().map?.value(name)).filter(|node| !node.is_nothing())
+    }
+
     /// The node of a top-level object.
     pub(in crate::apply) fn root(schema: &'a Schema, id: TypeId) -> Self {
         Self {

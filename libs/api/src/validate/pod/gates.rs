@@ -35,6 +35,9 @@ const OFF: [&[&str]; 8] = [
 
 /// Takes the fields out of a spec that takes the place of an old one (or of null).
 pub(super) fn close(spec: &mut Value, old: &Value) {
+    if spec == old {
+        return;
+    }
     for places in OFF {
         if places.iter().any(|place| has(old, place)) {
             continue;

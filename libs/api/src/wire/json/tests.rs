@@ -358,6 +358,21 @@ proptest! {
     }
 
     #[test]
+    fn what_normalizes_strictly_is_read_alike(text in texts()) {
+        let id = builtin().kind(&Gvk::new("", "v1", "Pod")).unwrap();
+        let mut tree = read_any(text.as_bytes()).unwrap().value;
+        let printed = tree.to_string();
+        let is_strict = crate::wire::normalize_strictly(builtin(), id, &mut tree);
+        match read(builtin(), id, printed.as_bytes()) {
+            Ok(read) => {
+                prop_assert_eq!(is_strict.unwrap(), read.problems.is_empty());
+                prop_assert_eq!(tree, read.value);
+            }
+            Err(_) => prop_assert!(!is_strict.unwrap_or(false)),
+        }
+    }
+
+    #[test]
     fn syntax_is_serdes(text in texts(), at in 0_usize..64, byte in "[\\[\\]{},:\"0-9e.-]") {
         let mut text = text;
         let at = at.min(text.len());

@@ -11,7 +11,7 @@ pub(in crate::wire) struct Buffer {
 
 impl Buffer {
     pub(in crate::wire) fn new() -> Self {
-        const FIRST: usize = 1024;
+        const FIRST: usize = 4096;
         Self {
             bytes: vec![0; FIRST],
             at: FIRST,
@@ -23,9 +23,8 @@ impl Buffer {
         self.bytes.len() - self.at
     }
 
-    pub(in crate::wire) fn into_bytes(mut self) -> Vec<u8> {
-        self.bytes.drain(..self.at);
-        self.bytes
+    pub(in crate::wire) fn into_bytes(self) -> Vec<u8> {
+        self.bytes[self.at..].to_vec()
     }
 
     /// Puts bytes in front.

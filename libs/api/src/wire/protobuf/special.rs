@@ -17,7 +17,7 @@ use super::read::Reader;
 use super::write::{Writer, mismatch};
 use crate::schema::{Gvk, Shape, TypeId};
 use crate::wire::time::{self, Moment};
-use crate::wire::{DecodeError, EncodeError, bytes, canon, envelope, json, leaf};
+use crate::wire::{DecodeError, EncodeError, bytes, envelope, json, leaf};
 
 impl Writer<'_, '_> {
     pub(super) fn base64(
@@ -66,8 +66,9 @@ impl Writer<'_, '_> {
             (Shape::IntOrString, value) => self.int_or_string(field, value)?,
             (Shape::Raw | Shape::Fields | Shape::Any, Value::Null) => {}
             (Shape::Raw | Shape::Fields | Shape::Any, value) => {
-                let text = serde_json::to_vec(value);
-                let text = text.map_err(|_| mismatch(field, value, "JSON"))?;
+                let mut text = Vec::with_capacity(1024);
+                let written = serde_json::to_writer(&mut text, value);
+                written.map_err(|_| mismatch(field, value, "JSON"))?;
                 self.out.bytes(1, &text);
             }
             (Shape::Strings, Value::Null) => {}
@@ -253,18 +254,15 @@ fn other(
 }
 
 fn quantity(field: &str, input: Input<'_>) -> Result<Value, DecodeError> {
-    let mut value = canon::zero(&crate::schema::Schema::new(), &Shape::Quantity);
+    let mut value = None;
     each(input, |number, wire, input| match (number, wire) {
         (1, Wire::Bytes) => {
-            let text = input.text()?;
-            let parsed = crate::quantity::Quantity::parse(&text);
-            let parsed = parsed.map_err(|reason| error(reason.to_string()))?;
-            value = Value::String(parsed.to_string());
+            value = Some(leaf::canonical_quantity(&input.text()?).map_err(error)?);
             Ok(())
         }
         _ => other(number, 1, wire, input, field),
     })?;
-    Ok(value)
+    Ok(Value::String(value.unwrap_or_else(|| "0".to_owned())))
 }
 
 fn moment(field: &str, input: Input<'_>, micro: bool) -> Result<Value, DecodeError> {

@@ -4,13 +4,37 @@ use serde_json::{Map, Value};
 
 use super::buffer::Buffer;
 use super::input::Wire;
-use crate::schema::{Field, Schema, Shape, TypeId};
+use crate::schema::{Field, Schema, Shape, Type, TypeId};
 use crate::wire::{EncodeError, MOST_NESTING};
 
 pub(super) struct Writer<'s, 'b> {
     pub(super) schema: &'s Schema,
     pub(super) out: &'b mut Buffer,
     depth: usize,
+}
+
+/// The members of an object. Most fields of a type are not set, and a bit says so faster than the map.
+#[derive(Clone, Copy)]
+struct Members<'v> {
+    map: Option<&'v Map<String, Value>>,
+    /// Which of the type's first 64 fields are in the map.
+    present: u64,
+}
+
+impl<'v> Members<'v> {
+    fn new(of: &Type, map: Option<&'v Map<String, Value>>) -> Self {
+        let keys = map.into_iter().flat_map(Map::keys);
+        let positions = keys.filter_map(|key| of.position(key).filter(|at| *at < 64));
+        let present = positions.fold(0, |bits, at| bits | 1 << at);
+        Self { map, present }
+    }
+
+    fn get(self, position: usize, field: &Field) -> Option<&'v Value> {
+        if position < 64 && self.present & 1 << position == 0 {
+            return None;
+        }
+        self.map?.get(&*field.json)
+    }
 }
 
 pub(super) fn root(
@@ -56,21 +80,22 @@ impl Writer<'_, '_> {
             return Err(EncodeError::Depth);
         }
         self.depth += 1;
-        let schema = self.schema;
-        self.message(&schema.get(id).fields, 0, map)?;
+        let of = self.schema.get(id);
+        self.message(&of.fields, 0, 0, Members::new(of, map))?;
         self.depth -= 1;
         Ok(())
     }
 
-    /// The fields of a message that lies so many messages deep within its type.
+    /// The fields of a message that lies `level` messages deep within its type, and starts at position `first`.
     fn message(
         &mut self,
         fields: &[Field],
+        first: usize,
         level: usize,
-        map: Option<&Map<String, Value>>,
+        members: Members<'_>,
     ) -> Result<(), EncodeError> {
-        let own = fields.partition_point(|field| field.within.len() == level);
-        let (mut own, mut rest) = fields.split_at(own);
+        let split = fields.partition_point(|field| field.within.len() == level);
+        let (mut own, mut rest) = fields.split_at(split);
         while let Some(last) = own.last().or(rest.last()) {
             let inlined = rest.last().map(|field| field.within[level]);
             match inlined {
@@ -78,13 +103,16 @@ impl Writer<'_, '_> {
                     let start = rest.partition_point(|field| field.within[level] < number);
                     let (before, group) = rest.split_at(start);
                     let end = self.out.len();
-                    self.message(group, level + 1, map)?;
+                    self.message(group, first + split + start, level + 1, members)?;
                     self.out.close(number, end);
                     rest = before;
                 }
                 _ => {
-                    self.field(last, map.and_then(|map| map.get(&*last.json)))?;
                     own = &own[..own.len() - 1];
+                    let value = members.get(first + own.len(), last);
+                    if value.is_some() || !last.pointer {
+                        self.field(last, value)?;
+                    }
                 }
             }
         }

@@ -1,0 +1,75 @@
+//! Looks up objects for admission plugins in the watch cache.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::admission::Lookup;
+use crate::cache::{Cache, Entry};
+use crate::storage::keys;
+
+pub(super) struct CacheLookup<'a>(pub(super) &'a Cache);
+
+impl CacheLookup<'_> {
+    fn entry(
+        &self,
+        group: &str,
+        resource: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Arc<Entry>> {
+        let bucket = self.0.bucket(&keys::resource_prefix(group, resource));
+        match namespace {
+            "" => bucket.get(name),
+            _ => bucket.get(&format!("{namespace}/{name}")),
+        }
+    }
+
+    fn decode_all<T>(
+        &self,
+        (group, resource): (&str, &str),
+        namespace: &str,
+        decode: impl Fn(&Arc<Entry>) -> Option<T>,
+    ) -> Vec<T> {
+        let snapshot = self.0.snapshot(&keys::resource_prefix(group, resource));
+        let prefix = match namespace {
+            "" => String::new(),
+            _ => format!("{namespace}/"),
+        };
+        snapshot.from(&prefix, "").filter_map(decode).collect()
+    }
+}
+
+impl Lookup for CacheLookup<'_> {
+    fn get(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value> {
+        self.entry(group, resource, namespace, name)?.tree().ok()
+    }
+
+    fn list(&self, group: &str, resource: &str, namespace: &str) -> Vec<Value> {
+        self.decode_all((group, resource), namespace, |entry| entry.tree().ok())
+    }
+
+    fn get_shared(
+        &self,
+        group: &str,
+        resource: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Arc<Value>> {
+        self.0
+            .trees
+            .get(&self.entry(group, resource, namespace, name)?)
+    }
+
+    fn list_shared(&self, group: &str, resource: &str, namespace: &str) -> Vec<Arc<Value>> {
+        self.decode_all((group, resource), namespace, |entry| {
+            self.0.trees.get(entry)
+        })
+    }
+
+    fn node_label(&self, node: &str, key: &str) -> Option<String> {
+        self.entry("", "nodes", "", node)?
+            .label(key)
+            .map(str::to_owned)
+    }
+}
