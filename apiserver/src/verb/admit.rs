@@ -103,6 +103,8 @@ impl<'a> Admission<'a> {
         if old.is_some() {
             self.admit_as(&name, object, old)?;
         } else {
+            // No built-in plugin reads these, and they are half of the copy.
+            let managed = crate::object::metadata(object).remove("managedFields");
             let mut admitted = object.clone();
             if self.admit_as(&name, &mut admitted, None).is_ok() {
                 *object = admitted;
@@ -111,6 +113,7 @@ impl<'a> Admission<'a> {
                 self.cache.catch_up().await?;
                 self.admit_as(&name, object, None)?;
             }
+            crate::object::set(object, "managedFields", managed);
         }
         if self.is_dynamic {
             Box::pin(self.mutate_dynamic(&name, object, old)).await?;

@@ -2,6 +2,8 @@
 //!
 //! A watcher is a cursor into its bucket's ring buffer; frames are encoded only as the connection accepts them.
 
+mod pacing;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +13,7 @@ use futures::Stream;
 use tokio::sync::watch as signal;
 use tokio::time::Instant;
 
+use self::pacing::Pacer;
 use super::convert::{self, EventConverter};
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
@@ -83,6 +86,7 @@ struct Watch<F> {
     converter: Option<EventConverter>,
     framer: F,
     cursor: Cursor,
+    pacer: Pacer,
     /// Initial objects that have not been sent yet.
     initial: VecDeque<Arc<Entry>>,
     /// The bookmark at their end is still to come, of this revision.
@@ -165,6 +169,7 @@ pub async fn watch<F: Framer>(
         converter: EventConverter::of(ctx),
         framer,
         cursor,
+        pacer: Pacer::default(),
         initial,
         initial_end,
         bookmarks: options.bookmarks,
@@ -191,12 +196,18 @@ impl<F: Framer> Watch<F> {
             if let Some(frames) = self.initial_frames() {
                 return Some(frames);
             }
+            if let Some(delay) = self.pacer.delay() {
+                tokio::time::sleep(delay).await;
+            }
             match self.too_old.map_or_else(|| self.cursor.take(BATCH), Err) {
                 Err(expired) => {
                     self.is_over = true;
                     return Some(self.expired(expired));
                 }
                 Ok(mut events) if !events.is_empty() => {
+                    let bytes: usize = events.iter().map(|event| event.object.size()).sum();
+                    let is_behind = events.len() >= BATCH || bytes >= TAKEN_BYTES;
+                    self.pacer.record(events.len(), is_behind, Instant::now());
                     if let Some(converter) = &self.converter {
                         match converter.convert(&self.cache, &self.selector, events).await {
                             Ok(converted) => events = converted,

@@ -58,8 +58,9 @@ impl Controller for TaintEviction {
         let queue = Arc::new(Queue::default().named("noexec_taint_pod"));
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {
-            let of = |pod: &Arc<Pod>| (pods::node(pod).to_owned(), tolerations(pod).to_vec());
-            if change.old.as_ref().map(of) != change.new.as_ref().map(of) {
+            let [old, new] = [&change.old, &change.new]
+                .map(|pod| pod.as_ref().map(|pod| (pods::node(pod), tolerations(pod))));
+            if old != new {
                 add.add(change.key.clone());
             }
         });

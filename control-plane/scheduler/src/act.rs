@@ -107,10 +107,8 @@ impl Actor {
             "metadata": {"namespace": pod.namespace(), "name": pod.name, "uid": &*pod.uid},
             "target": {"kind": "Node", "name": node},
         });
-        let bound = call::create(&self.client, &format!("{path}/binding"), &binding).await;
-        bound
-            .map(drop)
-            .map_err(|error| format!("running Bind plugin \"DefaultBinder\": {error}"))
+        let bound = call::submit(&self.client, &format!("{path}/binding"), &binding).await;
+        bound.map_err(|error| format!("running Bind plugin \"DefaultBinder\": {error}"))
     }
 
     /// Binds PVs to PVCs or requests provisioning, and waits until the PVCs are bound.

@@ -193,6 +193,16 @@ pub async fn create(client: &Client, path: &str, object: &Value) -> Result<Value
     send(client, Method::POST, path, JSON, Some(object)).await
 }
 
+/// As [`create`], without decoding the response.
+///
+/// # Errors
+///
+/// As [`get`].
+pub async fn submit(client: &Client, path: &str, object: &Value) -> Result<(), Error> {
+    fetch(client, Method::POST, path, JSON, Some(object)).await?;
+    Ok(())
+}
+
 /// Replaces an object, or a part of it by the path of a subresource.
 ///
 /// # Errors
@@ -392,7 +402,8 @@ async fn fetch(
     let mut bytes = Vec::new();
     if let Some(body) = body {
         request = request.header(CONTENT_TYPE, content_type);
-        bytes = body.to_string().into_bytes();
+        bytes.reserve(1024);
+        serde_json::to_writer(&mut bytes, body).expect("a tree can be written to memory");
     }
     let request = request.body(bytes).map_err(|source| Error::Request {
         path: path.to_owned(),

@@ -20,7 +20,7 @@ const MANY: usize = 200;
 
 /// Whether two parts of canonical objects mean the same to Kubernetes: amounts are compared as numbers.
 pub(super) fn same(a: &Value, b: &Value) -> bool {
-    same_in("", a, b)
+    a == b || same_in("", a, b)
 }
 
 /// The same within a field of this name.
@@ -28,7 +28,7 @@ fn same_in(field: &str, a: &Value, b: &Value) -> bool {
     let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
     match (a, b) {
         (Value::Array(a), Value::Array(b)) => {
-            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same(a, b))
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same_in("", a, b))
         }
         (Value::Object(a), Value::Object(b)) => {
             let keys = a.keys().chain(b.keys().filter(|key| !a.contains_key(*key)));

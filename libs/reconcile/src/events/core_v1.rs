@@ -64,9 +64,7 @@ async fn write(
         }
     }
     let path = resource.collection(correlated.event.namespace());
-    call::create(client, &path, &object(source, &correlated, now))
-        .await
-        .map(drop)
+    call::submit(client, &path, &object(source, &correlated, now)).await
 }
 
 fn seconds(time: Timestamp) -> String {

@@ -72,7 +72,7 @@ impl Writer {
         let (name, count) = self.observe(event, Instant::now());
         if count == 1 {
             let path = resource.collection(event.namespace());
-            call::create(&self.client, &path, &self.object(event, &name, &time)).await?;
+            call::submit(&self.client, &path, &self.object(event, &name, &time)).await?;
         } else if count.is_power_of_two() {
             // The second occurrence starts the series; after that its count may lag.
             let patch = Patch::Merge(json!({"series": {"count": count, "lastObservedTime": time}}));

@@ -47,7 +47,11 @@ impl FieldSet {
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut map = Map::new();
-        for member in &self.members {
+        for member in self
+            .members
+            .iter()
+            .filter(|it| !self.children.contains_key(it))
+        {
             map.insert(member.key(), Value::Object(Map::new()));
         }
         for (element, set) in &self.children {
@@ -124,6 +128,10 @@ fn read(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
             Err(error) => return Err(FieldsError(format!("parsing key as path element: {error}"))),
         };
         let (below, is_member) = read(value)?;
+        if below.is_empty() {
+            set.add(element);
+            continue;
+        }
         if is_member {
             set.add(element.clone());
         }

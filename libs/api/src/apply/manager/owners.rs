@@ -27,15 +27,13 @@ impl Owner {
             ("apiVersion", &self.api_version),
             ("subresource", &self.subresource),
         ];
-        let fields = fields
-            .into_iter()
-            .filter(|(_, value)| !value.is_empty())
-            .map(|(name, value)| {
-                let mut out = format!("\"{name}\":");
-                go::json_text(&mut out, value);
-                out
-            });
-        format!("{{{}}}", fields.collect::<Vec<_>>().join(","))
+        let mut id = String::with_capacity(128);
+        id.push('{');
+        for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_empty()) {
+            id.extend([if id.len() == 1 { "\"" } else { ",\"" }, name, "\":"]);
+            go::json_text(&mut id, value);
+        }
+        id + "}"
     }
 }
 
@@ -157,13 +155,13 @@ impl Managed {
     /// Writes the entries into an object: those who update after those who apply, then by time.
     pub(super) fn encode(&self, object: &mut Value) {
         let mut entries: Vec<(&String, &Owned)> = self.owners.iter().collect();
-        entries.sort_by_cached_key(|(id, owned)| {
+        entries.sort_by_cached_key(|&(id, owned)| {
             (
-                owned.operation().to_owned(),
+                owned.operation(),
                 self.seconds(id),
-                owned.owner.manager.clone(),
-                owned.version.clone(),
-                owned.owner.subresource.clone(),
+                &owned.owner.manager,
+                &owned.version,
+                &owned.owner.subresource,
             )
         });
         let entries: Vec<Value> = entries

@@ -54,8 +54,8 @@ pub(super) fn compare(
     errors: &mut Errors,
 ) -> Comparison {
     let mut result = Comparison::default();
-    let before = children(node, old, errors);
-    let mut after = children(node, new, errors);
+    let before = children(node, old, new, errors);
+    let mut after = children(node, new, old, errors);
     for (element, old) in before {
         match (old, after.remove(&element)) {
             (Child::Unique(node, old), Some(Child::Unique(_, new))) => {
@@ -103,7 +103,14 @@ fn add_subtree(set: &mut FieldSet, element: PathElement, child: &Child<'_>, erro
     {
         let mut below = FieldSet::new();
         errors.within(&element, |errors| {
-            for (element, child) in children(node, value, errors) {
+            if let (Value::Object(fields), Some(map)) = (value, node.granular_map()) {
+                for (name, value) in fields {
+                    let child = Child::Unique(map.value(name), value);
+                    add_subtree(&mut below, PathElement::field(name), &child, errors);
+                }
+                return;
+            }
+            for (element, child) in children(node, value, &Value::Null, errors) {
                 add_subtree(&mut below, element, &child, errors);
             }
         });
@@ -112,9 +119,11 @@ fn add_subtree(set: &mut FieldSet, element: PathElement, child: &Child<'_>, erro
     set.add(element);
 }
 
+/// The children of `value`, without the scalar fields that are the same in `other`.
 fn children<'a>(
     node: SchemaNode<'a>,
     value: &'a Value,
+    other: &Value,
     errors: &mut Errors,
 ) -> BTreeMap<PathElement, Child<'a>> {
     let mut found = BTreeMap::new();
@@ -122,6 +131,9 @@ fn children<'a>(
         && let Some(map) = node.granular_map()
     {
         for (name, value) in fields {
+            if !value.is_object() && !value.is_array() && other.get(name) == Some(value) {
+                continue;
+            }
             let child = Child::Unique(map.value(name), value);
             found.insert(PathElement::field(name), child);
         }

@@ -19,6 +19,10 @@ impl Errors {
         self.0.push((element.to_string(), text.into()));
     }
 
+    pub(super) fn append(&mut self, other: Self) {
+        self.0.extend(other.0);
+    }
+
     /// Runs `check` on a child, and prepends `element` to the paths of the errors that it adds.
     pub(super) fn within<T>(
         &mut self,

@@ -9,6 +9,7 @@ use super::errors::Errors;
 use super::item;
 use crate::apply::element::PathElement;
 use crate::go;
+use crate::schema::ListKind;
 
 /// Whether items of a list may be there twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +98,17 @@ fn validate_map(
 fn validate_list(list: ListAtom<'_>, items: &[Value], duplicates: Duplicates, errors: &mut Errors) {
     let mut seen = BTreeSet::new();
     for (at, value) in items.iter().enumerate() {
+        // Most items are valid, and the element is needed only for errors and duplicates.
+        if duplicates == Duplicates::Allowed && has_key(list, value) {
+            let mut found = Errors::default();
+            validate(list.item, value, duplicates, &mut found);
+            if let Err(found) = found.or(())
+                && let Ok(element) = item::element(list, value)
+            {
+                errors.within(&element, |errors| errors.append(found));
+            }
+            continue;
+        }
         let element = if list.atomic() {
             PathElement::Index(i64::try_from(at).unwrap_or(i64::MAX))
         } else {
@@ -115,4 +127,10 @@ fn validate_list(list: ListAtom<'_>, items: &[Value], duplicates: Duplicates, er
             validate(list.item, value, duplicates, errors)
         });
     }
+}
+
+/// Whether an item of a `map` list sets all its key fields.
+fn has_key(list: ListAtom<'_>, item: &Value) -> bool {
+    matches!((list.kind, item), (ListKind::Map(keys), Value::Object(fields))
+        if keys.iter().all(|key| fields.contains_key(&**key)))
 }

@@ -1,5 +1,8 @@
 //! Drops the pod fields of disabled feature gates, unless the old object used them (`DropDisabledPodFields`).
 
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
 use serde_json::Value;
 
 /// Features that are off, each with the places of its fields in a spec: `*` is each item of a list, `C` each list of
@@ -35,7 +38,7 @@ const OFF: [&[&str]; 8] = [
 
 /// Takes the fields out of a spec that takes the place of an old one (or of null).
 pub(super) fn close(spec: &mut Value, old: &Value) {
-    if spec == old {
+    if spec == old || !mentions_gated_name(spec) {
         return;
     }
     for places in OFF {
@@ -45,6 +48,22 @@ pub(super) fn close(spec: &mut Value, old: &Value) {
         for place in places {
             take(spec, place);
         }
+    }
+}
+
+/// Whether any field in a tree has the name of a gated one. Looking costs less than visiting each place.
+fn mentions_gated_name(value: &Value) -> bool {
+    static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+        let places = OFF.into_iter().flatten();
+        let names: BTreeSet<_> = places.filter_map(|it| it.rsplit('/').next()).collect();
+        names.into_iter().collect()
+    });
+    match value {
+        Value::Array(items) => items.iter().any(mentions_gated_name),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, value)| NAMES.contains(&name.as_str()) || mentions_gated_name(value)),
+        _ => false,
     }
 }
 

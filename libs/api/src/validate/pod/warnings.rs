@@ -350,7 +350,10 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
     let tell = |files: Vec<File>, known: &mut Vec<File>, what: &str, all: &mut Vec<String>| {
         for (path, source) in files {
             let file = (path.trim_end_matches('/').to_owned(), source);
-            let below = |a: &str, b: &str| format!("{a}/").starts_with(&format!("{b}/"));
+            let below = |a: &str, b: &str| {
+                a.strip_prefix(b)
+                    .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+            };
             for other in known.iter() {
                 let is_there = !file.0.is_empty() && !other.0.is_empty();
                 if is_there && (below(&other.0, &file.0) || below(&file.0, &other.0)) {
@@ -365,16 +368,14 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
     };
     let called =
         |kind: &str, of: &Value, field: &str| format!("{kind} {}", quote(text(&of[field])));
-    let own = [
-        (
-            "configMap",
-            called("ConfigMap", &volume["configMap"], "name"),
-        ),
-        ("secret", called("Secret", &volume["secret"], "secretName")),
-        ("downwardAPI", "DownwardAPI".to_owned()),
-    ];
-    for (field, what) in own {
-        tell(files(&volume[field], ""), &mut Vec::new(), &what, all);
+    for (field, source) in map(volume) {
+        let what = match field.as_str() {
+            "configMap" => called("ConfigMap", source, "name"),
+            "secret" => called("Secret", source, "secretName"),
+            "downwardAPI" => "DownwardAPI".to_owned(),
+            _ => continue,
+        };
+        tell(files(source, ""), &mut Vec::new(), &what, all);
     }
     let mut known = Vec::new();
     for source in items(&volume["projected"]["sources"]) {
