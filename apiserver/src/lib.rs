@@ -11,6 +11,7 @@ mod audit;
 pub mod auth_chain;
 pub mod authn;
 pub mod authz;
+mod blocking;
 pub mod cache;
 mod cel_budget;
 pub mod chain;

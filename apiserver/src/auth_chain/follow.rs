@@ -8,6 +8,7 @@ use api::wire::json::span;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::blocking;
 use crate::cache::{Bucket, Cache, Entry, EventKind};
 
 /// Events that are taken in at once.
@@ -123,10 +124,12 @@ pub(super) async fn follow_kind(
             }
             is_there
         });
-        for entry in snapshot.from("", "") {
-            told.insert(entry.key.clone());
-            on_change(entry.namespace(), entry.name(), decode(entry));
-        }
+        blocking::for_objects(snapshot.len(), || {
+            for entry in snapshot.from("", "") {
+                told.insert(entry.key.clone());
+                on_change(entry.namespace(), entry.name(), decode(entry));
+            }
+        });
         let mut cursor = bucket.follow_on(&snapshot);
         drop(snapshot);
         // A cursor that was left behind begins anew.

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use super::listing::{Listing, entry};
 use super::shape::Held;
 use super::{Cache, EVENTS, Entry};
+use crate::blocking;
 use crate::storage::keys::after_prefix;
 use crate::storage::{Change, StoreError, Stored, WatchBatch};
 
@@ -113,7 +114,8 @@ async fn follow(cache: &Arc<Cache>, position: &mut Position) -> Result<Infallibl
         if let Some(events) = &mut deferred {
             match select(&mut events.listing, next.as_mut()).await {
                 Either::Left((entries, _)) => {
-                    cache.bucket(EVENTS).reset(entries?, listed);
+                    let (entries, bucket) = (entries?, cache.bucket(EVENTS));
+                    blocking::for_objects(entries.len(), || bucket.reset(entries, listed));
                     apply(cache, std::mem::take(&mut events.changes));
                     cache.events_pending.send_replace(false);
                 }

@@ -17,6 +17,7 @@ use super::Listed;
 use super::items::Items;
 use super::layout::{self, Around};
 use super::{bytes, check, copy_metadata, is_cached_protobuf, with};
+use crate::blocking;
 use crate::cache::Entry;
 use crate::cache::encodings::{Encodings, Framing};
 use crate::chain::body;
@@ -92,7 +93,7 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
             (Encoding::Yaml, Format::Yaml, around)
         }
         (Encoding::Protobuf, _, Some(id)) => {
-            let length = pieces.measure(id)?;
+            let length = blocking::for_objects(listed.items.len(), || pieces.measure(id))?;
             let around = envelope::around_items(builtin(), id, &empty, length);
             let (before, after) = around.map_err(Status::internal)?;
             (

@@ -1,0 +1,41 @@
+//! Long computations within a task.
+//!
+//! A worker that computes does not poll the sockets or run the tasks queued on it, and the other workers may be asleep.
+//! The whole server can then stall until it is done.
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// Decoding this many objects takes tens of milliseconds.
+const MANY: usize = 1000;
+
+/// Runs `work` on a number of objects. If they are many, another thread takes over the worker meanwhile.
+pub(crate) fn for_objects<T>(count: usize, work: impl FnOnce() -> T) -> T {
+    let has_workers = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
+    if count >= MANY && Handle::try_current().is_ok_and(has_workers) {
+        tokio::task::block_in_place(work)
+    } else {
+        work()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn other_tasks_run_meanwhile() {
+        let task = tokio::spawn(async {
+            let (sender, receiver) = std::sync::mpsc::channel();
+            tokio::spawn(async move { sender.send(()) });
+            for_objects(MANY, || receiver.recv_timeout(Duration::from_secs(60)))
+        });
+        assert_eq!(task.await.unwrap(), Ok(()));
+    }
+
+    #[tokio::test]
+    async fn a_single_threaded_runtime_does_the_work_itself() {
+        assert_eq!(for_objects(MANY, || 1), 1);
+    }
+}
