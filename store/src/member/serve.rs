@@ -54,10 +54,10 @@ pub async fn serve(given: Start) -> Result<(), Failure> {
     serve_embedded(given, oneshot::channel().0).await
 }
 
-/// As [`serve`]. `kv` is sent before [`Start::routes`].
+/// As [`serve()`]. `kv` is sent before [`Start::routes`].
 ///
 /// # Errors
-/// As [`serve`].
+/// As [`serve()`].
 pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Result<(), Failure> {
     let Start {
         config,

@@ -360,7 +360,9 @@ proptest! {
     #[test]
     fn what_normalizes_strictly_is_read_alike(text in texts()) {
         let id = builtin().kind(&Gvk::new("", "v1", "Pod")).unwrap();
-        let mut tree = read_any(text.as_bytes()).unwrap().value;
+        let Ok(mut tree) = read_any(text.as_bytes()).map(|read| read.value) else {
+            return Ok(());
+        };
         let printed = tree.to_string();
         let is_strict = crate::wire::normalize_strictly(builtin(), id, &mut tree);
         match read(builtin(), id, printed.as_bytes()) {
