@@ -1,7 +1,9 @@
 //! The watch cache of one resource: its current objects and a ring buffer of recent events.
 
+mod block;
 mod cursor;
 mod index;
+mod ring;
 mod routes;
 
 use std::collections::VecDeque;
@@ -16,6 +18,7 @@ use tokio::sync::watch;
 use super::{Entry, ObjectShape};
 pub use cursor::Cursor;
 use index::FieldIndex;
+use ring::Ring;
 pub(crate) use routes::FieldValue;
 use routes::Routes;
 
@@ -27,7 +30,7 @@ const KEPT_FOR: Duration = Duration::from_secs(75);
 /// The minimum and maximum number of events kept, whatever their age.
 const KEPT_MIN: usize = 100;
 const KEPT_MAX: usize = 100_000;
-/// The maximum bytes of objects in the ring. The newest event is always kept.
+/// The maximum bytes of objects in the ring, before compression. The newest event is always kept.
 const KEPT_BYTES: usize = 64 * 1024 * 1024;
 
 /// The most snapshots that are kept for the next pages of lists, and how long after their last use.
@@ -48,11 +51,7 @@ pub struct Bucket {
 #[derive(Debug, Default)]
 struct State {
     objects: Objects,
-    ring: VecDeque<Arc<Event>>,
-    /// The bytes of the objects in the ring.
-    bytes: usize,
-    /// How many events have left the ring.
-    gone: u64,
+    ring: Ring,
     /// The revision of the last event that left the ring, or that the first list was of: a watch cannot
     /// begin before it.
     floor: i64,
@@ -236,7 +235,7 @@ impl Bucket {
         state.routes.expire();
         *state = State {
             objects,
-            gone: state.gone + state.ring.len() as u64 + 1,
+            ring: Ring::starting_at(state.ring.end() + 1),
             floor: revision,
             ..State::default()
         };
@@ -269,10 +268,12 @@ impl Bucket {
     }
 
     fn notify_watchers(&self) {
-        let state = self.state.lock();
-        let count = state.gone + state.ring.len() as u64;
-        drop(state);
-        self.count.send_replace(count);
+        self.count.send_replace(self.event_count());
+    }
+
+    /// The [position](Cursor::position) of a cursor that has taken all events so far.
+    pub(crate) fn event_count(&self) -> u64 {
+        self.state.lock().ring.end()
     }
 
     /// Returns the object with this key.
@@ -305,10 +306,7 @@ impl Bucket {
                 oldest: state.floor,
             });
         }
-        let behind = state
-            .ring
-            .partition_point(|event| event.revision <= revision);
-        let next = state.gone + behind as u64;
+        let next = state.ring.after(revision);
         Ok(Cursor::new(self, next, revision, revision))
     }
 
@@ -324,21 +322,9 @@ impl State {
         Snapshot {
             objects,
             revision: taken_in.max(self.last),
-            next: self.gone + self.ring.len() as u64,
+            next: self.ring.end(),
             since: self.last.max(self.floor),
         }
-    }
-
-    /// At most `limit` events from a place on, and no more than are enough bytes at once.
-    fn some(&self, at: usize, limit: usize) -> Vec<Arc<Event>> {
-        let mut bytes = 0;
-        let events = self.ring.iter().skip(at).take(limit);
-        let events = events.take_while(|event| {
-            let is_enough = bytes >= TAKEN_BYTES;
-            bytes += event.object.size();
-            !is_enough
-        });
-        events.cloned().collect()
     }
 
     fn put(&mut self, entry: Entry) {
@@ -371,7 +357,6 @@ impl State {
     ) {
         let at = Instant::now();
         self.last = revision;
-        self.bytes += object.size();
         if let Some(index) = &mut self.index {
             let current = (kind != EventKind::Deleted).then_some(&*object);
             index.update(before.as_deref(), current);
@@ -384,19 +369,20 @@ impl State {
             before,
             at,
         });
-        let number = self.gone + self.ring.len() as u64;
-        self.routes.deliver(&event, number, self.gone);
-        self.ring.push_back(event);
-        while let Some(oldest) = self.ring.front() {
-            let is_old = at.duration_since(oldest.at) > KEPT_FOR && self.ring.len() > KEPT_MIN;
-            let is_large = self.bytes > KEPT_BYTES && self.ring.len() > 1;
-            if !is_old && !is_large && self.ring.len() <= KEPT_MAX {
+        let ring = &mut self.ring;
+        self.routes.deliver(&event, ring.end(), ring.first());
+        ring.push(event, |entry| {
+            let current = self.objects.get(&entry.key);
+            current.is_some_and(|current| Arc::ptr_eq(current, entry))
+        });
+        while let Some(oldest) = ring.oldest() {
+            let is_old = at.duration_since(oldest.at) > KEPT_FOR && ring.len() > KEPT_MIN;
+            let is_large = ring.bytes() > KEPT_BYTES && ring.len() > 1;
+            if !is_old && !is_large && ring.len() <= KEPT_MAX {
                 break;
             }
-            self.bytes -= oldest.object.size();
             self.floor = self.floor.max(oldest.revision);
-            self.gone += 1;
-            self.ring.pop_front();
+            ring.pop();
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::{Notify, watch};
 
+use super::ring::Open;
 use super::routes::{FieldValue, Route};
 use super::{Bucket, Event, Expired, TAKEN_BYTES};
 use crate::cache::Entry;
@@ -26,6 +27,7 @@ pub struct Cursor {
     count: watch::Receiver<u64>,
     /// If set, it has the numbers of the next events, in place of `next`.
     route: Option<Arc<Route>>,
+    open: Open,
 }
 
 impl Cursor {
@@ -37,20 +39,22 @@ impl Cursor {
             since,
             count: bucket.count.subscribe(),
             route: None,
+            open: Open::default(),
         }
+    }
+
+    /// The number of events that the bucket had before this cursor's next one. Not for a narrowed cursor.
+    pub(crate) fn position(&self) -> u64 {
+        self.next
     }
 
     /// Restricts a new cursor to the events of objects that have or had a field's value. Others neither wake it nor
     /// make it expire.
     pub(crate) fn narrow(&mut self, field: FieldValue) {
         let mut state = self.bucket.state.lock();
-        let pending = match self.next.checked_sub(state.gone) {
-            None => VecDeque::from([self.next]),
-            Some(at) => {
-                let events = (self.next..).zip(state.ring.iter().skip(at as usize));
-                let events = events.filter(|(_, event)| field.concerns(event));
-                events.map(|(number, _)| number).collect()
-            }
+        let pending = match self.next < state.ring.first() {
+            true => VecDeque::from([self.next]),
+            false => state.ring.concerning(self.next, &field),
         };
         let route = Arc::new(Route {
             field,
@@ -61,64 +65,37 @@ impl Cursor {
         self.route = Some(route);
     }
 
-    fn take_routed(&self, route: &Route, limit: usize) -> Result<Vec<Arc<Event>>, Expired> {
-        let state = self.bucket.state.lock();
-        let mut pending = route.pending.lock();
-        let (mut events, mut bytes) = (Vec::new(), 0);
-        while events.len() < limit
-            && bytes < TAKEN_BYTES
-            && let Some(number) = pending.front()
-        {
-            let at = number.checked_sub(state.gone);
-            let event = at.and_then(|at| state.ring.get(at as usize));
-            let event = event.ok_or(Expired {
-                asked: self.passed,
-                oldest: state.floor,
-            })?;
-            pending.pop_front();
-            if event.revision > self.since {
-                bytes += event.object.size();
-                events.push(event.clone());
-            }
-        }
-        Ok(events)
-    }
-
     /// The events that are there now, at most `limit` and at most so many that they come to [`TAKEN_BYTES`];
     /// empty if there are none.
     ///
     /// # Errors
     /// The watcher was too slow: the ring has left it behind.
     pub fn take(&mut self, limit: usize) -> Result<Vec<Arc<Event>>, Expired> {
-        if let Some(route) = &self.route {
-            let events = self.take_routed(route, limit)?;
-            self.passed = events.last().map_or(self.passed, |last| last.revision);
-            return Ok(events);
-        }
         let state = self.bucket.state.lock();
-        if self.next < state.gone {
-            return Err(Expired {
+        let mut pending = self.route.as_ref().map(|route| route.pending.lock());
+        let (mut events, mut bytes) = (Vec::new(), 0);
+        while events.len() < limit && bytes < TAKEN_BYTES {
+            let number = match &pending {
+                Some(pending) => pending.front().copied(),
+                None => Some(self.next).filter(|next| *next < state.ring.end()),
+            };
+            let Some(number) = number else {
+                self.open = Open::default();
+                break;
+            };
+            let event = state.ring.get(number, &mut self.open).ok_or(Expired {
                 asked: self.passed,
                 oldest: state.floor,
-            });
-        }
-        let at = usize::try_from(self.next - state.gone).unwrap_or(usize::MAX);
-        let mut events = state.some(at, limit);
-        // The events to skip come before all others.
-        while events
-            .last()
-            .is_some_and(|event| event.revision <= self.since)
-        {
-            self.next += events.len() as u64;
-            let at = usize::try_from(self.next - state.gone).unwrap_or(usize::MAX);
-            events = state.some(at, limit);
-        }
-        drop(state);
-        self.next += events.len() as u64;
-        let passed = events.partition_point(|event| event.revision <= self.since);
-        events.drain(..passed);
-        if let Some(last) = events.last() {
-            self.passed = last.revision;
+            })?;
+            match &mut pending {
+                Some(pending) => _ = pending.pop_front(),
+                None => self.next += 1,
+            }
+            if event.revision > self.since {
+                self.passed = event.revision;
+                bytes += event.object.size();
+                events.push(event);
+            }
         }
         Ok(events)
     }
@@ -130,7 +107,7 @@ impl Cursor {
         let state = self.bucket.state.lock();
         let is_at_end = match &self.route {
             Some(route) => route.pending.lock().is_empty(),
-            None => self.next == state.gone + state.ring.len() as u64,
+            None => self.next == state.ring.end(),
         };
         drop(state);
         if is_at_end {

@@ -321,3 +321,57 @@ fn a_deletion_changes_only_the_resource_version_of_the_metadata() {
         object["metadata"].to_string()
     );
 }
+
+/// Everything of an event that a watcher can see.
+fn describe(event: &Arc<Event>) -> String {
+    format!("{event:?}")
+}
+
+fn drain(mut cursor: Cursor) -> Vec<String> {
+    let batches = std::iter::repeat_with(|| cursor.take(50).unwrap());
+    let events = batches.take_while(|batch| !batch.is_empty()).flatten();
+    events.map(|event| describe(&event)).collect()
+}
+
+#[test]
+fn old_events_are_compressed_and_read_back_unchanged() {
+    use rand::{Rng as _, SeedableRng as _};
+
+    let mut random = rand::rngs::StdRng::seed_from_u64(1);
+    let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
+    let bucket = filled();
+    let (mut live, mut seen) = (bucket.follow(10).unwrap(), Vec::new());
+    for revision in 11..700 {
+        let name = format!("p{}", random.random_range(0..40));
+        let object = json!({
+            "metadata": {"name": name, "labels": {"a": "ü", "b": ""}, "annotations": {"c": "d".repeat(4000)}},
+            "spec": {"nodeName": format!("n{}", revision / 100)},
+        });
+        match revision {
+            200 => bucket.put(pod(&name, None, revision)),
+            _ if random.random_ratio(1, 5) => bucket.remove(&name, revision),
+            _ => bucket.put(Entry::new(&name, revision, 9, Ok(object), &shape)),
+        }
+        seen.extend(live.take(1).unwrap());
+    }
+    let state = bucket.state.lock();
+    assert!((1..state.ring.bytes() / 10).contains(&state.ring.compressed_bytes()));
+    drop(state);
+
+    // Part of a block is dropped, then whole blocks, then part of the tail.
+    let mut first = 0;
+    for dropped in [0, 5, 27, 300, seen.len() - 335] {
+        (0..dropped).for_each(|_| bucket.state.lock().ring.pop());
+        first += dropped;
+        let (kept, since) = (&seen[first..], seen[first].revision - 1);
+        let all: Vec<_> = kept.iter().map(describe).collect();
+        assert!(drain(bucket.follow(since).unwrap()) == all, "from {first}");
+        for field in ["n1", "n4", "n6", "none"].map(on) {
+            let wanted = kept.iter().filter(|event| field.concerns(event));
+            let wanted: Vec<_> = wanted.map(describe).collect();
+            let mut cursor = bucket.follow(since).unwrap();
+            cursor.narrow(field);
+            assert!(drain(cursor) == wanted, "from {first}");
+        }
+    }
+}

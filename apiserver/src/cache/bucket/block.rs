@@ -1,0 +1,171 @@
+//! A block of older events in the ring. Versions of one object, and replicas of one workload, are nearly equal, so a
+//! block compresses to about a tenth.
+
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use bytes::{Buf as _, BufMut as _, Bytes};
+use parking_lot::Mutex;
+
+use super::{Event, EventKind, FieldValue};
+use crate::cache::Entry;
+
+pub(super) const BLOCK_EVENTS: usize = 32;
+/// LZ4 looks back 64 KiB, so it would find no repetitions among larger objects.
+const MAX_OBJECT_BYTES: usize = 30 << 10;
+
+pub(super) type Events = Arc<[Arc<Event>]>;
+
+#[derive(Debug)]
+pub(super) enum Block {
+    Plain(Events),
+    Compressed(Compressed),
+}
+
+#[derive(Debug)]
+pub(super) struct Compressed {
+    /// Of each event: its kind, revision and time, and whether it has a previous object.
+    headers: Box<[(EventKind, i64, Instant, bool)]>,
+    objects: Box<[u8]>,
+    /// The sorted hashes of the objects' selectable fields.
+    field_hashes: Box<[u32]>,
+    /// The number of selectable fields that all of them have.
+    common_fields: usize,
+    /// The events, while a reader holds them.
+    open: Mutex<Weak<[Arc<Event>]>>,
+}
+
+impl Block {
+    /// Compresses the events if that frees memory. Objects that are current stay in memory anyway.
+    pub(super) fn new(events: Events, is_current: impl Fn(&Arc<Entry>) -> bool) -> Self {
+        let is_suitable = |it: &Entry| it.bare.is_ok() && it.size() <= MAX_OBJECT_BYTES;
+        let freed = |event: &Arc<Event>| match &event.before {
+            Some(before) => before.size(),
+            None if is_current(&event.object) => 0,
+            None => event.object.size(),
+        };
+        let freed: usize = events.iter().map(freed).sum();
+        if freed == 0 || !entries(&events).all(is_suitable) {
+            return Self::Plain(events);
+        }
+        let compressed = Compressed::new(&events);
+        match compressed.objects.len() < freed {
+            true => Self::Compressed(compressed),
+            false => Self::Plain(events),
+        }
+    }
+
+    pub(super) fn events(&self) -> Events {
+        let compressed = match self {
+            Self::Plain(events) => return events.clone(),
+            Self::Compressed(compressed) => compressed,
+        };
+        let mut open = compressed.open.lock();
+        open.upgrade().unwrap_or_else(|| {
+            let events = compressed.decompress();
+            *open = Arc::downgrade(&events);
+            events
+        })
+    }
+
+    /// False only if no event [concerns](FieldValue::concerns) the value.
+    pub(super) fn may_concern(&self, field: &FieldValue) -> bool {
+        match self {
+            Self::Plain(_) => true,
+            Self::Compressed(it) => {
+                let hash = field_hash(field.position, &field.value);
+                field.position >= it.common_fields || it.field_hashes.binary_search(&hash).is_ok()
+            }
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn compressed_bytes(&self) -> usize {
+        match self {
+            Self::Plain(_) => 0,
+            Self::Compressed(compressed) => compressed.objects.len(),
+        }
+    }
+}
+
+impl Compressed {
+    fn new(events: &[Arc<Event>]) -> Self {
+        let mut buffer = Vec::with_capacity(entries(events).map(|it| it.size() + 512).sum());
+        entries(events).for_each(|entry| write_entry(entry, &mut buffer));
+        let fields = entries(events).flat_map(|entry| entry.fields.iter().enumerate());
+        let mut hashes: Vec<u32> = fields.map(|(at, value)| field_hash(at, value)).collect();
+        hashes.sort_unstable();
+        hashes.dedup();
+        let header = |it: &Arc<Event>| (it.kind, it.revision, it.at, it.before.is_some());
+        Self {
+            headers: events.iter().map(header).collect(),
+            // Copied, because shrinking the larger buffer in place would keep most of its pages.
+            objects: lz4_flex::compress_prepend_size(&buffer).as_slice().into(),
+            field_hashes: hashes.as_slice().into(),
+            common_fields: entries(events).map(|it| it.fields.len()).min().unwrap_or(0),
+            open: Mutex::new(Weak::<[Arc<Event>; 0]>::new()),
+        }
+    }
+
+    fn decompress(&self) -> Events {
+        let buffer = lz4_flex::decompress_size_prepended(&self.objects);
+        let buffer = buffer.expect("this process has compressed it");
+        let mut rest = &buffer[..];
+        let event = |&(kind, revision, at, has_before): &(EventKind, i64, Instant, bool)| {
+            Arc::new(Event {
+                kind,
+                revision,
+                at,
+                object: read_entry(&mut rest),
+                before: has_before.then(|| read_entry(&mut rest)),
+            })
+        };
+        self.headers.iter().map(event).collect()
+    }
+}
+
+/// Each event's object, followed by its previous one.
+fn entries(events: &[Arc<Event>]) -> impl Iterator<Item = &Entry> {
+    let entries = events
+        .iter()
+        .flat_map(|it| [Some(&it.object), it.before.as_ref()]);
+    entries.flatten().map(|entry| &**entry)
+}
+
+fn field_hash(position: usize, value: &str) -> u32 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((position, value)) as u32
+}
+
+fn write_entry(entry: &Entry, out: &mut Vec<u8>) {
+    out.put_i64_le(entry.revision);
+    out.put_i64_le(entry.lease);
+    out.put_u32_le(entry.labels.len() as u32);
+    out.put_u32_le(entry.fields.len() as u32);
+    let labels = entry.labels.iter().flat_map(|(key, value)| [key, value]);
+    let texts = [&entry.key, &entry.version].into_iter();
+    let texts = texts.chain(labels).chain(&entry.fields);
+    for bytes in texts.map(|it| it.as_bytes()).chain(entry.bare.as_deref()) {
+        out.put_u32_le(bytes.len() as u32);
+        out.put_slice(bytes);
+    }
+}
+
+fn read_entry(rest: &mut &[u8]) -> Arc<Entry> {
+    fn bytes<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
+        let length = rest.get_u32_le() as usize;
+        rest.split_off(..length).expect("it was written whole")
+    }
+    let (revision, lease) = (rest.get_i64_le(), rest.get_i64_le());
+    let (labels, fields) = (rest.get_u32_le(), rest.get_u32_le());
+    let mut text = || -> Box<str> { String::from_utf8_lossy(bytes(rest)).into() };
+    Arc::new(Entry {
+        revision,
+        lease,
+        key: text(),
+        version: text(),
+        labels: (0..labels).map(|_| (text(), text())).collect(),
+        fields: (0..fields).map(|_| text()).collect(),
+        bare: Ok(Bytes::copy_from_slice(bytes(rest))),
+    })
+}

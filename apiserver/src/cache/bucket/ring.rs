@@ -1,0 +1,157 @@
+//! The recent events of a resource. Older ones are compressed in blocks, since they are seldom read.
+//!
+//! ```text
+//! front                                                   back
+//! | block | block | block | tail: what watchers read as it comes |
+//! ```
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Instant;
+
+use super::block::{BLOCK_EVENTS, Block, Events};
+use super::{Event, FieldValue};
+use crate::cache::Entry;
+
+/// The tail keeps at least this many bytes of objects.
+const TAIL_BYTES: usize = 512 << 10;
+
+/// Events by their number, which counts from the first that the resource has had.
+#[derive(Debug, Default)]
+pub(super) struct Ring {
+    /// The number of the oldest event.
+    first: u64,
+    /// Of each event, what can be known without its objects.
+    headers: VecDeque<Header>,
+    /// The first one may begin with events that have been dropped.
+    blocks: VecDeque<Block>,
+    tail: VecDeque<Arc<Event>>,
+    /// The size of the objects of all events, and of those in the tail, before compression.
+    bytes: usize,
+    tail_bytes: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Header {
+    pub(super) revision: i64,
+    pub(super) at: Instant,
+    size: usize,
+}
+
+/// The block that a reader has last used. Holding it keeps it decompressed, for other readers too.
+#[derive(Debug, Default)]
+pub(super) struct Open(Option<Events>);
+
+impl Ring {
+    /// An empty ring whose first event will have this number.
+    pub(super) fn starting_at(first: u64) -> Self {
+        Self {
+            first,
+            ..Self::default()
+        }
+    }
+
+    /// The number of the oldest event.
+    pub(super) fn first(&self) -> u64 {
+        self.first
+    }
+
+    /// The number that the next event will have.
+    pub(super) fn end(&self) -> u64 {
+        self.first + self.len() as u64
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.headers.len()
+    }
+
+    /// The size of all objects, before compression.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn oldest(&self) -> Option<Header> {
+        self.headers.front().copied()
+    }
+
+    /// The number of the first event after a revision.
+    pub(super) fn after(&self, revision: i64) -> u64 {
+        self.first + self.headers.partition_point(|it| it.revision <= revision) as u64
+    }
+
+    fn tail_start(&self) -> u64 {
+        self.end() - self.tail.len() as u64
+    }
+
+    fn blocks_start(&self) -> u64 {
+        self.tail_start() - (self.blocks.len() * BLOCK_EVENTS) as u64
+    }
+
+    /// Adds an event. `is_current` returns whether the bucket holds an object, whose memory compression would not free.
+    pub(super) fn push(&mut self, event: Arc<Event>, is_current: impl Fn(&Arc<Entry>) -> bool) {
+        let (revision, at, size) = (event.revision, event.at, event.object.size());
+        self.headers.push_back(Header { revision, at, size });
+        self.bytes += size;
+        self.tail_bytes += size;
+        self.tail.push_back(event);
+        if self.tail_bytes <= TAIL_BYTES || self.tail.len() < 2 * BLOCK_EVENTS {
+            return;
+        }
+        let events: Events = self.tail.drain(..BLOCK_EVENTS).collect();
+        self.tail_bytes -= events.iter().map(|it| it.object.size()).sum::<usize>();
+        self.blocks.push_back(Block::new(events, is_current));
+    }
+
+    /// Drops the oldest event.
+    pub(super) fn pop(&mut self) {
+        let Some(header) = self.headers.pop_front() else {
+            return;
+        };
+        self.first += 1;
+        self.bytes -= header.size;
+        if self.blocks.is_empty() {
+            self.tail.pop_front();
+            self.tail_bytes -= header.size;
+        } else if self.first - self.blocks_start() == BLOCK_EVENTS as u64 {
+            self.blocks.pop_front();
+        }
+    }
+
+    /// The event with this number, if it is in the ring.
+    pub(super) fn get(&self, number: u64, open: &mut Open) -> Option<Arc<Event>> {
+        if let Some(index) = number.checked_sub(self.tail_start()) {
+            open.0 = None;
+            return self.tail.get(usize::try_from(index).ok()?).cloned();
+        }
+        if number < self.first {
+            return None;
+        }
+        let index = (number - self.blocks_start()) as usize;
+        let events = open.0.insert(self.blocks[index / BLOCK_EVENTS].events());
+        Some(events[index % BLOCK_EVENTS].clone())
+    }
+
+    /// The numbers of the events from `start` on that [concern](FieldValue::concerns) a field's value.
+    pub(super) fn concerning(&self, start: u64, field: &FieldValue) -> VecDeque<u64> {
+        let mut numbers = VecDeque::new();
+        let mut add = |(number, event): (u64, &Arc<Event>)| {
+            if number >= start && field.concerns(event) {
+                numbers.push_back(number);
+            }
+        };
+        let starts = (self.blocks_start()..).step_by(BLOCK_EVENTS);
+        for (first, block) in starts.zip(&self.blocks) {
+            if first + BLOCK_EVENTS as u64 > start && block.may_concern(field) {
+                (first..).zip(&*block.events()).for_each(&mut add);
+            }
+        }
+        (self.tail_start()..).zip(&self.tail).for_each(add);
+        numbers
+    }
+
+    /// The size of all compressed blocks.
+    #[cfg(test)]
+    pub(super) fn compressed_bytes(&self) -> usize {
+        self.blocks.iter().map(Block::compressed_bytes).sum()
+    }
+}
