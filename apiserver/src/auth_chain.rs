@@ -236,6 +236,7 @@ impl AuthChain {
                 cache.clone(),
                 folder,
                 follow::WHOLE,
+                None,
                 move |namespace, name, object| {
                     let mut rules = rules.write();
                     match object {
@@ -249,14 +250,19 @@ impl AuthChain {
             for (group, resource, kind) in NODES {
                 let folder = keys::resource_prefix(group, resource);
                 let nodes = self.authorizers.nodes.clone();
+                let (reader, progress) = match kind {
+                    "Pod" => {
+                        let new = || follow::Progress::new(cache.bucket(&folder));
+                        let progress = self.authorizers.pod_progress.get_or_init(new);
+                        (follow::POD_REFERENCES, Some(progress.clone()))
+                    }
+                    _ => (follow::WHOLE, None),
+                };
                 following.spawn(follow_kind(
                     cache.clone(),
                     folder,
-                    if kind == "Pod" {
-                        follow::POD_REFERENCES
-                    } else {
-                        follow::WHOLE
-                    },
+                    reader,
+                    progress,
                     move |namespace, name, object| {
                         let graph = &mut nodes.write().graph;
                         match object {

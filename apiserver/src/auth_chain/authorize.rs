@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api::selector::{LabelSelector, Requirement};
 use http::HeaderMap;
 use lru::LruCache;
 use parking_lot::{Mutex, RwLock};
 
+use super::follow::Progress;
 use super::{AuthChain, Failure, read};
 use crate::authn::User;
 use crate::authn::impersonate::Impersonation;
@@ -17,7 +18,7 @@ use crate::authz::abac::Abac;
 use crate::authz::builtin::{AlwaysAllow, AlwaysDeny, Superusers};
 use crate::authz::chain::{Chain, Link, Verdict};
 use crate::authz::config::{self, Entry};
-use crate::authz::node::NodeAuthorizer;
+use crate::authz::node::{NodeAuthorizer, node_of};
 use crate::authz::rbac::Rules;
 use crate::authz::{Attributes, Authorizer, Union};
 use crate::chain::forbidden;
@@ -33,6 +34,8 @@ const IMPERSONATORS: NonZeroUsize = NonZeroUsize::new(10_000).expect("it is not 
 pub(super) struct Authorizers {
     pub(super) rules: Arc<RwLock<Rules>>,
     pub(super) nodes: Arc<RwLock<NodeAuthorizer>>,
+    /// How far `nodes` has followed the pods.
+    pub(super) pod_progress: OnceLock<Progress>,
     abac: Option<Arc<Abac>>,
     /// The modes other than `Webhook`. A reload cannot change them.
     modes: BTreeSet<String>,
@@ -83,6 +86,7 @@ impl Authorizers {
             modes,
             chain: None,
             file,
+            pod_progress: OnceLock::new(),
             impersonators: Mutex::default(),
         };
         let mut union = Union::new();
@@ -144,7 +148,22 @@ impl Authorizers {
 
 impl AuthChain {
     /// Authorizes a request without blocking.
+    ///
+    /// A kubelet can see a new pod before the Node authorizer does. It is not denied the pod's token or volumes for that.
     pub(crate) async fn decide(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
+        let progress = node_of(what.user).and(self.authorizers.pod_progress.get());
+        let backlog = progress.and_then(Progress::backlog);
+        let verdict = self.decide_now(what, labels).await;
+        match backlog.filter(|_| !verdict.decision.is_allowed()) {
+            None => verdict,
+            Some(backlog) => {
+                Box::pin(backlog).await;
+                self.decide_now(what, labels).await
+            }
+        }
+    }
+
+    async fn decide_now(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
         match &self.authorizers.chain {
             None => self.authorize(what).into(),
             // Boxed, so that the future of every request does not grow by that of a webhook call.

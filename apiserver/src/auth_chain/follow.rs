@@ -2,17 +2,47 @@
 
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use api::selector::Selectable;
 use api::wire::json::span;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::sync::watch;
 
 use crate::blocking;
 use crate::cache::{Bucket, Cache, Entry, EventKind};
 
 /// Events that are taken in at once.
 const BATCH: usize = 256;
+/// How long a request waits for an authorizer that is behind the watch cache.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How many of a resource's events an authorizer has applied.
+#[derive(Clone)]
+pub(super) struct Progress {
+    bucket: Arc<Bucket>,
+    applied: watch::Sender<u64>,
+}
+
+impl Progress {
+    pub(super) fn new(bucket: Arc<Bucket>) -> Self {
+        let applied = watch::Sender::new(0);
+        Self { bucket, applied }
+    }
+
+    /// If the watch cache has events now that are not applied, returns a future that waits for them.
+    pub(super) fn backlog(&self) -> Option<impl Future<Output = ()> + use<>> {
+        let count = self.bucket.event_count();
+        let is_behind = *self.applied.borrow() < count;
+        let mut applied = is_behind.then(|| self.applied.subscribe())?;
+        Some(async move {
+            let caught_up = applied.wait_for(|applied| *applied >= count);
+            // After a timeout the request is decided with what is known.
+            let _ = tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await;
+        })
+    }
+}
 
 /// How the objects of a resource are read.
 #[derive(Clone, Copy)]
@@ -109,6 +139,7 @@ pub(super) async fn follow_kind(
     cache: Arc<Cache>,
     folder: String,
     Reader { decode, is_same }: Reader,
+    progress: Option<Progress>,
     on_change: impl Fn(&str, &str, Option<Value>),
 ) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
@@ -134,10 +165,7 @@ pub(super) async fn follow_kind(
         drop(snapshot);
         // A cursor that was left behind begins anew.
         while let Ok(events) = cursor.take(BATCH) {
-            if events.is_empty() {
-                cursor.more().await;
-                continue;
-            }
+            let is_idle = events.is_empty();
             for event in events {
                 let entry = &event.object;
                 let is_same = |before: &Arc<Entry>| is_same(before, entry);
@@ -153,6 +181,12 @@ pub(super) async fn follow_kind(
                     }
                 };
                 on_change(entry.namespace(), entry.name(), object);
+            }
+            if let Some(progress) = &progress {
+                progress.applied.send_replace(cursor.position());
+            }
+            if is_idle {
+                cursor.more().await;
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The webhook and ABAC authorizers, and `--authorization-config`.
+//! The webhook, ABAC and Node authorizers, and `--authorization-config`.
 
 use std::sync::Arc;
 
@@ -211,4 +211,44 @@ async fn the_file_has_conditions_and_failure_policies_and_is_reloaded() {
         alice.get(&hang).await.code == 404
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_may_read_the_secrets_of_a_pod_as_soon_as_it_can_see_the_pod() {
+    // Kubernetes denies it now and then.
+    let flags = [
+        "--authorization-mode=Node,RBAC",
+        "--disable-admission-plugins=ServiceAccount",
+    ];
+    let server = Environment::new().start_pintle(&flags).await.unwrap();
+    let (admin, namespace) = (&server.client, "/api/v1/namespaces/default");
+    let get_as = async |node: &str, secret: &str| {
+        let request = admin.request(Method::GET, &format!("{namespace}/secrets/{secret}"));
+        let request = request.header("impersonate-user", format!("system:node:{node}"));
+        let request = request.header("impersonate-group", "system:nodes");
+        Response::of(request).await.code
+    };
+    let pods = format!("{namespace}/pods");
+    // Large pods keep the authorizer busy.
+    let env: Vec<_> = (0..2000)
+        .map(|it| json!({"name": format!("v{it}")}))
+        .collect();
+    let check = async |number: u32| {
+        let name = format!("p{number}");
+        let pod = json!({
+            "metadata": {"name": name},
+            "spec": {
+                "nodeName": "n",
+                "imagePullSecrets": [{"name": name}],
+                "containers": [{"name": "main", "image": "app", "env": env}],
+            },
+        });
+        admin.post(&pods, &pod).await.ok();
+        admin.get(&format!("{pods}/{name}")).await.ok();
+        assert_eq!(get_as("n", &name).await, 404);
+        assert_eq!(get_as("other", &name).await, 403);
+    };
+    for number in 0..5 {
+        tokio::join!(check(2 * number), check(2 * number + 1));
+    }
 }
