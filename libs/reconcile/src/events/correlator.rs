@@ -5,14 +5,13 @@
 #[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
-use std::collections::HashSet;
+use std::hash::{BuildHasher as _, RandomState};
 use std::num::NonZeroUsize;
 
 use jiff::{SignedDuration, Timestamp};
 use lru::LruCache;
 
-use super::{Event, EventType};
+use super::Event;
 
 /// The capacity of each cache.
 const CACHE_SIZE: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
@@ -46,22 +45,21 @@ pub(super) struct Correlated {
 #[derive(Debug)]
 pub(super) struct Correlator {
     policy: Policy,
-    buckets: LruCache<ObjectKey, TokenBucket>,
-    groups: LruCache<EventKey, Group>,
-    observed: LruCache<EventKey, Observed>,
+    hasher: RandomState,
+    buckets: LruCache<Digest, TokenBucket>,
+    groups: LruCache<Digest, Group>,
+    observed: LruCache<Digest, Observed>,
 }
 
-/// The kind, namespace, name and UID of an object.
-type ObjectKey = [Option<String>; 4];
+/// A hash that stands for its value, which would take most of a cache's memory.
+type Digest = u64;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct EventKey {
-    object: ObjectKey,
-    field_path: Option<String>,
-    event_type: EventType,
-    reason: Cow<'static, str>,
-    /// `None` stands for all similar events.
-    message: Option<String>,
+/// An event's keys in the three caches.
+struct Keys {
+    object: Digest,
+    /// Shared by events that differ only in their message.
+    similar: Digest,
+    identical: Digest,
 }
 
 #[derive(Debug)]
@@ -73,7 +71,7 @@ struct TokenBucket {
 /// The distinct messages of similar events.
 #[derive(Debug)]
 struct Group {
-    messages: HashSet<String>,
+    messages: Vec<Digest>,
     updated: Timestamp,
 }
 
@@ -84,39 +82,28 @@ struct Observed {
     first: Timestamp,
 }
 
-impl EventKey {
-    fn new(event: &Event) -> Self {
-        let object = &event.regarding;
-        Self {
-            object: [&object.kind, &object.namespace, &object.name, &object.uid].map(Clone::clone),
-            field_path: object.field_path.clone(),
-            event_type: event.event_type,
-            reason: event.reason.clone(),
-            message: Some(event.message.clone()),
-        }
-    }
-}
-
 impl Correlator {
     pub(super) fn new(policy: Policy) -> Self {
         Self {
             policy,
-            buckets: LruCache::new(CACHE_SIZE),
-            groups: LruCache::new(CACHE_SIZE),
-            observed: LruCache::new(CACHE_SIZE),
+            hasher: RandomState::new(),
+            buckets: LruCache::sparse(CACHE_SIZE),
+            groups: LruCache::sparse(CACHE_SIZE),
+            observed: LruCache::sparse(CACHE_SIZE),
         }
     }
 
     /// Returns what to write for an event; `None` if the spam filter drops it.
     pub(super) fn correlate(&mut self, mut event: Event, now: Timestamp) -> Option<Correlated> {
-        let mut key = EventKey::new(&event);
-        let is_allowed = self.take_token(key.object.clone(), now);
+        let keys = self.keys(&event);
+        let mut key = keys.identical;
+        let is_allowed = self.take_token(keys.object, now);
         if self.policy == Policy::Deduplicate && !is_allowed {
             return None;
         }
-        if self.policy == Policy::Aggregate && self.should_aggregate(key.clone(), now) {
+        if self.policy == Policy::Aggregate && self.should_aggregate(&keys, now) {
             event.message = format!("(combined from similar events): {}", event.message);
-            key.message = None;
+            key = keys.similar;
         }
         let correlated = self.observe(key, event, now);
         is_allowed.then_some(correlated)
@@ -125,13 +112,34 @@ impl Correlator {
     /// Prepares `correlated` to be created again, after the server has expired its Event.
     pub(super) fn expired(&mut self, correlated: &mut Correlated, now: Timestamp) {
         if self.policy == Policy::Deduplicate {
-            let key = EventKey::new(&correlated.event);
+            let key = self.keys(&correlated.event).identical;
             self.observed.pop(&key);
             *correlated = self.observe(key, correlated.event.clone(), now);
         }
     }
 
-    fn observe(&mut self, key: EventKey, event: Event, now: Timestamp) -> Correlated {
+    fn keys(&self, event: &Event) -> Keys {
+        let (hasher, regarding) = (&self.hasher, &event.regarding);
+        let object = hasher.hash_one([
+            &regarding.kind,
+            &regarding.namespace,
+            &regarding.name,
+            &regarding.uid,
+        ]);
+        let similar = hasher.hash_one((
+            object,
+            &regarding.field_path,
+            event.event_type,
+            &event.reason,
+        ));
+        Keys {
+            object,
+            similar,
+            identical: hasher.hash_one((similar, &event.message)),
+        }
+    }
+
+    fn observe(&mut self, key: Digest, event: Event, now: Timestamp) -> Correlated {
         let observed = self.observed.get_or_insert_mut(key, || Observed {
             name: event.new_name(now),
             count: 0,
@@ -147,23 +155,22 @@ impl Correlator {
     }
 
     /// Adds an event to its group. Returns whether the group has enough distinct messages to be aggregated.
-    fn should_aggregate(&mut self, mut key: EventKey, now: Timestamp) -> bool {
-        let message = key.message.take();
-        let group = self.groups.get_or_insert_mut(key, || Group {
-            messages: HashSet::new(),
+    fn should_aggregate(&mut self, keys: &Keys, now: Timestamp) -> bool {
+        let group = self.groups.get_or_insert_mut(keys.similar, || Group {
+            messages: Vec::new(),
             updated: now,
         });
         if now.duration_since(group.updated) > AGGREGATE_INTERVAL {
             group.messages.clear();
         }
         group.updated = now;
-        if group.messages.len() < AGGREGATE_AT {
-            group.messages.extend(message);
+        if group.messages.len() < AGGREGATE_AT && !group.messages.contains(&keys.identical) {
+            group.messages.push(keys.identical);
         }
         group.messages.len() >= AGGREGATE_AT
     }
 
-    fn take_token(&mut self, object: ObjectKey, now: Timestamp) -> bool {
+    fn take_token(&mut self, object: Digest, now: Timestamp) -> bool {
         let bucket = self.buckets.get_or_insert_mut(object, || TokenBucket {
             tokens: BURST,
             updated: now,

@@ -1,4 +1,5 @@
 use super::*;
+use crate::events::EventType;
 use crate::events::tests::pod;
 
 fn event(name: &str, message: &str) -> Event {
