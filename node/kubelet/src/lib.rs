@@ -15,6 +15,7 @@ pub mod admit;
 pub mod back_off;
 mod cgroup;
 mod clean;
+mod cleanups;
 pub mod container;
 mod credentials;
 pub mod cri;

@@ -16,6 +16,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::cgroup::QosWeights;
+use crate::cleanups::Cleanups;
 use crate::cri::Cri;
 use crate::csi::{self, Csi};
 use crate::devices::{self, DeviceManager};
@@ -208,6 +209,7 @@ fn share(
         csi: Csi::restore(&settings.root_dir),
         devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),
         qos: QosWeights::new(&machine.allocatable),
+        cleanups: Cleanups::default(),
         machine,
         pressures: Pressures::default(),
         images: Images::new(cri.clone(), events.clone(), &settings.root_dir),

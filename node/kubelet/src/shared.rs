@@ -10,6 +10,7 @@ use reconcile::informer::Store;
 use reconcile::queue::Queue;
 
 use crate::cgroup::QosWeights;
+use crate::cleanups::Cleanups;
 use crate::cri::Cri;
 use crate::csi::Csi;
 use crate::devices::DeviceManager;
@@ -42,6 +43,8 @@ pub(crate) struct Shared {
     pub(crate) devices: Arc<DeviceManager>,
     /// The CPU weights of the QoS cgroups.
     pub(crate) qos: QosWeights,
+    /// Runs the blocking steps of pod teardown.
+    pub(crate) cleanups: Cleanups,
     /// The extensions of an embedding program.
     pub(crate) hooks: Arc<dyn Hooks>,
     /// The event recorder.

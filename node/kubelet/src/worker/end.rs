@@ -92,7 +92,7 @@ impl Worker {
                 return self.trouble(pod, &error);
             }
         }
-        self.remove_files(pod);
+        self.remove_files(pod).await;
         self.shared.table.remove(pod.uid());
         Next::Gone
     }
@@ -136,25 +136,34 @@ impl Worker {
     /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted.
     async fn clear(&mut self, pod: &Pod, is_deleted: bool) -> std::io::Result<()> {
         self.volumes.tear_down(&self.shared, pod).await?;
-        let settings = &self.shared.settings;
-        let folder = volume::pod_folder(&settings.root_dir, pod.uid());
-        if is_deleted {
-            volume::remove(&folder)?;
-        } else {
-            volume::remove(&folder.join("volume-subpaths"))?;
-            volume::remove(&folder.join("volumes"))?;
-        }
-        cgroup::remove(settings, pod.uid());
-        Ok(())
+        let (shared, uid) = (self.shared.clone(), pod.uid().to_owned());
+        self.shared
+            .cleanups
+            .run(move || {
+                let folder = volume::pod_folder(&shared.settings.root_dir, &uid);
+                if is_deleted {
+                    volume::remove(&folder)?;
+                } else {
+                    volume::remove(&folder.join("volume-subpaths"))?;
+                    volume::remove(&folder.join("volumes"))?;
+                }
+                cgroup::remove(&shared.settings, &uid);
+                Ok(())
+            })
+            .await
     }
 
-    fn remove_files(&self, pod: &Pod) {
+    async fn remove_files(&self, pod: &Pod) {
         let logs = sandbox::log_directory(&self.shared.settings.pod_logs_dir, pod);
-        if let Err(error) = sys::fs::remove_tree(&logs) {
+        let (shared, uid) = (self.shared.clone(), pod.uid().to_owned());
+        let removed = self.shared.cleanups.run(move || {
+            // Removing the sandbox may have left some behind.
+            cgroup::remove(&shared.settings, &uid);
+            sys::fs::remove_tree(&logs)
+        });
+        if let Err(error) = removed.await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to remove a pod's logs");
         }
-        // Removing the sandbox may have left some behind.
-        cgroup::remove(&self.shared.settings, pod.uid());
     }
 
     /// Stops the pod with its own grace period, or `limit` if that is shorter.

@@ -16,11 +16,12 @@ use rtnetlink::{
 };
 use rustix::io::Errno;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 
 use super::Error;
 
-/// A socket that speaks of one network namespace, whoever uses it.
+/// A socket in one network namespace, which any thread may use.
 #[derive(Clone, Debug)]
 pub(super) struct Netlink {
     handle: Handle,
@@ -37,43 +38,51 @@ pub(super) struct Pair<'a> {
     pub(super) mtu: Option<u32>,
 }
 
+/// Opens a connection on a new thread, which drives it until its last handle is dropped. The kernel carries out a
+/// request within `send`, and takes tens of milliseconds to delete a link. On a worker thread, that would stall an API
+/// server in the same process.
+fn connect(
+    namespace: Option<File>,
+    reply: impl FnOnce(io::Result<Handle>) + Send + 'static,
+) -> io::Result<()> {
+    let open = move || -> io::Result<_> {
+        if let Some(namespace) = namespace {
+            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+        }
+        let runtime = Builder::new_current_thread().enable_io().build()?;
+        let (connection, handle, _) = runtime.block_on(async { rtnetlink::new_connection() })?;
+        Ok((runtime, connection, handle))
+    };
+    let serve = move || match open() {
+        Err(error) => reply(Err(error)),
+        Ok((runtime, connection, handle)) => {
+            reply(Ok(handle));
+            runtime.block_on(connection);
+        }
+    };
+    let thread = std::thread::Builder::new().name("netlink".to_owned());
+    thread.spawn(serve).map(drop)
+}
+
 impl Netlink {
-    /// Of the namespace of the thread that asks.
+    /// Opens a socket in the network namespace of the calling thread.
     pub(super) fn here() -> Result<Self, Error> {
-        let (connection, handle, _) =
-            rtnetlink::new_connection().map_err(Error::io("open", Path::new("netlink")))?;
-        tokio::spawn(connection);
-        Ok(Self { handle })
+        let failed = || Error::io("open", Path::new("netlink"));
+        let (sender, receiver) = std::sync::mpsc::channel();
+        connect(None, move |opened| _ = sender.send(opened)).map_err(failed())?;
+        let opened = receiver.recv().map_err(io::Error::other).flatten();
+        opened.map(|handle| Self { handle }).map_err(failed())
     }
 
-    /// Of the namespace at this path.
+    /// Opens a socket in the network namespace at this path.
     pub(super) async fn within(path: &Path) -> Result<Self, Error> {
-        let runtime = tokio::runtime::Handle::current();
-        let (sender, receiver) = oneshot::channel();
-        let namespace = path.to_owned();
-        // A thread that has moved is of no use to others, so it ends here.
-        let work = move || {
-            let open = || {
-                let file = File::open(&namespace)?;
-                let kind = LinkNameSpaceType::Network;
-                move_into_link_name_space(file.as_fd(), Some(kind))?;
-                let _guard = runtime.enter();
-                let (connection, handle, _) = rtnetlink::new_connection()?;
-                tokio::spawn(connection);
-                Ok(Self { handle })
-            };
-            // Whoever waited may have gone.
-            let _ = sender.send(open());
-        };
         let failed = || Error::io("enter", path);
-        std::thread::Builder::new()
-            .name("netns".to_owned())
-            .spawn(work)
-            .map_err(failed())?;
-        let moved = receiver.await;
-        let moved =
-            moved.unwrap_or_else(|_| Err(io::Error::other("netlink thread exited unexpectedly")));
-        moved.map_err(failed())
+        let namespace = File::open(path).map_err(failed())?;
+        let (sender, receiver) = oneshot::channel();
+        // If the caller has been cancelled, the handle is dropped, which ends the thread.
+        connect(Some(namespace), move |opened| _ = sender.send(opened)).map_err(failed())?;
+        let opened = receiver.await.map_err(io::Error::other).flatten();
+        opened.map(|handle| Self { handle }).map_err(failed())
     }
 
     /// The index of an interface, or none if it does not exist.
