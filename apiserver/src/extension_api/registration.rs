@@ -17,7 +17,7 @@ pub(crate) struct Registration {
     pub(crate) version: String,
     /// `groupPriorityMinimum` and `versionPriority`.
     pub(crate) priorities: (i64, i64),
-    /// Who serves it, if it is not this server.
+    /// The Service of the extension API server; `None` for a local API.
     pub(crate) service: Option<Reference>,
 }
 
@@ -27,7 +27,7 @@ pub(crate) struct Reference {
     pub(crate) namespace: String,
     pub(crate) name: String,
     pub(crate) port: u16,
-    /// Who vouches for its certificate (PEM); if it is empty, those whom this machine trusts.
+    /// The CA bundle (PEM). If it is empty, the system's trust roots apply.
     pub(crate) authorities: Vec<u8>,
     /// Whether the server's certificate goes unverified (`insecureSkipTLSVerify`).
     pub(crate) is_unchecked: bool,
@@ -67,7 +67,7 @@ impl Registration {
 }
 
 impl Reference {
-    /// The name that its certificate has to be for.
+    /// The server name that its certificate must have.
     pub(crate) fn host(&self) -> String {
         format!("{}.{}.svc", self.name, self.namespace)
     }
