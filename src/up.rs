@@ -28,6 +28,7 @@ pub(crate) mod lock;
 mod log;
 pub(crate) mod machine;
 pub(crate) mod membership;
+pub(crate) mod memory;
 pub(crate) mod node;
 pub(crate) mod node_config;
 mod node_name;

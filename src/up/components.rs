@@ -18,7 +18,7 @@ use super::membership::Peer;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
-use super::{Up, rbac, say, usage};
+use super::{Up, memory, rbac, say, usage};
 use crate::control_plane;
 use crate::service::notify;
 
@@ -90,6 +90,7 @@ impl Up {
             addons.installed().await;
             say(&format!("{greeting}    kubectl get namespaces"));
             notify::ready();
+            memory::release_after_start();
             let mut components = JoinSet::new();
             components.spawn(released);
             return Ok(Running {
@@ -124,6 +125,7 @@ impl Up {
                 "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
             ));
             notify::ready();
+            memory::release_after_start();
         });
         Ok(Running {
             stop,

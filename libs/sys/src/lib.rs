@@ -5,6 +5,7 @@ pub mod device_filter;
 pub mod fs;
 pub mod idmap;
 pub mod jemalloc;
+pub mod memory;
 pub mod mount;
 pub mod process;
 pub mod seccomp;
