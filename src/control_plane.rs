@@ -13,6 +13,7 @@ use controllers::Settings;
 use controllers::flags::Flags;
 use controllers::service_account_token::ServiceAccountTokens;
 use kube::Client;
+use reconcile::client::user_agent;
 use reconcile::election::Election;
 use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
@@ -121,6 +122,7 @@ fn start_controllers(
         let mut user = User::of_service_account("kube-system", account, "");
         user.groups.push("system:authenticated".to_owned());
         let local = Local::new(server.clone(), user).with_reader(manager.clone());
+        let local = local.with_user_agent(user_agent("kube-controller-manager"));
         tasks.spawn(supervise(
             vec![one],
             Client::new(local, "default"),

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use http::{Method, Request, Response};
+use http::header::USER_AGENT;
+use http::{HeaderValue, Method, Request, Response};
 
 use crate::authn::User;
 use crate::serve::Body;
@@ -20,6 +21,7 @@ pub struct Local {
     user: User,
     /// The user for read requests, if different.
     reader: Option<User>,
+    user_agent: Option<HeaderValue>,
 }
 
 impl std::fmt::Debug for Local {
@@ -38,6 +40,7 @@ impl Local {
             server,
             user,
             reader: None,
+            user_agent: None,
         }
     }
 
@@ -46,6 +49,13 @@ impl Local {
     #[must_use]
     pub fn with_reader(mut self, reader: User) -> Self {
         self.reader = Some(reader);
+        self
+    }
+
+    /// Sends this `User-Agent`, which names the field manager of writes and appears in the audit log.
+    #[must_use]
+    pub fn with_user_agent(mut self, user_agent: HeaderValue) -> Self {
+        self.user_agent = Some(user_agent);
         self
     }
 
@@ -75,6 +85,9 @@ where
         let (mut parts, body) = request.into_parts();
         let user = self.user(&parts.method).clone();
         parts.extensions.insert(Own(user));
+        if let Some(user_agent) = &self.user_agent {
+            parts.headers.insert(USER_AGENT, user_agent.clone());
+        }
         let server = self.server.clone();
         Box::pin(async move { Ok(server.handle(parts, body).await) })
     }

@@ -30,12 +30,23 @@ impl KeyPair {
 
 /// A client of the server at `url` that trusts only the certificates in `ca`.
 pub(super) fn connect(url: &str, ca: &str, auth: AuthInfo) -> anyhow::Result<Client> {
+    connect_as("pintle", url, ca, auth)
+}
+
+/// As [`connect`], with the `User-Agent` of a component.
+pub(super) fn connect_as(
+    component: &str,
+    url: &str,
+    ca: &str,
+    auth: AuthInfo,
+) -> anyhow::Result<Client> {
     let mut config = Config::new(url.parse().with_context(|| format!("invalid URL {url}"))?);
     let blocks = Pem::iter_from_buffer(ca.as_bytes()).map_while(Result::ok);
     config.root_cert = Some(blocks.map(|block| block.contents).collect());
     config.auth_info = auth;
     // kube would resend any request after a 503 or 504, although it may have taken effect.
     config.default_retry = false;
+    reconcile::client::set_user_agent(&mut config, component);
     Ok(reconcile::client::connect(config)?)
 }
 

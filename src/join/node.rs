@@ -20,7 +20,7 @@ use crate::up::address::{self, Exit};
 use crate::up::node::{self, KubeletTlsConfig};
 use crate::up::node_config::NodeConfig;
 use crate::up::service_cidr::ServiceCidr;
-use crate::up::{Up, claim};
+use crate::up::{Up, claim, memory};
 
 /// Runs until SIGTERM or SIGINT. The caller has locked the data directory.
 pub(super) fn run(up: &Up, known: Known, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -58,6 +58,7 @@ async fn run_until_signal(
     tokio::spawn(async {
         ready.await;
         notify::ready();
+        memory::release_after_start();
     });
     let ended = tokio::select! {
         Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
@@ -76,7 +77,7 @@ fn connect(node_config: &NodeConfig, known: Known) -> anyhow::Result<(Client, Cl
     let ca = credentials::read(&credentials::ca_path(data_dir))?;
     let connector = |kind| {
         let pair = credentials::load(data_dir, kind)?;
-        anyhow::Ok(Connector::new(opener(&ca, pair)))
+        anyhow::Ok(Connector::new(opener(&ca, kind, pair)))
     };
     let rotation = Rotation {
         data_dir: data_dir.clone(),

@@ -11,7 +11,7 @@ use anyhow::{Context, ensure};
 use kube::Client;
 use reconcile::call;
 
-use super::connection::{KeyPair, connect};
+use super::connection::{KeyPair, connect_as};
 use super::csr::{Identity, Kind, Requester};
 use super::failover::{Connector, Failover, Open};
 use super::{credentials, discovery};
@@ -33,9 +33,13 @@ pub(super) struct Rotation {
 }
 
 /// Opens clients that authenticate with `pair`.
-pub(super) fn opener(ca: &str, pair: KeyPair) -> Open {
+pub(super) fn opener(ca: &str, kind: Kind, pair: KeyPair) -> Open {
     let ca = ca.to_owned();
-    Box::new(move |url| connect(url, &ca, pair.auth()))
+    let component = match kind {
+        Kind::Proxy => "kube-proxy",
+        Kind::Kubelet | Kind::Serving => "kubelet",
+    };
+    Box::new(move |url| connect_as(component, url, &ca, pair.auth()))
 }
 
 impl Rotation {
@@ -106,8 +110,8 @@ impl Rotation {
         let (ca, (url, _)) = (self.refresh_ca(client).await?, self.failover.current());
         credentials::save(&self.data_dir, kind, &pair, &url, &ca)?;
         match kind {
-            Kind::Kubelet => self.kubelet.replace(opener(&ca, pair)),
-            Kind::Proxy => self.proxy.replace(opener(&ca, pair)),
+            Kind::Kubelet => self.kubelet.replace(opener(&ca, kind, pair)),
+            Kind::Proxy => self.proxy.replace(opener(&ca, kind, pair)),
             Kind::Serving => {}
         }
         tracing::info!(certificate = kind.stem(), "renewed certificate");

@@ -8,6 +8,7 @@ use apiserver::authn::User;
 use apiserver::local::Local;
 use apiserver::server::Server;
 use kube::Client;
+use reconcile::client::user_agent;
 use reconcile::{Error, call};
 use serde_json::{Value, json};
 
@@ -35,7 +36,13 @@ pub(crate) fn client(server: &Arc<Server>, name: &str, groups: &[&str]) -> Clien
         groups: groups.map(|group| (*group).to_owned()).collect(),
         ..User::default()
     };
-    Client::new(Local::new(server.clone(), user), "default")
+    let component = match name.strip_prefix("system:") {
+        Some(component) if component.starts_with("kube-") => component,
+        Some(component) if component.starts_with("node:") => "kubelet",
+        _ => "pintle",
+    };
+    let local = Local::new(server.clone(), user).with_user_agent(user_agent(component));
+    Client::new(local, "default")
 }
 
 /// Builds an RBAC PolicyRule.

@@ -147,6 +147,7 @@ async fn connection(flags: &Flags) -> Result<Config, Failure> {
     }
     config.read_timeout = None;
     config.write_timeout = None;
+    reconcile::client::set_user_agent(&mut config, "kube-controller-manager");
     Ok(config)
 }
 

@@ -88,7 +88,12 @@ async fn schedule(
     warnings.log();
     let of_file = config.kubeconfig.as_ref().map(Into::into);
     let kubeconfig = of_file.or_else(|| flags.kubeconfig.clone());
-    let client = process::client(kubeconfig.as_deref(), flags.master.as_deref()).await?;
+    let client = process::client_of(
+        "kube-scheduler",
+        kubeconfig.as_deref(),
+        flags.master.as_deref(),
+    )
+    .await?;
     let _server =
         serving::secure::start(&flags.serving, "kube-scheduler", SECURE_PORT, &stop).await?;
     let elects = flags.leader_elect.or(config.elects).unwrap_or(true);

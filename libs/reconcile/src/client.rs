@@ -10,7 +10,8 @@ mod tests;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use http::{Request, Response};
+use http::header::USER_AGENT;
+use http::{HeaderValue, Request, Response};
 use kube::client::Body;
 use kube::{Client, Config};
 use parking_lot::Mutex;
@@ -57,6 +58,19 @@ pub fn connect(config: Config) -> Result<Client, kube::Error> {
     let host = config.cluster_url.authority().map(ToString::to_string);
     let open = move || Client::try_from(config.clone());
     reconnecting(open, namespace, host.unwrap_or_default())
+}
+
+/// The `User-Agent` of a component such as `kubelet`. The API server takes its name for the field manager of writes.
+#[must_use]
+pub fn user_agent(component: &str) -> HeaderValue {
+    let text = format!("{component}/pintle-{}", env!("CARGO_PKG_VERSION"));
+    HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static("pintle"))
+}
+
+/// Makes the clients of `config` send the [`user_agent`] of a component.
+pub fn set_user_agent(config: &mut Config, component: &str) {
+    config.headers.retain(|(name, _)| name != USER_AGENT);
+    config.headers.push((USER_AGENT, user_agent(component)));
 }
 
 fn reconnecting(

@@ -35,6 +35,19 @@ pub fn log(v: u8) {
 ///
 /// If the configuration cannot be read or is incomplete.
 pub async fn client(kubeconfig: Option<&Path>, server: Option<&str>) -> Result<Client, Failure> {
+    client_of("pintle", kubeconfig, server).await
+}
+
+/// As [`client`], with the `User-Agent` of a component.
+///
+/// # Errors
+///
+/// As [`client`].
+pub async fn client_of(
+    component: &str,
+    kubeconfig: Option<&Path>,
+    server: Option<&str>,
+) -> Result<Client, Failure> {
     let mut config = match kubeconfig {
         Some(path) => {
             let file = Kubeconfig::read_from(path)?;
@@ -45,6 +58,7 @@ pub async fn client(kubeconfig: Option<&Path>, server: Option<&str>) -> Result<C
     if let Some(server) = server {
         config.cluster_url = server.parse()?;
     }
+    crate::client::set_user_agent(&mut config, component);
     Ok(crate::client::connect(config)?)
 }
 

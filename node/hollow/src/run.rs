@@ -55,7 +55,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     // Each node's watch has a connection.
     osutil::open_files::raise_limit();
     process::run(|stop| async move {
-        let client = process::client(Some(&flags.kubeconfig), None).await?;
+        let client = process::client_of("kubelet", Some(&flags.kubeconfig), None).await?;
         fleet::run(&client, &flags, &stop).await?;
         Ok(())
     })

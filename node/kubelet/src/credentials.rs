@@ -210,6 +210,7 @@ impl Connection {
         if let Some(certificate) = certificate {
             config.auth_info = certificate.auth_info()?;
         }
+        reconcile::client::set_user_agent(&mut config, "kubelet");
         Ok(Self {
             client: reconcile::client::connect(config.clone())?,
             config,

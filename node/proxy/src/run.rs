@@ -116,7 +116,12 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         if flags.cleanup {
             return Ok(crate::cleanup()?);
         }
-        let client = process::client(flags.kubeconfig.as_deref(), flags.master.as_deref()).await?;
+        let client = process::client_of(
+            "kube-proxy",
+            flags.kubeconfig.as_deref(),
+            flags.master.as_deref(),
+        )
+        .await?;
         let (health, metrics) = (
             flags.healthz_bind_address.as_deref(),
             flags.metrics_bind_address.as_deref(),
