@@ -215,7 +215,7 @@ async fn the_file_has_conditions_and_failure_policies_and_is_reloaded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_may_read_the_secrets_of_a_pod_as_soon_as_it_can_see_the_pod() {
-    // Kubernetes denies it now and then.
+    // This is Pintle's own guarantee, so it is not compared with Kubernetes.
     let flags = [
         "--authorization-mode=Node,RBAC",
         "--disable-admission-plugins=ServiceAccount",
