@@ -1,7 +1,10 @@
 //! Members restarted one after the other, as an upgrade does it, while clients go on: no request may
 //! fail that the official client does not mend by itself.
 //!
-//! `PINTLE_ROLLING_ROUNDS` sets how often all members are restarted.
+//! `PINTLE_ROLLING_ROUNDS` sets how often all members are restarted. [`upgrade`] also changes the binary.
+
+mod leases;
+mod upgrade;
 
 use std::time::{Duration, Instant};
 
