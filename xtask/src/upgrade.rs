@@ -1,36 +1,47 @@
-//! `cargo xtask upgrade`: the upgrade test with a real binary of the last release. The gate runs the same test with
-//! the current build in that role, since building the release takes as long as building everything else.
+//! `cargo xtask upgrade`: the upgrade tests with real binaries of earlier releases. The gate runs the same tests with
+//! the current build in that role, since building a release takes as long as building everything else.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
-/// The last released commit.
-const RELEASE: &str = "565fbf1b2f91e7d25a528c05f032db57a3298838";
-/// Names the release's binary to the test. If it is already set, nothing is built.
+/// The last released commit. Three members of its store are upgraded one by one.
+const LAST_RELEASE: &str = "a2a95164ad9acca8463e4aa3806f632593ee3097";
+/// The release whose running pods are adopted. That test expects its data directory, which has no node ID.
+const FIRST_RELEASE: &str = "565fbf1b2f91e7d25a528c05f032db57a3298838";
+/// Names a release's binary to a test. If it is already set, the last release is not built.
 const VARIABLE: &str = "PINTLE_RELEASED_BINARY";
 
-/// Builds the release and runs the test.
+/// Builds the releases and runs the tests.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     crate::peers::run(workspace)?;
-    let released = match std::env::var_os(VARIABLE) {
+    // `cargo test` does not build the `etcd` of another package.
+    let programs: Vec<&str> = crate::test_binaries::programs().collect();
+    crate::bench::cargo(workspace, &programs)?;
+    let last = match std::env::var_os(VARIABLE) {
         Some(binary) => {
             std::fs::canonicalize(binary).with_context(|| format!("find {VARIABLE}"))?
         }
-        None => build_release(workspace)?,
+        None => build_release(workspace, LAST_RELEASE)?,
     };
-    let status = crate::cargo()
-        .args(["test", "--workspace", "--test", "node", "host::an_upgrade"])
-        .env(VARIABLE, released)
-        .current_dir(workspace)
-        .status()
-        .context("start cargo")?;
-    ensure!(status.success(), "the upgrade test failed ({status})");
-    Ok(())
+    test(workspace, "e2e", "rolling::upgrade", &last)?;
+    let first = build_release(workspace, FIRST_RELEASE)?;
+    test(workspace, "node", "host::an_upgrade", &first)
 }
 
-fn build_release(workspace: &Path) -> anyhow::Result<PathBuf> {
-    let tree = crate::checkout::check_out(workspace, RELEASE, "target/released")?;
+fn build_release(workspace: &Path, commit: &str) -> anyhow::Result<PathBuf> {
+    let folder = format!("target/released-{commit:.7}");
+    let tree = crate::checkout::check_out(workspace, commit, &folder)?;
     crate::bench::cargo(&tree, &["build", "-p", "pintle", "--target-dir=target"])?;
     Ok(tree.join("target/debug/pintle"))
+}
+
+fn test(workspace: &Path, target: &str, filter: &str, released: &Path) -> anyhow::Result<()> {
+    let status = crate::suite::cargo_test(workspace, target)?
+        .arg(filter)
+        .env(VARIABLE, released)
+        .status()
+        .context("start cargo")?;
+    ensure!(status.success(), "the test {filter} failed ({status})");
+    Ok(())
 }
