@@ -8,7 +8,10 @@
 //! ```
 //!
 //! Peer traffic goes through [`Links`], which can be cut; clients connect to each member directly. Ports are reserved
-//! for the cluster's lifetime, so that a killed member gets the same ones on restart.
+//! for the cluster's lifetime, so that a killed member gets the same ones on restart. The members of
+//! [`Cluster::on_hosts`] have network namespaces instead.
+
+mod hosts;
 
 use std::fs;
 use std::io::{self, Write};
@@ -18,6 +21,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+pub use self::hosts::Host;
 use crate::links::Links;
 use crate::ports::Reserved;
 use crate::process::Process;
@@ -90,6 +94,8 @@ struct Member {
     /// `--initial-cluster` and `--initial-cluster-state`.
     initial: (String, &'static str),
     process: Process,
+    /// Where it runs, if not on the loopback.
+    host: Option<Host>,
 }
 
 impl Cluster {
@@ -98,6 +104,23 @@ impl Cluster {
     /// # Errors
     /// [`Error::Exited`] or [`Error::NotReady`] with the end of a member's log.
     pub fn start(options: ClusterOptions) -> Result<Cluster, Error> {
+        let mut cluster = Cluster::create(options)?;
+        let all: Vec<usize> = (0..cluster.len()).collect();
+        cluster.bootstrap(&all);
+        cluster.launch(&all)?;
+        Ok(cluster)
+    }
+
+    /// Configures these members to form a new cluster when they start with empty directories.
+    pub fn bootstrap(&mut self, members: &[usize]) {
+        let initial = self.initial_cluster(members);
+        for member in members {
+            self.members[*member].initial = (initial.clone(), "new");
+        }
+    }
+
+    /// Members that do not run yet.
+    fn create(options: ClusterOptions) -> Result<Cluster, Error> {
         let dir = TempDir::with_prefix("pintle-cluster-").map_err(Error::io("make", "a folder"))?;
         let size = options.size;
         let mut cluster = Cluster {
@@ -109,12 +132,6 @@ impl Cluster {
         for _ in 0..size {
             cluster.add()?;
         }
-        let all: Vec<usize> = (0..size).collect();
-        let initial = cluster.initial_cluster(&all);
-        for member in &mut cluster.members {
-            member.initial = (initial.clone(), "new");
-        }
-        cluster.launch(&all)?;
         Ok(cluster)
     }
 
@@ -142,6 +159,7 @@ impl Cluster {
             client,
             peer,
             initial: (String::new(), "new"),
+            host: None,
         });
         Ok(number)
     }
@@ -267,13 +285,18 @@ impl Cluster {
     /// The address for clients without a scheme: `127.0.0.1:<port>`.
     #[must_use]
     pub fn endpoint(&self, member: usize) -> String {
-        format!("127.0.0.1:{}", self.members[member].client.port())
+        match &self.members[member].host {
+            Some(host) => host.client.to_string(),
+            None => format!("127.0.0.1:{}", self.members[member].client.port()),
+        }
     }
 
     /// The URL for clients.
     #[must_use]
     pub fn client_url(&self, member: usize) -> String {
-        format!("http://{}", self.endpoint(member))
+        let host = self.members[member].host.as_ref();
+        let scheme = host.map_or("http", |host| host.client_scheme);
+        format!("{scheme}://{}", self.endpoint(member))
     }
 
     /// `--initial-advertise-peer-urls`.
@@ -285,7 +308,9 @@ impl Cluster {
     /// `--data-dir`.
     #[must_use]
     pub fn data_dir(&self, member: usize) -> PathBuf {
-        self.members[member].dir.join("data")
+        let member = &self.members[member];
+        let disk = member.host.as_ref().and_then(|host| host.disk.as_ref());
+        disk.unwrap_or(&member.dir).join("data")
     }
 
     /// The process id, while there is a process.
@@ -317,19 +342,24 @@ impl Cluster {
     }
 
     fn command(&self, member: usize) -> Command {
-        let client = self.client_url(member);
+        let (client, data) = (self.client_url(member), self.data_dir(member));
         let member = &self.members[member];
         let (initial, state) = &member.initial;
-        let mut command = Command::new(&self.options.binary);
+        let (mut command, peer) = match &member.host {
+            Some(host) => (host.command(&self.options.binary), host.peer.to_string()),
+            None => (
+                Command::new(&self.options.binary),
+                format!("127.0.0.1:{}", member.peer.port()),
+            ),
+        };
         command
             .arg(format!("--name={}", member.name))
-            .arg(format!("--data-dir={}", member.dir.join("data").display()))
+            .arg(format!("--data-dir={}", data.display()))
             .arg(format!("--listen-client-urls={client}"))
             .arg(format!("--advertise-client-urls={client}"))
             .arg(format!(
-                "--listen-peer-urls={}://127.0.0.1:{}",
-                self.options.peer_scheme,
-                member.peer.port()
+                "--listen-peer-urls={}://{peer}",
+                self.options.peer_scheme
             ))
             .arg(format!("--initial-advertise-peer-urls={}", member.peer_url))
             .arg(format!("--initial-cluster={initial}"))

@@ -14,7 +14,7 @@
 //!
 //! Nothing here speaks the etcd protocol: tests bring the client they want to test with.
 //!
-//! Invariants: traffic stays on 127.0.0.1; a process is killed by its PID and never by name;
+//! Invariants: traffic stays on 127.0.0.1 or in private namespaces; a process is killed by its PID and never by name;
 //! a dropped [`Server`] leaves neither a process nor a file behind.
 
 mod cluster;
@@ -42,7 +42,7 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-pub use cluster::{Cluster, ClusterOptions};
+pub use cluster::{Cluster, ClusterOptions, Host};
 pub use command::{output, tool};
 pub use containerd::Containerd;
 pub use error::Error;

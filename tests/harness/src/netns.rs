@@ -58,6 +58,24 @@ pub fn again() -> Result<Command, Error> {
     Ok(command)
 }
 
+/// Like [`again`], but without a PID namespace: the command becomes the program, which receives signals itself, and
+/// its children can clean up after it has been killed.
+///
+/// # Errors
+/// [`Error::Io`] if the program cannot be found.
+pub fn again_with_host_pids() -> Result<Command, Error> {
+    let program =
+        std::env::current_exe().map_err(Error::io("find the running program", "/proc/self/exe"))?;
+    let prepare = "mkdir -p /run/netns && mount -t tmpfs none /run/netns \
+                   && ip link set lo up && exec \"$@\"";
+    let mut command = Command::new("unshare");
+    command
+        .args(["--net", "--mount", "sh", "-c", prepare, "sh"])
+        .arg(program)
+        .env(INSIDE, "1");
+    Ok(command)
+}
+
 /// Makes a machine of a network of [`alone`], as nodes of clusters want one: with an address, a link `uplink` that leads
 /// out, and no state of other nodes.
 ///
