@@ -2,7 +2,8 @@
 //!
 //! `bench plane ...` measures the control plane at scale and beside Kubernetes' own; `bench apiserver` is short for
 //! `bench plane compare`. `bench node ...` measures a whole cluster on this machine, and `bench gateway` compares the
-//! built-in proxy with nginx. All other arguments go to `load`, which compares the store with etcd.
+//! built-in proxy with nginx. `bench failover ...` compares the store with etcd under faults. All other arguments
+//! go to `load`, which compares the store with etcd.
 
 mod earlier;
 
@@ -37,6 +38,7 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
             measure(workspace, "release/nodeload", rest)
         }
+        Some((first, rest)) if first == "failover" => failover(workspace, rest),
         Some((first, _)) if first == "gateway" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
             gateway(workspace)
@@ -55,6 +57,21 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             measure(workspace, "dist/load", &arguments)
         }
     }
+}
+
+/// Runs the failover benchmark or the failure table with the `pintle` binary, through the links that users install.
+fn failover(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
+    cargo(workspace, &["build", "--release", "-p", "pintle"])?;
+    cargo(workspace, &["build", "--release", "-p", "failover"])?;
+    let links = workspace.join("target/release/links");
+    let mut install = Command::new(workspace.join("target/release/pintle"));
+    crate::run_visibly(install.args(["install", "--dir"]).arg(&links))?;
+    let mut command = Command::new(workspace.join("target/release/failover"));
+    command
+        .args(arguments)
+        .env("PINTLE_TEST_ETCD", links.join("etcd"))
+        .env("PINTLE_TEST_ETCDCTL", links.join("etcdctl"));
+    crate::run_visibly(&mut command)
 }
 
 fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {

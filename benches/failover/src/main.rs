@@ -1,48 +1,36 @@
-//! Leader failover benchmark: how long writes fail after the leader is killed or paused, for Pintle and etcd in one run
-//! with the same flags; see README.md.
+//! The command line of the failover benchmark and the failure table; see README.md.
 
-mod outage;
-mod side;
-mod summary;
-
-use std::io::{Write as _, stderr, stdout};
-use std::path::PathBuf;
+use std::io::{Write as _, stderr};
+use std::os::unix::process::CommandExt as _;
 use std::process::ExitCode;
-use std::time::Duration;
 
-use clap::Parser;
-
-use self::side::{Fault, Side};
+use anyhow::{Context as _, bail, ensure};
+use clap::{Parser, Subcommand};
+use failover::{bench, table};
+use harness::netns;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Measures how long writes fail after the loss of a leader: Pintle compared with etcd
 #[derive(Debug, Parser)]
-struct Options {
-    /// Number of times each side's leader is killed (SIGKILL)
-    #[arg(long, default_value_t = 10)]
-    kills: usize,
-    /// Number of times each side's leader is paused (SIGSTOP)
-    #[arg(long, default_value_t = 10)]
-    pauses: usize,
-    /// `--heartbeat-interval` of all members, in milliseconds
-    #[arg(long, default_value_t = 100)]
-    heartbeat: u32,
-    /// `--election-timeout` of all members, in milliseconds
-    #[arg(long, default_value_t = 1000)]
-    election: u32,
-    /// Milliseconds without a response after which another put is sent, while earlier ones stay in flight
-    #[arg(long, default_value_t = 100)]
-    try_ms: u64,
-    /// Path of Pintle's etcd binary [default: the one next to this program]
-    #[arg(long)]
-    ours: Option<PathBuf>,
-    /// Path of the reference etcd binary [default: the one that `cargo xtask peers` builds]
-    #[arg(long)]
-    theirs: Option<PathBuf>,
+#[command(args_conflicts_with_subcommands = true)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    bench: bench::Options,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run the failure table: what real clients see of each server during each fault; needs root
+    Table(table::Table),
+    /// Print the failure table and its verdict from saved runs
+    Compare(table::Compare),
 }
 
 fn main() -> ExitCode {
-    let options = Options::parse();
-    match run(&options) {
+    let arguments = Arguments::parse();
+    match isolate(&arguments).and_then(|()| run(&arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // Nothing is left to tell anybody when stderr is gone.
@@ -52,38 +40,40 @@ fn main() -> ExitCode {
     }
 }
 
-#[tokio::main]
-async fn run(options: &Options) -> anyhow::Result<()> {
-    let (ours, theirs) = harness::sides(options.ours.as_deref(), options.theirs.as_deref())?;
-    let flags = [
-        format!("--heartbeat-interval={}", options.heartbeat),
-        format!("--election-timeout={}", options.election),
-    ];
-    let patience = Duration::from_millis(options.try_ms);
-    let mut sides = [
-        Side::start("etcd", theirs, &flags, patience)?,
-        Side::start("ours", ours, &flags, patience)?,
-    ];
-    writeln!(stdout(), "flags {}", flags.join(" "))?;
-    let faults = [(Fault::Kill, options.kills), (Fault::Pause, options.pauses)];
-    let mut rows = Vec::new();
-    for (fault, times) in faults {
-        let mut outages = [Vec::new(), Vec::new()];
-        for round in 0..times {
-            // Who goes first alternates, so that a busy moment of the machine hits both.
-            for side in [round % 2, 1 - round % 2] {
-                let outage = sides[side].lose_leader(fault).await?;
-                outages[side].push(outage);
-            }
-            let [theirs, ours] = outages.each_ref().map(|all| all[round].as_millis());
-            writeln!(
-                stderr(),
-                "{fault} {}: etcd {theirs} ms, ours {ours} ms",
-                round + 1
-            )?;
-        }
-        rows.push((fault.to_string(), outages));
+/// Restarts this program in private network and mount namespaces, if the command needs them.
+fn isolate(arguments: &Arguments) -> anyhow::Result<()> {
+    let is_table = matches!(arguments.command, Some(Command::Table(_)));
+    if netns::is_alone() || !(is_table || arguments.bench.distance_ms.is_some()) {
+        return Ok(());
     }
-    write!(stdout(), "{}", summary::table(&rows))?;
-    Ok(())
+    ensure!(
+        rustix::process::geteuid().is_root(),
+        "network namespaces need root"
+    );
+    if is_table {
+        table::build_go_client()?;
+    }
+    let error = netns::again_with_host_pids()?
+        .args(std::env::args_os().skip(1))
+        .exec();
+    Err(error).context("failed to start unshare")
+}
+
+#[tokio::main]
+async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let command = async {
+        match &arguments.command {
+            None => bench::run(&arguments.bench).await,
+            Some(Command::Table(table)) => table.run().await,
+            Some(Command::Compare(compare)) => compare.run(),
+        }
+    };
+    // Dropping the command stops its servers and removes their files.
+    tokio::select! {
+        result = command => result,
+        _ = interrupt.recv() => bail!("interrupted"),
+        _ = terminate.recv() => bail!("terminated"),
+    }
 }

@@ -5,17 +5,17 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use harness::{Cluster, ClusterOptions};
+use harness::{Cluster, ClusterOptions, Host};
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{RangeRequest, StatusRequest};
 use rand::Rng as _;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::outage::first_write;
+use super::outage::first_write;
 
 /// How many members each side has.
-const SIZE: usize = 3;
+pub(super) const SIZE: usize = 3;
 /// How long anything may take that must happen in the end.
 const LIMIT: Duration = Duration::from_secs(120);
 /// Timeout of a request to one member.
@@ -44,7 +44,7 @@ impl fmt::Display for Fault {
 /// A three-member cluster of one server.
 #[derive(Debug)]
 pub(crate) struct Side {
-    name: &'static str,
+    pub(super) name: &'static str,
     cluster: Cluster,
     /// One connection to each member, which is made again by itself.
     members: Vec<Channel>,
@@ -52,16 +52,26 @@ pub(crate) struct Side {
 }
 
 impl Side {
-    /// Starts the members of `binary`. A put is tried again after `patience`.
+    /// Starts the members of `binary`, on `hosts` or on the loopback. A put is tried again after `patience`.
     pub(crate) fn start(
         name: &'static str,
         binary: PathBuf,
         flags: &[String],
         patience: Duration,
+        hosts: Option<Vec<Host>>,
     ) -> anyhow::Result<Side> {
         let mut options = ClusterOptions::new(binary, SIZE).flags(flags);
         options.links = false;
-        let cluster = Cluster::start(options)?;
+        let cluster = match hosts {
+            None => Cluster::start(options)?,
+            Some(hosts) => {
+                let mut cluster = Cluster::on_hosts(options, hosts)?;
+                let all: Vec<usize> = (0..SIZE).collect();
+                cluster.bootstrap(&all);
+                cluster.launch(&all)?;
+                cluster
+            }
+        };
         let mut members = Vec::new();
         for member in 0..SIZE {
             let endpoint = Endpoint::from_shared(cluster.client_url(member))?;
@@ -97,6 +107,13 @@ impl Side {
             format!("{name}: no write succeeded within {LIMIT:?} after a {fault}")
         })?;
         Ok(first - begin)
+    }
+
+    /// A new connection to the leader, or to the member that many places after it.
+    pub(super) async fn member(&self, after_leader: usize) -> anyhow::Result<Channel> {
+        let member = (self.settle().await? + after_leader) % SIZE;
+        let endpoint = Endpoint::from_shared(self.cluster.client_url(member))?;
+        Ok(endpoint.connect().await?)
     }
 
     /// Pauses a member and waits until it stands still: a signal takes a moment to be seen.

@@ -1,10 +1,51 @@
-//! The failover benchmark's result table: outage statistics for each fault and side.
+//! The failover benchmark's result tables: outage statistics for each fault and side, and throughput.
 
 #[cfg(test)]
 mod tests;
 
 use std::fmt::Write as _;
 use std::time::Duration;
+
+use super::throughput::{LEASES, Load, RENEWAL_LIMIT};
+
+/// The requests per second of one load at one member.
+pub(super) struct Rates {
+    pub(super) load: Load,
+    pub(super) place: &'static str,
+    pub(super) theirs: f64,
+    pub(super) ours: f64,
+}
+
+/// One line for each load and member. Every ratio is one of rates, so more is better.
+pub(super) fn throughput(all: &[Rates]) -> String {
+    let mut text =
+        String::from("| load | at | etcd | ours | our rate / etcd's |\n|---|---|---|---|---|\n");
+    for rates in all {
+        let load = match rates.load {
+            Load::Puts(clients) => format!("puts, {clients} in flight"),
+            Load::Gets(clients) => format!("linearizable gets, {clients} in flight"),
+            Load::Renewals => format!("{LEASES} renewals on one stream"),
+        };
+        let [theirs, ours] = [rates.theirs, rates.ours].map(|rate| {
+            let seconds = f64::from(LEASES) / rate;
+            match rates.load {
+                _ if rate == 0.0 => "failed".to_owned(),
+                Load::Renewals if seconds > RENEWAL_LIMIT.as_secs_f64() => {
+                    format!("{seconds:.0} s (extrapolated)")
+                }
+                Load::Renewals => format!("{seconds:.2} s"),
+                _ => format!("{rate:.0}/s"),
+            }
+        });
+        let (place, ratio) = (rates.place, rates.ours / rates.theirs);
+        // Writing to a string does not fail.
+        let _ = writeln!(
+            text,
+            "| {load} | {place} | {theirs} | {ours} | {ratio:.2} |"
+        );
+    }
+    text
+}
 
 /// One line for each fault: its name, and the outages of etcd and of ours.
 pub(crate) fn table(rows: &[(String, [Vec<Duration>; 2])]) -> String {

@@ -1,0 +1,17 @@
+//! Pintle beside etcd under faults; README.md describes the method.
+//!
+//! - [`bench`](mod@bench): how long writes fail after the loss of the leader, and throughput between distant members.
+//! - [`table`]: what real clients see during each of many faults.
+
+pub mod bench;
+mod network;
+pub mod table;
+
+pub use network::Network;
+
+/// Reports progress on stderr.
+fn progress(line: std::fmt::Arguments<'_>) {
+    use std::io::Write as _;
+    // A measurement is worth finishing even if nobody follows it.
+    let _ = writeln!(std::io::stderr(), "{line}");
+}
