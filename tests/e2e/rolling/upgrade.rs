@@ -48,7 +48,7 @@ async fn members_of_the_last_release_are_upgraded_without_loss() {
 
     upgrade.restart(2, &new).await;
     upgrade.lead(2).await;
-    upgrade.end().await;
+    println!("{}", upgrade.end().await);
 }
 
 /// A cluster under load whose members can run different binaries.
@@ -138,13 +138,14 @@ impl Upgrade {
         self.leases.assert_present().await;
     }
 
-    async fn end(mut self) {
+    /// Ends the traffic, and returns its report.
+    async fn end(mut self) -> String {
         let (report, passed) = self.traffic.end(VERDICT);
         let history = self.history.display();
         assert!(passed, "{report}\nthe history is {history}");
         self.leases.assert_renewed().await;
         self.leases.assert_present().await;
-        println!("{report}");
+        report
     }
 
     fn stop(&mut self, member: usize) {
