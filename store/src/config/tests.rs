@@ -648,3 +648,19 @@ fn flags_that_are_nearly_right_are_refused_or_read() {
         let _ = result(&flags);
     });
 }
+
+#[test]
+fn warnings_about_etcds_own_limits_and_plans_are_not_repeated() {
+    let warnings = |extra: &[&str]| {
+        let notices = parse_with(&[&["--name=m", "--data-dir=d"], extra].concat(), &[]).notices;
+        let warnings = notices.into_iter().filter(|n| n.loudness == Loudness::Warn);
+        warnings.map(|notice| notice.message).collect::<Vec<_>>()
+    };
+    assert_eq!(warnings(&[]), [""; 0]);
+    assert_eq!(warnings(&["--quota-backend-bytes=17179869184"]), [""; 0]);
+    assert_eq!(warnings(&["--v2-deprecation=write-only"]), [""; 0]);
+    assert_eq!(
+        warnings(&["--max-snapshots=9"]),
+        ["--max-snapshots has no effect: each checkpoint replaces the previous one"]
+    );
+}

@@ -84,11 +84,6 @@ pub(super) fn check(settings: &Settings, notices: &mut Vec<Notice>) -> Result<()
     ] {
         bind_urls(settings.urls(name))?;
     }
-    if settings.urls("listen-client-http-urls").is_empty() {
-        let message =
-            "Running http and grpc server on single port. This is not recommended for production.";
-        notices.push(Notice::new(Loudness::Warn, message, &[]));
-    }
     bind_urls(settings.urls("listen-metrics-urls"))?;
     advertised_urls(settings)?;
     bootstrap(settings)?;
@@ -100,9 +95,7 @@ pub(super) fn check(settings: &Settings, notices: &mut Vec<Notice>) -> Result<()
     }
     features(settings, notices)?;
     tls_versions(settings)?;
-    certificates(settings)?;
-    deprecated(settings, notices);
-    Ok(())
+    certificates(settings)
 }
 
 /// Listening needs addresses, not names.
@@ -279,24 +272,5 @@ fn certificates(settings: &Settings) -> Result<(), Error> {
         Some(url) => Err(Error::Start(format!(
             "TLS key/cert (--cert-file, --key-file) must be provided for client url {url} with HTTPS scheme"
         ))),
-    }
-}
-
-/// Tells of settings that do nothing any more.
-fn deprecated(settings: &Settings, notices: &mut Vec<Notice>) {
-    let deprecated = [
-        (
-            "max-snapshots",
-            "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.",
-        ),
-        (
-            "v2-deprecation",
-            "--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is enforced, ignoring user input.",
-        ),
-    ];
-    for (name, message) in deprecated {
-        if settings.is_given(name) {
-            notices.push(Notice::new(Loudness::Warn, message, &[]));
-        }
     }
 }
