@@ -9,12 +9,14 @@
 //! - blobs (large values in numbered slots) are written one by one: each is atomic, and none is durable before the
 //!   flush. A caller that writes several publishes them with a batch afterwards.
 //!
-//! Only `sled.rs` uses the sled crate, so that the engine is easy to replace.
+//! Only `sled.rs` and `page_table.rs` use the sled crate, so that the engine is easy to replace.
 
 mod barrier;
 mod extents;
+pub(crate) mod files;
 mod lazy;
 mod memory;
+mod page_table;
 mod reserve;
 mod sled;
 #[cfg(test)]

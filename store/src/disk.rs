@@ -11,6 +11,7 @@
 //! - bytes of a created file that were never written read as zeros.
 
 mod aligned;
+pub(crate) mod inventory;
 pub mod memory;
 mod real;
 
@@ -19,6 +20,7 @@ use std::path::Path;
 
 pub use aligned::AlignedBuffer;
 pub use real::Real;
+pub(crate) use real::{allocated_bytes, disable_copy_on_write};
 
 /// The unit, in bytes, that a disk writes whole or not at all.
 pub const SECTOR: usize = 512;
@@ -49,7 +51,8 @@ pub trait Disk: Send + Sync {
     /// Makes the names in `dir` durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// How many bytes may still be allocated on the file system that holds `dir`.
+    /// How many bytes may still be allocated on the file system that holds `dir`; `u64::MAX` if it reports no
+    /// size.
     fn free_bytes(&self, dir: &Path) -> io::Result<u64>;
 }
 
@@ -78,6 +81,17 @@ pub trait DiskFile: Send + Sync {
     /// Gives the room of bytes back that nobody will read again; no more than advice.
     fn discard(&self, offset: u64, len: u64) {
         let _ = (offset, len);
+    }
+
+    /// How many bytes of the file have no disk space, as in a sparse copy.
+    fn unallocated_bytes(&self) -> io::Result<u64> {
+        Ok(0)
+    }
+
+    /// Reserves disk space for a range within the file, where the file system can. The content stays as it is.
+    fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
+        let _ = (offset, len);
+        Ok(())
     }
 
     /// Writes all of `data` at `offset`. After an error any of its sectors may have been written.

@@ -40,6 +40,7 @@ pub use cursor::Cursor;
 pub use error::Error;
 pub use log::Wal;
 pub use reader::Reader;
+pub(crate) use segment::parse as segment_number;
 
 /// A raft entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

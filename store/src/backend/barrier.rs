@@ -18,14 +18,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use osutil::fs::{sync, sync_name};
 use parking_lot::Mutex;
 
-const DATABASE: &str = "db";
-const BLOBS: &str = "blobs";
-/// The suffix of a page table snapshot that is being written.
-const UNFINISHED: &str = ".generating";
+use super::files::{self, BLOBS, DATABASE, INLINE_BYTES_MAX};
+
 /// Half a segment, since what the engine writes can only be estimated.
 const UNSYNCED_BYTES_MAX: usize = 256 << 10;
-/// Larger pages are blob files, of which a segment holds only the name.
-const INLINE_BYTES_MAX: usize = 128 << 10;
 /// Keys, fillers and message headers of one write.
 const OVERHEAD_BYTES: usize = 512;
 
@@ -43,16 +39,44 @@ pub(super) struct Barrier {
 struct State {
     /// Blob files are written once and never changed.
     synced_blobs: HashSet<OsString>,
-    /// After a failed sync the kernel drops the dirty pages, and a second sync would succeed without them.
-    failure: Option<String>,
+    failure: SyncFailure,
+}
+
+/// The first failed sync of a file. The kernel drops the dirty pages then, and a second sync would succeed without
+/// them.
+#[derive(Default)]
+pub(super) struct SyncFailure(Option<String>);
+
+#[derive(Debug, thiserror::Error)]
+#[error("an earlier fsync failed, restart the member: {0}")]
+struct FailedEarlier(String);
+
+impl SyncFailure {
+    /// Fails if a sync has failed.
+    pub(super) fn check(&self) -> io::Result<()> {
+        match &self.0 {
+            Some(cause) => Err(io::Error::other(FailedEarlier(cause.clone()))),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs `sync` unless an earlier one has failed.
+    pub(super) fn guard(&mut self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        self.check()?;
+        sync().inspect_err(|error| {
+            if !is_out_of_descriptors(error) {
+                self.0 = Some(error.to_string());
+            }
+        })
+    }
 }
 
 /// Prepares `dir` for the engine's recovery, which builds on everything that it can read.
 pub(super) fn before_open(dir: &Path) -> io::Result<()> {
-    for name in names(dir)? {
+    for path in files::inventory(dir).checked()?.files {
         // The engine would read it in place of the last complete one, and refuse to open.
-        if name.as_encoded_bytes().ends_with(UNFINISHED.as_bytes()) {
-            fs::remove_file(dir.join(name))?;
+        if files::is_unfinished(&path) {
+            fs::remove_file(path)?;
         }
     }
     // A killed process may have left writes in the page cache.
@@ -63,10 +87,12 @@ pub(super) fn before_open(dir: &Path) -> io::Result<()> {
 impl Barrier {
     /// For the engine that was just opened in `dir`; makes what opening has created durable.
     pub(super) fn new(dir: &Path) -> io::Result<Self> {
-        for name in names(dir)? {
-            sync_existing(&dir.join(name))?;
+        let own = files::inventory(dir).checked()?;
+        let is_blob = |path: &Path| files::blob_number(path).is_some();
+        for path in own.files.iter().filter(|path| !is_blob(path)) {
+            sync_existing(path)?;
         }
-        sync(dir)?;
+        own.directories.iter().try_for_each(|dir| sync(dir))?;
         sync_name(dir)?;
         Ok(Self {
             blobs: dir.join(BLOBS),
@@ -96,20 +122,14 @@ impl Barrier {
     /// all later calls fail.
     pub(super) fn sync(&self, flush: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let state = &mut *self.state.lock();
-        if let Some(failure) = &state.failure {
-            let text = format!("an earlier fsync failed, restart the member: {failure}");
-            return Err(io::Error::other(text));
-        }
-        // Blob files first: recovery skips a message whose file is missing, even within a batch.
-        let result = sync_new_blobs(&self.blobs, &mut state.synced_blobs)
-            .and_then(|()| flush())
-            .and_then(|()| self.database.sync_data());
-        match &result {
-            Ok(()) => self.unsynced_bytes.store(0, Ordering::Relaxed),
-            Err(error) if is_out_of_descriptors(error) => {}
-            Err(error) => state.failure = Some(error.to_string()),
-        }
-        result
+        state.failure.guard(|| {
+            // Blob files first: recovery skips a message whose file is missing, even within a batch.
+            sync_new_blobs(&self.blobs, &mut state.synced_blobs)?;
+            flush()?;
+            self.database.sync_data()
+        })?;
+        self.unsynced_bytes.store(0, Ordering::Relaxed);
+        Ok(())
     }
 }
 
@@ -119,7 +139,8 @@ fn is_out_of_descriptors(error: &io::Error) -> bool {
 }
 
 fn sync_new_blobs(dir: &Path, synced: &mut HashSet<OsString>) -> io::Result<()> {
-    let present = names(dir)?;
+    let mut present = names(dir)?;
+    present.retain(|name| files::blob_number(Path::new(name)).is_some());
     if !present.is_subset(synced) {
         for name in present.difference(synced) {
             sync_existing(&dir.join(name))?;

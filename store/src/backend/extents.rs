@@ -9,7 +9,8 @@
 //! ```
 //!
 //! Two rules make this crash-safe: a location is written to sled only after its bytes are durable, and an extent is
-//! overwritten only after the removal of the last reference to it is durable.
+//! overwritten only after the removal of the last reference to it is durable. After a failed sync no location is
+//! written any more.
 
 mod space;
 
@@ -22,10 +23,10 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use self::space::Space;
+use super::barrier::SyncFailure;
+use super::files::EXTENTS as FILE;
 use crate::disk::{Disk, DiskFile, SECTOR};
 
-/// The file's name in the engine's directory.
-const FILE: &str = "extents";
 /// Bytes that may wait for a sync: more at once would hold up the log, which lies on the same disk.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
 
@@ -68,6 +69,7 @@ pub(super) struct Extents {
 struct Writer {
     space: Space,
     unsynced_bytes: usize,
+    failure: SyncFailure,
     /// Slots of which the engine has an older place.
     changed: BTreeSet<u32>,
     /// Extents that are no slot's any more, and that the engine may still name.
@@ -108,6 +110,7 @@ impl Extents {
     /// Fills a slot; after an error it is as it was.
     pub(super) fn put(&self, slot: u32, data: &[u8]) -> io::Result<()> {
         let writer = &mut *self.writer.lock();
+        writer.failure.check()?;
         if writer.unsynced_bytes >= UNSYNCED_BYTES_MAX {
             self.sync(writer)?;
         }
@@ -194,7 +197,7 @@ impl Extents {
     }
 
     fn sync(&self, writer: &mut Writer) -> io::Result<()> {
-        self.file.sync()?;
+        writer.failure.guard(|| self.file.sync())?;
         writer.unsynced_bytes = 0;
         Ok(())
     }

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::{Backend, Batch, Blob, Error, SledBackend};
+use crate::disk::{Disk, Real};
 
 /// Bytes that stay free: the engine writes segments of 512 KiB, several at once, and moves others
 /// to make room in them.
@@ -51,11 +52,10 @@ impl LazyBackend {
         let needed = MARGIN_BYTES + COST * bytes as u64;
         // The directory may be still to be made.
         let near = self.path.ancestors().find(|path| path.exists());
-        let Some(Ok(stat)) = near.map(rustix::fs::statvfs) else {
+        let Some(Ok(free)) = near.map(|dir| Real::buffered().free_bytes(dir)) else {
             // Who cannot be asked may still be written to.
             return Ok(());
         };
-        let free = stat.f_bavail.saturating_mul(stat.f_frsize);
         if free >= needed {
             return Ok(());
         }

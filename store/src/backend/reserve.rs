@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FallocateFlags, fallocate};
 
-use crate::disk::{Disk, Real};
+use super::files::RESERVE;
+use crate::disk::{Disk, Real, allocated_bytes, disable_copy_on_write};
 
 /// For segments of 512 KiB, and the pages that an empty engine is given.
 const BYTES_MIN: u64 = 4 << 20;
@@ -23,7 +24,7 @@ pub(super) struct Reserve(PathBuf);
 impl Reserve {
     /// That of the engine in `dir`.
     pub(super) fn of(dir: &Path) -> Self {
-        Self(dir.join("reserve"))
+        Self(dir.join(RESERVE))
     }
 
     /// Takes the room that an engine with so many slots needs, or as much of it as there is.
@@ -32,8 +33,18 @@ impl Reserve {
         let Ok(file) = File::options().create(true).append(true).open(&self.0) else {
             return;
         };
-        let mut len = self.len();
-        while len < wanted && fallocate(&file, FallocateFlags::empty(), len, STEP_BYTES).is_ok() {
+        let Ok(found) = file.metadata() else {
+            return;
+        };
+        // The holes of a sparse copy may be anywhere.
+        let is_sparse = allocated_bytes(&found) < found.len();
+        let mut len = if is_sparse { 0 } else { found.len() };
+        if found.len() == 0 {
+            disable_copy_on_write(&file);
+        }
+        while len < wanted.max(found.len())
+            && fallocate(&file, FallocateFlags::empty(), len, STEP_BYTES).is_ok()
+        {
             len += STEP_BYTES;
         }
     }

@@ -8,6 +8,8 @@
 //!   empty; nothing else does, as the background flusher is off;
 //! - the cache looks at accesses only after 64 of them in one of its 256 shards, so a few hundred
 //!   large pages are never evicted;
+//! - a replaced page of more than 128 KiB keeps its file until two more segments are full, and for good if the process
+//!   ends before: see [`super::page_table`];
 //! - its flush does not survive a power cut: see [`super::barrier`].
 //!
 //! So each blob gets its own leaf, padded with empty filler keys. Before the blob is written the fillers are touched
@@ -25,7 +27,7 @@
 use std::fs::File;
 use std::ops::{ControlFlow, Range};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -35,6 +37,8 @@ use rustix::io::Errno;
 
 use super::barrier::{self, Barrier};
 use super::extents::{Extent, Extents};
+use super::files::{DATABASE, INLINE_BYTES_MAX};
+use super::page_table;
 use super::reserve::Reserve;
 use super::{Backend, Batch, Blob, Error, within};
 use crate::disk::Real;
@@ -57,6 +61,10 @@ const SHARDS: u32 = 256;
 const ACCESSES: u32 = 64;
 /// Small pages to read; more than shards, as inner pages take numbers between them.
 const BALLAST_PAGES: u32 = SHARDS + 16;
+/// Bytes of blob files for which one byte of padding is written. Two segments of 512 KiB then stand for 8 MiB of files.
+const BLOB_BYTES_PER_PADDING: usize = 8;
+/// Bytes of padding that are written at once.
+const PADDING_BYTES: usize = 32 << 10;
 /// How often to look whether a database has been closed.
 const CLOSE_POLL: Duration = Duration::from_millis(1);
 
@@ -71,6 +79,8 @@ pub struct SledBackend {
     reserve: Reserve,
     barrier: Barrier,
     piled_bytes: AtomicU64,
+    /// Bytes that batches have written to blob files since the last flush.
+    blob_file_bytes: AtomicUsize,
 }
 
 /// Called with the size of each page that was written.
@@ -104,6 +114,9 @@ impl SledBackend {
             .open()
             .map_err(refused)?;
         let barrier = Barrier::new(path).map_err(refused_io)?;
+        if let Err(error) = page_table::remove_orphans(path) {
+            tracing::warn!(%error, path = %path.display(), "failed to remove unused checkpoint files");
+        }
         let ballast = db.open_tree("ballast").map_err(refused)?;
         fill_ballast(&ballast).map_err(refused)?;
         let places = db.open_tree("places").map_err(refused)?;
@@ -117,6 +130,7 @@ impl SledBackend {
             ballast,
             db,
             piled_bytes: AtomicU64::new(0),
+            blob_file_bytes: AtomicUsize::new(0),
         };
         // What opening has left to write gets its room before the reserve does.
         backend.flush()?;
@@ -150,6 +164,19 @@ impl SledBackend {
     fn wrote(&self, bytes: usize) -> sled::Result<()> {
         if self.barrier.wrote(bytes) {
             self.sync()?;
+        }
+        Ok(())
+    }
+
+    /// Advances sled's log in proportion to the blob files written, each of which takes only a few bytes of it.
+    /// Otherwise small checkpoints with many leases would pile up hundreds of replaced files.
+    fn pad_log(&self) -> sled::Result<()> {
+        let bytes = self.blob_file_bytes.swap(0, Ordering::Relaxed) / BLOB_BYTES_PER_PADDING;
+        let key = slot_key(BALLAST_PAGES, KEYS_PER_SLOT);
+        for _ in 0..bytes.div_ceil(PADDING_BYTES) {
+            self.ballast.insert(key, vec![0; PADDING_BYTES])?;
+            self.ballast.remove(key)?;
+            self.wrote(PADDING_BYTES)?;
         }
         Ok(())
     }
@@ -272,13 +299,14 @@ pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
         step: "close",
         source: Box::new(source),
     };
-    let file = match File::open(path.join("db")) {
+    let file = match File::open(path.join(DATABASE)) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
         other => other.map_err(failed)?,
     };
     let start = Instant::now();
     loop {
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        // Shared, because NFS grants an exclusive lock only on a file that is open for writing.
+        match flock(&file, FlockOperation::NonBlockingLockShared) {
             Ok(()) => return Ok(()),
             Err(Errno::WOULDBLOCK) if start.elapsed() < wait => std::thread::sleep(CLOSE_POLL),
             Err(errno) => return Err(failed(errno.into())),
@@ -311,6 +339,12 @@ impl Backend for SledBackend {
     fn write(&self, batch: Batch) -> Result<(), Error> {
         // No batch may become durable before the blobs that it publishes.
         self.flush_extents()?;
+        let sizes = batch
+            .changes()
+            .iter()
+            .filter_map(|(_, value)| Some(value.as_ref()?.len()));
+        let large = sizes.filter(|size| *size > INLINE_BYTES_MAX).sum();
+        self.blob_file_bytes.fetch_add(large, Ordering::Relaxed);
         let mut inner = sled::Batch::default();
         for (key, value) in batch.changes() {
             match value {
@@ -324,6 +358,8 @@ impl Backend for SledBackend {
     fn flush(&self) -> Result<(), Error> {
         self.flush_extents()?;
         self.sync().map_err(failed("flush"))?;
+        // After the sync, since it lets sled delete files of the previous checkpoint.
+        self.pad_log().map_err(failed("flush"))?;
         self.reserve.take(self.slots_end(Blob::Headers));
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 use std::path::Path;
+use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -72,7 +73,7 @@ fn suite(open: &dyn Fn() -> Box<dyn Backend>) {
 
 fn open_sled(path: &Path) -> Box<dyn Backend> {
     // The engine lets go of its lock a moment after it was dropped.
-    crate::backend::await_closed(path, std::time::Duration::from_secs(30)).unwrap();
+    crate::backend::await_closed(path, Duration::from_secs(30)).unwrap();
     Box::new(SledBackend::open(path).unwrap())
 }
 
@@ -169,4 +170,91 @@ fn a_directory_that_cannot_be_used_is_named() {
     std::fs::write(&file, "not a database").unwrap();
     let error = SledBackend::open(&file).err().unwrap().to_string();
     assert!(error.contains("file"), "{error}");
+}
+
+/// A value that sled stores in a file of its own, as it does with the record of many leases.
+fn large_value(round: u32) -> Bytes {
+    round.to_be_bytes().repeat(50_000).into()
+}
+
+fn save_large_value(backend: &dyn Backend, round: u32) {
+    let mut batch = Batch::default();
+    batch.put("large", large_value(round));
+    backend.write(batch).unwrap();
+    backend.flush().unwrap();
+}
+
+fn blob_files(dir: &Path) -> usize {
+    std::fs::read_dir(dir.join("blobs")).unwrap().count()
+}
+
+#[test]
+fn restarts_leave_no_blob_files_and_lose_none() {
+    let root = tempfile::tempdir().unwrap();
+    let mut dir = root.path().join("first");
+    let mut backend = open_sled(&dir);
+    let header = large_value(u32::MAX);
+    backend.put_blob(Blob::Headers, 3, header.clone()).unwrap();
+    let mut round = 0;
+    for run in 0..8 {
+        // Each run ends at another point between two rewrites of the page.
+        for _ in 0..7 + run {
+            round += 1;
+            save_large_value(&*backend, round);
+        }
+        if run % 2 == 1 {
+            // The files of an open engine are what a killed process leaves.
+            let image = root.path().join(run.to_string());
+            std::fs::create_dir_all(image.join("blobs")).unwrap();
+            for file in files::inventory(&dir).files {
+                // sled may be deleting it.
+                let _ = std::fs::copy(&file, image.join(file.strip_prefix(&dir).unwrap()));
+            }
+            dir = image;
+        }
+        // The second opening has only the files that the first has left.
+        for _ in 0..2 {
+            drop(backend);
+            backend = open_sled(&dir);
+            assert!(backend.get(b"large").unwrap() == Some(large_value(round)));
+            assert!(backend.get_blob(Blob::Headers, 3).unwrap() == Some(header.clone()));
+            // A page has at most ten fragments.
+            assert!(blob_files(&dir) <= 12, "run {run}: {}", blob_files(&dir));
+        }
+    }
+}
+
+#[test]
+fn replaced_blob_files_do_not_pile_up_in_a_long_run() {
+    let dir = tempfile::tempdir().unwrap();
+    let backend = open_sled(dir.path());
+    for round in 0..120 {
+        save_large_value(&*backend, round);
+    }
+    let is_bounded = || blob_files(dir.path()) < 70;
+    assert!(harness::eventually(Duration::from_secs(20), is_bounded));
+}
+
+#[test]
+fn a_sparse_reserve_is_allocated_again() {
+    let dir = tempfile::tempdir().unwrap();
+    drop(open_sled(dir.path()));
+    let path = dir.path().join("reserve");
+    let len = std::fs::metadata(&path).unwrap().len();
+    std::fs::File::create(&path).unwrap().set_len(len).unwrap();
+    let _backend = open_sled(dir.path());
+    let reserve = std::fs::metadata(&path).unwrap();
+    assert_eq!(crate::disk::allocated_bytes(&reserve), len);
+}
+
+/// On NFS an exclusive lock fails on a file that is open for reading only.
+#[test]
+fn waiting_for_the_engine_takes_no_exclusive_lock() {
+    let dir = tempfile::tempdir().unwrap();
+    let backend = open_sled(dir.path());
+    await_closed(dir.path(), Duration::ZERO).unwrap_err();
+    drop(backend);
+    let database = std::fs::File::open(dir.path().join("db")).unwrap();
+    database.lock_shared().unwrap();
+    await_closed(dir.path(), Duration::ZERO).unwrap();
 }

@@ -6,12 +6,12 @@
 //! with explicit readahead ([`DiskFile::fetch`]) for the same reason; the kernel keeps the cache coherent with direct
 //! writes.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, Metadata, OpenOptions};
 use std::io;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
-use rustix::fs::{Advice, FallocateFlags, SeekFrom};
+use rustix::fs::{Advice, FallocateFlags, IFlags, SeekFrom};
 use rustix::io::{Errno, ReadWriteFlags};
 
 use super::aligned::is_aligned;
@@ -97,8 +97,26 @@ impl Disk for Real {
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
         let stat = rustix::fs::statvfs(dir)?;
+        // ramfs, a tmpfs without a limit and some FUSE file systems report zeros.
+        if stat.f_blocks == 0 || stat.f_frsize == 0 {
+            return Ok(u64::MAX);
+        }
         Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
     }
+}
+
+/// How much of a file's length has disk space.
+pub(crate) fn allocated_bytes(file: &Metadata) -> u64 {
+    // `st_blocks` counts in these units on every file system.
+    file.len().min(file.blocks().saturating_mul(512))
+}
+
+/// Makes btrfs overwrite an empty file's future blocks in place. Otherwise a second write to a block needs new space,
+/// however much was reserved.
+pub(crate) fn disable_copy_on_write(file: &File) {
+    // Other file systems refuse the flag.
+    let _ = rustix::fs::ioctl_getflags(file)
+        .and_then(|flags| rustix::fs::ioctl_setflags(file, flags | IFlags::NOCOW));
 }
 
 /// Reserves `size` bytes without writing them.
@@ -106,9 +124,15 @@ fn reserve(file: &File, size: u64) -> io::Result<()> {
     if size == 0 {
         return Ok(());
     }
-    match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, size) {
+    disable_copy_on_write(file);
+    allocate(file, 0, size)?;
+    file.set_len(size)
+}
+
+fn allocate(file: &File, offset: u64, len: u64) -> io::Result<()> {
+    match rustix::fs::fallocate(file, FallocateFlags::empty(), offset, len) {
         // No reservation there: a full disk will only be noticed by a write.
-        Err(Errno::OPNOTSUPP | Errno::NOSYS) => file.set_len(size),
+        Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),
         other => other.map_err(io::Error::from),
     }
 }
@@ -197,6 +221,15 @@ impl DiskFile for RealFile {
         let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
         // Advice only, as above.
         let _ = rustix::fs::fallocate(&self.file, hole, offset, len);
+    }
+
+    fn unallocated_bytes(&self) -> io::Result<u64> {
+        let metadata = self.file.metadata()?;
+        Ok(metadata.len() - allocated_bytes(&metadata))
+    }
+
+    fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
+        allocate(&self.file, offset, len)
     }
 
     fn write_at(&self, data: &[u8], offset: u64) -> io::Result<()> {

@@ -66,6 +66,8 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
         })?;
     let sled = checkpoint(&directory, summary.snapshot.as_ref())?;
     let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(&sled)?);
+    // A sparse copy gets its disk space back: the checkpoint's reserve above, then the log.
+    wal.look_for_space();
     let meta = read_meta(&*backend)?.unwrap_or_else(|| Meta::first(&identity));
     let applied = (meta.applied_index, meta.applied_term);
     if summary.last_index < applied.0 {

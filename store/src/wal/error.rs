@@ -3,12 +3,16 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// The remedy for a log that has lost something.
+const REPLACE: &str =
+    "remove the member and add it again with an empty data directory, or restore a backup";
+
 /// Why a WAL operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// What is on disk is not what was written. The member must not start: it may have promised
     /// what it can no longer read.
-    #[error("WAL segment {file} is damaged at offset {offset}: {reason}", file = file.display())]
+    #[error("WAL segment {file} is damaged at offset {offset}: {reason}; {}", remedy(*.offset), file = file.display())]
     Corrupt {
         /// The damaged segment.
         file: PathBuf,
@@ -18,7 +22,7 @@ pub enum Error {
         reason: String,
     },
     /// A segment in the middle of the log is not there.
-    #[error("WAL segment {file} is missing", file = file.display())]
+    #[error("WAL segment {file} is missing; {REPLACE}", file = file.display())]
     Missing {
         /// The segment that should be there.
         file: PathBuf,
@@ -96,5 +100,13 @@ impl Error {
             offset,
             reason: reason.into(),
         }
+    }
+}
+
+/// A file that is wrong from its first byte on may have nothing but the name of a segment.
+fn remedy(offset: u64) -> String {
+    match offset {
+        0 => format!("if this member did not write the file, move it away; otherwise {REPLACE}"),
+        _ => REPLACE.to_owned(),
     }
 }

@@ -18,6 +18,9 @@ use super::span::Span;
 use super::{Batch, Entry, HardState, Options, Position, Replay, SnapshotMark, Step, Summary};
 use crate::disk::Disk;
 
+/// Bytes after the end of a sparse log that get disk space even if the rest cannot: enough for elections.
+const TAIL_BYTES: u64 = 1 << 20;
+
 /// The write-ahead log of one member. One owner appends; [`Reader`]s read beside it.
 pub struct Wal {
     disk: Arc<dyn Disk>,
@@ -35,6 +38,8 @@ pub struct Wal {
     current: Writable,
     /// The blank segment behind the current one.
     spare: Option<Writable>,
+    /// Whether the current segment or the spare lacks disk space, as after a sparse copy.
+    is_sparse: bool,
     /// What a failed append may have written, to be blanked before anything else is.
     dirty: Option<Dirty>,
     /// The error after which nothing is acknowledged any more.
@@ -88,6 +93,7 @@ impl Wal {
             last_indexes: BTreeMap::new(),
             current: first.clone(),
             spare: None,
+            is_sparse: false,
             dirty: None,
             stopped: None,
             frame: Builder::default(),
@@ -173,6 +179,7 @@ impl Wal {
                 .collect(),
             current,
             spare: spare.map(Writable::from),
+            is_sparse: false,
             dirty: None,
             stopped: None,
             frame: Builder::default(),
@@ -255,13 +262,13 @@ impl Wal {
         }
     }
 
-    /// Returns whether preallocating the next segment failed for lack of space. Appends still succeed while the current
+    /// Returns whether the current or the next segment is not preallocated. Appends still succeed while the current
     /// segment has space, and each retries the preallocation once space is free.
     pub fn space_is_low(&self) -> bool {
-        self.spare.is_none()
+        self.spare.is_none() || self.is_sparse
     }
 
-    /// Retries preallocating the next segment, for when appends have stopped for lack of space.
+    /// Retries preallocation: for when appends have stopped for lack of space, and after opening a sparse copy.
     pub fn look_for_space(&mut self) {
         if self.stopped.is_none() {
             self.reserve_spare();
@@ -419,11 +426,40 @@ impl Wal {
 
     /// Reserves the next segment if there is none and room for it. Not having one is no error.
     fn reserve_spare(&mut self) {
+        self.is_sparse = self.is_sparse && !self.fill_holes();
         let size = self.options.segment_bytes;
-        if self.spare.is_some() || self.disk.free_bytes(&self.dir).unwrap_or(0) < size {
+        if self.is_sparse || self.spare.is_some() || !self.has_room_for(size) {
             return;
         }
         self.spare = segment::reserve(&*self.disk, &self.dir, self.current.number + 1, size).ok();
+    }
+
+    /// Allocates the holes of the segments that are still to be written. Returns whether none is left.
+    fn fill_holes(&self) -> bool {
+        let Writable {
+            file, size, tail, ..
+        } = &self.current;
+        // A failure shows below.
+        let _ = file.allocate(*tail, TAIL_BYTES.min(size - tail));
+        self.writable()
+            .all(|segment| match segment.file.unallocated_bytes() {
+                Ok(0) => true,
+                // A failed allocation would keep all the space that it got.
+                Ok(bytes) => {
+                    self.has_room_for(bytes) && segment.file.allocate(0, segment.size).is_ok()
+                }
+                Err(_) => false,
+            })
+    }
+
+    fn writable(&self) -> impl Iterator<Item = &Writable> {
+        std::iter::once(&self.current).chain(&self.spare)
+    }
+
+    /// Where free space cannot be queried, the allocation itself decides.
+    fn has_room_for(&self, bytes: u64) -> bool {
+        let free = self.disk.free_bytes(&self.dir);
+        free.ok().is_none_or(|free| free >= bytes)
     }
 
     /// After opening: makes what was read durable, and the spare one that can be used.
@@ -441,7 +477,18 @@ impl Wal {
                 .remove(&spare.path)
                 .map_err(Error::io("remove", &spare.path))?;
         }
-        self.reserve_spare();
+        let has_holes = |segment: &Writable| {
+            segment
+                .file
+                .unallocated_bytes()
+                .is_ok_and(|bytes| bytes > 0)
+        };
+        let is_sparse = self.writable().any(has_holes);
+        // The checkpoint of a sparse copy needs its own reserve first, so the holes wait for `look_for_space`.
+        self.is_sparse = is_sparse;
+        if !is_sparse {
+            self.reserve_spare();
+        }
         Ok(())
     }
 

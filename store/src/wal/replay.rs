@@ -124,7 +124,8 @@ fn check_behind_end(before: &Segment, found: &Segment) -> Result<(), Error> {
     let reason = match (&before.end.torn, before.is_empty()) {
         (Some(_), _) => "an incomplete frame is not the last one of the log",
         (None, true) if found.is_empty() && found.end.torn.is_none() => {
-            "more than one blank segment follows the end of the log"
+            let reason = "more than one blank segment follows the end of the log";
+            return Err(Error::corrupt(&found.path, 0, reason));
         }
         (None, _) => "a blank segment is not the last one of the log",
     };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::error::Error;
 use super::replay::Segment;
+use super::sector::{self, Sector};
 use crate::disk::{AlignedBuffer, Disk, DiskFile, SECTOR};
 
 /// Above every number a log can reach.
@@ -26,6 +27,9 @@ pub(super) fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, Error> {
     numbers.sort_unstable();
     for pair in numbers.windows(2) {
         if pair[1] != pair[0] + 1 {
+            for &number in pair {
+                check_is_segment(disk, dir, number)?;
+            }
             return Err(Error::Missing {
                 file: path(dir, pair[0] + 1),
             });
@@ -34,7 +38,26 @@ pub(super) fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, Error> {
     Ok(numbers)
 }
 
-fn parse(name: &str) -> Option<u64> {
+/// Fails if a file does not begin like segment `number`: then it is the cause of the gap beside it.
+fn check_is_segment(disk: &dyn Disk, dir: &Path, number: u64) -> Result<(), Error> {
+    let path = path(dir, number);
+    let mut first = [0; SECTOR];
+    let read = disk
+        .open(&path)
+        .and_then(|file| file.read_at(&mut first, 0));
+    let len = read.map_err(Error::io("read", &path))?;
+    if len < SECTOR || sector::inspect(&first, number, 0) == Sector::Damaged {
+        return Err(Error::corrupt(
+            &path,
+            0,
+            "it does not begin like a segment of this number",
+        ));
+    }
+    Ok(())
+}
+
+/// The number of the segment that has this name.
+pub(crate) fn parse(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(".wal")?;
     let is_ours = digits.len() == 16
         && digits

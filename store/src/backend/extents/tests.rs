@@ -120,3 +120,20 @@ fn places_that_cannot_be_are_refused() {
         "extent file extents is truncated in slot 1"
     );
 }
+
+#[test]
+fn no_location_is_kept_after_a_failed_sync() {
+    let disk = MemoryDisk::new();
+    let extents = open(&disk, &Kept::new()).unwrap();
+    extents.put(0, b"dropped by the kernel").unwrap();
+    let flush = || extents.flush(|_| panic!("the location was kept"));
+    disk.fail_sync_after(Some(0));
+    flush().unwrap_err();
+    disk.fail_sync_after(None);
+    for error in [flush().unwrap_err(), extents.put(1, b"later").unwrap_err()] {
+        assert!(
+            error.to_string().contains("earlier fsync failed"),
+            "{error}"
+        );
+    }
+}

@@ -63,3 +63,30 @@ fn torn_and_rotten_files_are_told_apart() {
         );
     }
 }
+
+#[test]
+fn the_holes_of_a_sparse_copy_are_allocated() {
+    let disk: Arc<dyn Disk> = Arc::new(Real::new());
+    let dir = tempfile::tempdir().expect("temporary directory");
+    let options = Options {
+        segment_bytes: 4 << 20,
+        ..Options::default()
+    };
+    let mut wal = Wal::create(disk.clone(), dir.path(), b"meta", options.clone()).expect("create");
+    wal.append(&entries(1..=1, 1, 100)).expect("append");
+    drop(wal);
+    let files = [0, 1].map(|number| disk.open(&segment::path(dir.path(), number)).expect("open"));
+    for file in &files {
+        file.discard(1 << 16, options.segment_bytes);
+        assert!(file.unallocated_bytes().expect("stat") > 0);
+    }
+    let (mut wal, _) = Wal::open(disk.clone(), dir.path(), options.clone()).expect("open");
+    assert!(wal.space_is_low());
+    wal.look_for_space();
+    assert!(!wal.space_is_low());
+    for file in &files {
+        assert_eq!(file.unallocated_bytes().expect("stat"), 0);
+    }
+    let (_, replay) = Wal::open(disk, dir.path(), options).expect("open");
+    assert_eq!(shape(&replay), vec![(1, 1)]);
+}
