@@ -4,6 +4,7 @@
 
 mod command;
 mod completion;
+mod data_dir;
 mod defrag;
 mod hashkv;
 mod migrate;

@@ -9,8 +9,12 @@
 //!     wal-dir            path of the WAL, if it is elsewhere
 //! ```
 //!
-//! A directory written by Go's etcd (`member/snap/db`, `member/wal/%016x-%016x.wal`) is rejected before anything in it
-//! is touched. The lock is a kernel `flock`, so it never outlives the process.
+//! The directory is inspected before anything in it is touched. The data of Go's etcd, and an entry that is in the way
+//! of the store's own, are rejected. Other foreign entries are ignored and never removed. The lock is a kernel `flock`,
+//! so it never outlives the process.
+
+mod layout;
+mod other_etcd;
 
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
@@ -19,6 +23,10 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::disk::inventory::{Conflict, Inventory};
+
+/// The name of the lock file.
+const LOCK: &str = "lock";
 /// A file that tells that the log lies apart, and where: a member without its log is not a new one.
 const LOG_PLACE: &str = "wal-dir";
 /// The mode of directories: for the owner alone.
@@ -39,7 +47,7 @@ pub enum Error {
     },
     /// It holds the data of another program.
     #[error(
-        "data directory {} holds the data of another etcd ({}): take a snapshot there and restore it here with `etcdutl snapshot restore`",
+        "data directory {} holds the data of another etcd ({}): take a snapshot there and restore it here with `etcdutl snapshot restore`; if that etcd was started on Pintle's data by mistake, move its `member/snap` and its WAL files away instead",
         dir.display(),
         found.display()
     )]
@@ -74,6 +82,7 @@ pub enum Error {
 /// The words Go has for an error of the operating system.
 fn words(error: &io::Error) -> String {
     match error.kind() {
+        io::ErrorKind::Other => error.to_string(),
         io::ErrorKind::NotFound => "no such file or directory".into(),
         io::ErrorKind::PermissionDenied => "permission denied".into(),
         io::ErrorKind::NotADirectory => "not a directory".into(),
@@ -88,6 +97,7 @@ pub struct DataDir {
     path: PathBuf,
     initialized: bool,
     wal: PathBuf,
+    foreign: Vec<PathBuf>,
     /// Closing them gives the locks back.
     _locks: (File, Option<File>),
 }
@@ -99,7 +109,7 @@ impl DataDir {
     /// # Errors
     /// If it cannot be used, holds other data, or is locked.
     pub fn open(path: &Path, wal: Option<&Path>) -> Result<Self, Error> {
-        refuse_foreign(path)?;
+        let foreign = inspect(path, wal)?.foreign;
         make(path)?;
         let member = path.join("member");
         make(&member)?;
@@ -107,20 +117,19 @@ impl DataDir {
         let inside = member.join("wal");
         let (wal, wal_lock) = match wal {
             Some(wal) if wal != inside => {
-                refuse_foreign_log(path, wal)?;
                 make(wal)?;
                 (wal.to_owned(), Some(self::lock(wal, wal)?))
             }
             _ => (inside.clone(), None),
         };
-        let initialized = !segments(&wal)?.is_empty();
+        let initialized = layout::has_segments(&wal);
         // A member whose log lies within, or lay, is not a new one because it is looked for elsewhere.
         let has_other = match wal == inside {
             true => member.join(LOG_PLACE).exists(),
             false => {
                 member.join("sled").exists()
                     || member.join(LOG_PLACE).exists()
-                    || !segments(&inside)?.is_empty()
+                    || layout::has_segments(&inside)
             }
         };
         if !initialized && has_other {
@@ -144,6 +153,7 @@ impl DataDir {
             path: path.into(),
             wal,
             initialized,
+            foreign,
             _locks: (lock, wal_lock),
         })
     }
@@ -152,7 +162,12 @@ impl DataDir {
     #[must_use]
     pub fn is_ours(path: &Path) -> bool {
         let wal = path.join("member").join("wal");
-        refuse_foreign(path).is_ok() && segments(&wal).is_ok_and(|found| !found.is_empty())
+        layout::has_segments(&wal) && other_etcd::find_data(path, &wal).is_none()
+    }
+
+    /// The entries of the directory and of the log's that are not the store's.
+    pub(crate) fn foreign(&self) -> &[PathBuf] {
+        &self.foreign
     }
 
     /// Whether a member has written its log here before.
@@ -177,6 +192,48 @@ impl DataDir {
     #[must_use]
     pub fn backend(&self) -> PathBuf {
         self.path.join("member").join("sled")
+    }
+}
+
+/// The WAL directory of the member in the data directory `path`, inside it or where the member recorded it; `None` if
+/// no member of ours has been there.
+#[must_use]
+pub fn wal_of(path: &Path) -> Option<PathBuf> {
+    let member = path.join("member");
+    let inside = member.join("wal");
+    // A log that was moved back inside wins over the record of where it used to be.
+    match layout::has_segments(&inside) {
+        true => Some(inside),
+        false => noted_log(&member),
+    }
+}
+
+/// What the data directory `path` and the log's directory hold, unless they cannot be used. Changes nothing.
+pub(crate) fn inspect(path: &Path, wal: Option<&Path>) -> Result<Inventory, Error> {
+    let inside = path.join("member").join("wal");
+    let wal = wal.unwrap_or(&inside);
+    if let Some(found) = other_etcd::find_data(path, wal) {
+        let dir = path.into();
+        return Err(Error::Foreign { dir, found });
+    }
+    layout::inventory(path, wal).checked().map_err(unusable)
+}
+
+/// Whether the file `member/snap/db` of `path` is absent, or was left by an etcd that failed to start on our data.
+pub(crate) fn has_no_other_database(path: &Path) -> bool {
+    other_etcd::is_unused(&path.join("member").join("snap").join("db"))
+}
+
+/// The segment files in `wal`.
+pub(crate) fn segments(wal: &Path) -> Result<Vec<PathBuf>, Error> {
+    layout::segments(wal).map_err(unusable)
+}
+
+fn unusable(Conflict { path, cause }: Conflict) -> Error {
+    Error::Access {
+        step: "open",
+        path,
+        why: cause,
     }
 }
 
@@ -207,8 +264,9 @@ pub fn note_log(member: &Path, wal: Option<&Path>) -> io::Result<()> {
 }
 
 /// The log directory that [`note_log`] has recorded for the member in `member`.
-pub(crate) fn noted_log(member: &Path) -> Option<PathBuf> {
-    let bytes = fs::read(member.join(LOG_PLACE)).ok()?;
+fn noted_log(member: &Path) -> Option<PathBuf> {
+    let place = member.join(LOG_PLACE);
+    let bytes = place.is_file().then(|| fs::read(place))?.ok()?;
     Some(std::ffi::OsString::from_vec(bytes).into())
 }
 
@@ -259,42 +317,9 @@ fn names(path: &Path) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
-/// The files of a log.
-fn segments(wal: &Path) -> Result<Vec<String>, Error> {
-    Ok(names(wal)?
-        .into_iter()
-        .filter(|name| name.ends_with(".wal"))
-        .collect())
-}
-
-/// Looks for the files of Go's etcd, without touching anything.
-fn refuse_foreign(path: &Path) -> Result<(), Error> {
-    let member = path.join("member");
-    let db = member.join("snap").join("db");
-    if db.exists() {
-        return Err(Error::Foreign {
-            dir: path.into(),
-            found: db,
-        });
-    }
-    refuse_foreign_log(path, &member.join("wal"))
-}
-
-/// Rejects a WAL directory that Go's etcd wrote.
-fn refuse_foreign_log(path: &Path, wal: &Path) -> Result<(), Error> {
-    let go = |name: &String| name.trim_end_matches(".wal").contains('-');
-    match segments(wal)?.into_iter().find(go) {
-        Some(name) => Err(Error::Foreign {
-            dir: path.into(),
-            found: wal.join(name),
-        }),
-        None => Ok(()),
-    }
-}
-
 /// Takes the lock in `place`, which keeps others from `dir`.
 fn lock(dir: &Path, place: &Path) -> Result<File, Error> {
-    let lock_path = place.join("lock");
+    let lock_path = place.join(LOCK);
     let access = |step| {
         let path = lock_path.clone();
         move |why| Error::Access { step, path, why }

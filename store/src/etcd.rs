@@ -24,6 +24,7 @@ use crate::logging::{self, Json};
 use crate::serve::{self, Bound};
 use crate::version;
 use std::io::Write as _;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
@@ -176,11 +177,8 @@ pub fn prepare(mut config: Config, stop: watch::Receiver<bool>) -> Result<Start,
     certificates::for_clients(&mut config)?;
     let mut bound = serve::bind(&config)?;
     bound.extend(serve::bind_metrics(&config)?);
-    for name in datadir::strangers(&config.data_dir)? {
-        let dir = config.data_dir.display();
-        tracing::warn!(filename = name, "data-dir" = %dir, "found invalid file under data directory");
-    }
     let data = DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
+    warn_of_foreign_files(&config, &data);
     if let Some(error) = datadir::loose_mode(&config.data_dir) {
         tracing::warn!(error, "check file permission");
     }
@@ -201,6 +199,23 @@ pub fn prepare(mut config: Config, stop: watch::Receiver<bool>) -> Result<Start,
         ready,
         routes: None,
     })
+}
+
+/// Warns once of each entry that the store ignores, except where the configuration puts its own output.
+fn warn_of_foreign_files(config: &Config, data: &DataDir) {
+    let outputs = config.log.outputs.iter().map(Path::new);
+    let outputs = outputs.chain(config.archive_dir.as_deref());
+    let outputs: Vec<_> = outputs.flat_map(std::path::absolute).collect();
+    for path in data.foreign() {
+        let holds_output = |path: PathBuf| outputs.iter().any(|output| output.starts_with(&path));
+        if !std::path::absolute(path).is_ok_and(holds_output) {
+            tracing::warn!(
+                filename = %path.strip_prefix(data.path()).unwrap_or(path).display(),
+                "data-dir" = %data.path().display(),
+                "found invalid file under data directory"
+            );
+        }
+    }
 }
 
 /// Logs what is about to start.

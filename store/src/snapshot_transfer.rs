@@ -54,6 +54,7 @@ mod view;
 pub mod incoming;
 pub mod outgoing;
 
+pub(crate) use disk::is_checkpoint_name;
 pub use disk::{DiskStaging, current, remove_others};
 pub use error::Error;
 pub use inbox::Inbox;

@@ -3,11 +3,15 @@
 mod clients;
 mod directories;
 mod disk_full;
+mod foreign_files;
+mod other_etcd;
 mod signals;
 mod slow_watch;
 mod supervisor;
 
-use harness::{Options, Server};
+use std::time::Duration;
+
+use harness::{Options, Server, eventually};
 
 use crate::client::Client;
 
@@ -17,6 +21,29 @@ async fn start(flags: &[&str]) -> (Server, Client) {
     let server = Server::start_with(Options::new(binary).flags(flags.iter().copied())).unwrap();
     let client = Client::connect(&server.client_url()).await.unwrap();
     (server, client)
+}
+
+/// A stopped server that has a checkpoint, and the key `alive` with the value `kept`.
+async fn checkpointed(options: Options) -> Server {
+    let mut server = Server::start_with(options.flags(["--snapshot-count=5"])).unwrap();
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    for _ in 0..6 {
+        serves(&mut client, "kept").await;
+    }
+    let saved = || server.log().contains("saved snapshot");
+    assert!(
+        eventually(Duration::from_secs(60), saved),
+        "{}",
+        server.log()
+    );
+    server.stop().unwrap();
+    server
+}
+
+/// Checks that a running server has the data of [`checkpointed`].
+async fn has_its_data(server: &Server) {
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    assert_eq!(client.get("alive").await.unwrap().unwrap().value, "kept");
 }
 
 /// Writes and reads a key: the server serves.

@@ -10,7 +10,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
 use store::bolt::{Reader, Value, Writer};
-use store::datadir::DataDir;
 
 use super::command::Command;
 use super::status;
@@ -38,11 +37,9 @@ static FLAGS: [Flag; 1] = [Flag::new(
 fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let dir = Path::new(OsStr::from_bytes(parsed.text("data-dir")));
     let database = dir.join("member").join("snap").join("db");
-    let outcome = match DataDir::is_ours(dir) {
-        true => DataDir::open(dir, None)
-            .map(drop)
-            .map_err(|why| why.to_string()),
-        false => foreign(&database, parsed),
+    let outcome = match super::data_dir::open(dir) {
+        Some(opened) => opened.map(drop).map_err(|why| why.to_string()),
+        None => foreign(&database, parsed),
     };
     outcome.map_err(|why| {
         let text = format!("Failed to defragment etcd data[{}] ({why})", dir.display());

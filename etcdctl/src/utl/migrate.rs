@@ -9,7 +9,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
 use gocompat::quote::quote;
-use store::datadir::DataDir;
 use store::version;
 
 use super::command::Command;
@@ -49,13 +48,12 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let target = text(parsed, "target-version");
     let version = parse(&target).map_err(Failure::args)?;
     let dir = Path::new(OsStr::from_bytes(parsed.text("data-dir")));
-    if !DataDir::is_ours(dir) {
+    let Some(opened) = super::data_dir::open(dir) else {
         status::is_there(&dir.join("member").join("snap").join("db"))?;
         let said = "the data directory was written by another etcd implementation: use its etcdutl";
         return Err(Failure::new(exit::ERROR, said));
-    }
-    let _locked =
-        DataDir::open(dir, None).map_err(|why| Failure::new(exit::ERROR, why.to_string()))?;
+    };
+    let _locked = opened.map_err(|why| Failure::new(exit::ERROR, why.to_string()))?;
     let current = version::major_minor(version::STORAGE);
     if format!("{}.{}", version.0, version.1) == current {
         writeln!(

@@ -55,16 +55,19 @@ pub(super) fn is_there(path: &Path) -> Done {
 
 /// Takes the lock that etcd holds on a database in use, shared. Zero waits for ever.
 pub(super) fn lock(path: &Path, timeout: Duration) -> Result<File, Failure> {
-    lock_by(path, timeout, File::try_lock_shared)
+    lock_by(path, File::open(path), timeout, File::try_lock_shared)
 }
 
 /// Takes the file lock exclusively.
 pub(super) fn lock_alone(path: &Path, timeout: Duration) -> Result<File, Failure> {
-    lock_by(path, timeout, File::try_lock)
+    // NFS grants an exclusive lock only on a file that is open for writing.
+    let file = File::options().write(true).open(path);
+    lock_by(path, file, timeout, File::try_lock)
 }
 
 fn lock_by(
     path: &Path,
+    file: std::io::Result<File>,
     timeout: Duration,
     take: fn(&File) -> Result<(), TryLockError>,
 ) -> Result<File, Failure> {
@@ -72,7 +75,7 @@ fn lock_by(
         let text = format!("open {}: {}", path.display(), dial::os_error(&error));
         Failure::new(exit::ERROR, text)
     };
-    let file = File::open(path).map_err(failed)?;
+    let file = file.map_err(failed)?;
     let start = Instant::now();
     loop {
         match take(&file) {

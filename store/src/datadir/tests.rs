@@ -101,3 +101,29 @@ fn a_log_apart_is_locked_and_missed() {
         );
     }
 }
+
+#[test]
+fn what_is_configured_to_lie_in_the_directory_is_not_foreign() {
+    for inside in ["logs/wal", ""] {
+        let root = tempfile::tempdir().unwrap();
+        let wal = root.path().join(inside);
+        fs::create_dir_all(&wal).unwrap();
+        fs::create_dir_all(root.path().join("fixtures/peer")).unwrap();
+        fs::write(wal.join("0000000000000000.wal"), "").unwrap();
+        fs::write(wal.join("notes"), "").unwrap();
+        drop(DataDir::open(root.path(), Some(&wal)).unwrap());
+        let dir = DataDir::open(root.path(), Some(&wal)).unwrap();
+        assert_eq!(dir.foreign(), [wal.join("notes")]);
+    }
+}
+
+#[test]
+fn a_foreign_file_does_not_make_a_directory_initialized() {
+    let root = tempfile::tempdir().unwrap();
+    let wal = root.path().join("member/wal");
+    fs::create_dir_all(&wal).unwrap();
+    for name in ["notes.wal", "my-notes.wal"] {
+        fs::write(wal.join(name), "").unwrap();
+    }
+    assert!(!DataDir::open(root.path(), None).unwrap().is_initialized());
+}

@@ -1,9 +1,10 @@
 //! Copies a member's data directory into that of a new cluster, for the v2 `etcdctl backup` and for
 //! `etcdutl snapshot restore` from a dead member's directory.
 //!
-//! The files are copied first, and the copy is opened with the member's normal recovery, so it is consistent whether or
+//! The member's own files are copied first, and the copy is opened with the member's normal recovery, so it is consistent whether or
 //! not the member is running. The result is then restored like any other backup.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -16,11 +17,12 @@ use crate::apply::{AuthMeta, Effects, Meta, Shared, machine};
 use crate::backend::MemoryBackend;
 use crate::cluster::{Initial, InitialError};
 use crate::config::{self, Config};
-use crate::datadir::{self, DataDir};
+use crate::datadir;
 use crate::disk::Real;
 use crate::mvcc::{self, Store};
 use crate::raft::Committed;
 use crate::snapshot::{self, Digest, Restore, Restored, Spool, Target};
+use crate::snapshot_transfer::is_checkpoint_name;
 
 /// How often files are copied again that changed while they were copied: a member that takes a
 /// checkpoint lets go of parts of its log.
@@ -81,19 +83,19 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> CopyError {
 }
 
 /// The data directory of a member of ours that `path` stands for: the directory itself, its `member`, or
-/// `member/snap/db`, where Go's etcd has its database and ours has nothing.
+/// `member/snap/db`, where Go's etcd has its database and ours has nothing, or the empty one of an etcd that was
+/// started there by mistake.
 #[must_use]
 pub fn data_dir_of(path: &Path) -> Option<&Path> {
-    let data_dir = if path.ends_with("member/snap/db") && !path.exists() {
-        osutil::fs::parent(path.parent()?.parent()?)
+    let data_dir = if path.ends_with("member/snap/db") {
+        let data_dir = osutil::fs::parent(path.parent()?.parent()?);
+        datadir::has_no_other_database(data_dir).then_some(data_dir)?
     } else if path.ends_with("member") && !path.join("member").exists() {
         osutil::fs::parent(path)
     } else {
         path
     };
-    let has_log =
-        DataDir::is_ours(data_dir) || datadir::noted_log(&data_dir.join("member")).is_some();
-    has_log.then_some(data_dir)
+    datadir::wal_of(data_dir).map(|_| data_dir)
 }
 
 /// Restores the checkpoint and the whole log of the member in `data_dir`, in place of `restore`'s backup.
@@ -102,8 +104,7 @@ pub fn data_dir_of(path: &Path) -> Option<&Path> {
 /// # Errors
 /// See [`CopyError`].
 pub fn restore_from(data_dir: &Path, restore: &Restore<'_>) -> Result<Restored, CopyError> {
-    // A log that was moved back inside wins over the record of where it used to be.
-    let log = datadir::noted_log(&data_dir.join("member")).filter(|_| !DataDir::is_ours(data_dir));
+    let log = datadir::wal_of(data_dir);
     if let Some(log) = &log {
         fs::read_dir(log).map_err(failed(log))?;
     }
@@ -177,19 +178,33 @@ impl Copy<'_> {
 
     fn copy_files(&self, target: &Path) -> Result<(), CopyError> {
         let member = self.data_dir.join("member");
-        let inside = member.join("wal");
-        let log = self.wal_dir.unwrap_or(&inside);
-        let is_log = fs::read_dir(log).is_ok_and(|mut files| files.next().is_some());
-        let is_foreign = member.join("snap").join("db").exists();
-        if !is_log || is_foreign {
-            return Err(CopyError::NoMember(self.data_dir.to_owned()));
+        let log = self.wal_dir.map(Path::to_owned);
+        let log = log.or_else(|| datadir::wal_of(self.data_dir));
+        let log = log.ok_or_else(|| CopyError::NoMember(self.data_dir.to_owned()))?;
+        let unusable = |error| failed(self.data_dir)(io::Error::other(error));
+        let own = datadir::inspect(self.data_dir, Some(&log)).map_err(unusable)?;
+        let target = target.join("member");
+        for file in &own.files {
+            if let Ok(name) = file.strip_prefix(&member)
+                && name
+                    .iter()
+                    .next()
+                    .and_then(OsStr::to_str)
+                    .is_some_and(is_checkpoint_name)
+            {
+                copy_file(file, &target.join(name))?;
+            }
         }
         // The log last: it may go further than the checkpoint, but not the other way round.
-        let is_rest = |name: &str| name != "wal" && name != "wal-dir" && name != "lock";
-        copy_tree(&member, &target.join("member"), &is_rest)?;
-        copy_tree(log, &target.join("member").join("wal"), &|name| {
-            name != "lock"
-        })
+        let segments = datadir::segments(&log).map_err(unusable)?;
+        if segments.is_empty() {
+            return Err(CopyError::NoMember(self.data_dir.to_owned()));
+        }
+        for segment in segments {
+            let name = segment.file_name().unwrap_or_default();
+            copy_file(&segment, &target.join("wal").join(name))?;
+        }
+        Ok(())
     }
 
     /// The state at the end of the log, without what is not wanted. How much of it is committed a
@@ -218,22 +233,10 @@ impl Copy<'_> {
     }
 }
 
-fn copy_tree(from: &Path, to: &Path, wanted: &dyn Fn(&str) -> bool) -> Result<(), CopyError> {
-    fs::create_dir_all(to).map_err(failed(to))?;
-    for entry in fs::read_dir(from).map_err(failed(from))? {
-        let entry = entry.map_err(failed(from))?;
-        let name = entry.file_name();
-        if !wanted(&name.to_string_lossy()) {
-            continue;
-        }
-        let (path, target) = (entry.path(), to.join(&name));
-        if entry.file_type().map_err(failed(&path))?.is_dir() {
-            copy_tree(&path, &target, &|_| true)?;
-        } else {
-            fs::copy(&path, &target).map_err(failed(&path))?;
-        }
-    }
-    Ok(())
+fn copy_file(from: &Path, to: &Path) -> Result<(), CopyError> {
+    let dir = osutil::fs::parent(to);
+    fs::create_dir_all(dir).map_err(failed(dir))?;
+    fs::copy(from, to).map(drop).map_err(failed(from))
 }
 
 /// The settings of a command line.
@@ -243,9 +246,6 @@ fn settings(flags: &[String]) -> Result<Config, CopyError> {
 }
 
 fn open_member(data_dir: &Path) -> Result<Opened, CopyError> {
-    if !DataDir::is_ours(data_dir) {
-        return Err(CopyError::NoMember(data_dir.to_owned()));
-    }
     let config = settings(&[format!("--data-dir={}", data_dir.display())])?;
     // A member that has data asks nobody.
     Ok(open(&config, Arc::new(Real::new()), &|_, _, _| {})?)

@@ -11,6 +11,8 @@
 //! name yet must not be used ahead of the log, and one that the log passed without installing it must not be mistaken
 //! for the member's own. All others are removed, `incoming` first, since only a published snapshot is known to be
 //! complete.
+//!
+//! Only the engine's own files are removed. A directory with foreign files stays where it is, and is no checkpoint.
 
 use std::fs::{self, File};
 use std::io;
@@ -19,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Error, Staging};
-use crate::backend::{Backend, LazyBackend, await_closed};
+use crate::backend::{Backend, LazyBackend, await_closed, files};
 
 const FIRST: &str = "sled";
 const RECEIVED: &str = "sled-";
@@ -77,6 +79,12 @@ impl Staging for DiskStaging {
     }
 }
 
+/// Whether a member's directory may hold a complete or partial checkpoint of this name.
+pub(crate) fn is_checkpoint_name(name: &str) -> bool {
+    let name = name.trim_start_matches(REMOVED);
+    name == INCOMING || index_of(name).is_some()
+}
+
 fn name(index: u64) -> String {
     format!("{RECEIVED}{index:016x}")
 }
@@ -96,8 +104,11 @@ fn index_of(name: &str) -> Option<u64> {
 fn candidates(member: &Path, mark: u64) -> Result<Vec<PathBuf>, Error> {
     let mut found = Vec::new();
     for name in names(member)? {
-        if let Some(index) = index_of(&name).filter(|index| *index <= mark) {
-            found.push((index, member.join(name)));
+        let path = member.join(&name);
+        if let Some(index) = index_of(&name).filter(|index| *index <= mark)
+            && !is_vacant(&path)
+        {
+            found.push((index, path));
         }
     }
     found.sort_unstable();
@@ -137,9 +148,10 @@ pub fn current(
 /// # Errors
 /// Something cannot be removed.
 pub fn remove_others(member: &Path, current: &Path) -> Result<(), Error> {
-    let leftover =
-        |name: &str| name == INCOMING || name.starts_with(REMOVED) || index_of(name).is_some();
-    for name in names(member)?.into_iter().filter(|name| leftover(name)) {
+    for name in names(member)?
+        .into_iter()
+        .filter(|name| is_checkpoint_name(name))
+    {
         let path = member.join(name);
         if path != current {
             remove(member, &path)?;
@@ -148,28 +160,58 @@ pub fn remove_others(member: &Path, current: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Removes a directory, if it is there. It loses its name first, so that what is left of it when the
+/// Removes a checkpoint, if it is there. A complete one loses its name first, so that what is left of it when the
 /// process dies is never taken for whole.
 fn remove(member: &Path, path: &Path) -> Result<(), Error> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    if name.starts_with(REMOVED) {
-        return remove_tree(path);
+    if index_of(&name).is_none() || is_vacant(path) {
+        return remove_files(path);
     }
-    let removed = member.join(format!("{REMOVED}{name}"));
-    remove_tree(&removed)?;
-    match fs::rename(path, &removed) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        other => other.map_err(Error::io("rename", path))?,
+    // Foreign files may keep a name taken.
+    let mut removed = path.to_owned();
+    let mut name = name.into_owned();
+    while removed.symlink_metadata().is_ok() {
+        name.insert_str(0, REMOVED);
+        removed = member.join(&name);
+        remove_files(&removed)?;
     }
+    fs::rename(path, &removed).map_err(Error::io("rename", path))?;
     sync(member)?;
-    remove_tree(&removed)
+    remove_files(&removed)?;
+    if removed.exists() {
+        files::inventory(&removed)
+            .directories
+            .iter()
+            .try_for_each(|dir| sync(dir))?;
+        fs::rename(&removed, path).map_err(Error::io("rename", &removed))?;
+    }
+    Ok(())
 }
 
-fn remove_tree(path: &Path) -> Result<(), Error> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+/// Whether `dir` is known to hold none of the engine's files.
+fn is_vacant(dir: &Path) -> bool {
+    files::inventory(dir)
+        .checked()
+        .is_ok_and(|own| own.files.is_empty())
+}
+
+/// Removes the engine's files in `dir`, and the directories that are empty then.
+fn remove_files(dir: &Path) -> Result<(), Error> {
+    use io::ErrorKind::{DirectoryNotEmpty, NotADirectory, NotFound};
+    let done = |path: &Path, result: io::Result<()>| match result {
+        Err(error) if matches!(error.kind(), NotFound | DirectoryNotEmpty | NotADirectory) => {
+            Ok(())
+        }
         other => other.map_err(Error::io("remove", path)),
+    };
+    let own = files::inventory(dir);
+    for file in &own.files {
+        done(file, fs::remove_file(file))?;
     }
+    for dir in own.directories.iter().rev() {
+        done(dir, fs::remove_dir(dir))?;
+    }
+    Ok(())
 }
 
 fn names(directory: &Path) -> Result<Vec<String>, Error> {
@@ -189,13 +231,11 @@ fn names(directory: &Path) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
-fn sync_tree(path: &Path) -> Result<(), Error> {
-    if path.is_dir() {
-        for name in names(path)? {
-            sync_tree(&path.join(name))?;
-        }
-    }
-    sync(path)
+fn sync_tree(dir: &Path) -> Result<(), Error> {
+    let own = files::inventory(dir).checked();
+    let own = own.map_err(|conflict| Error::io("sync", &conflict.path)(conflict.cause))?;
+    let mut paths = own.files.iter().chain(own.directories.iter().rev());
+    paths.try_for_each(|path| sync(path))
 }
 
 fn sync(path: &Path) -> Result<(), Error> {

@@ -19,7 +19,9 @@ use harness::{Options, Server, eventually, eventually_async};
 use tempfile::TempDir;
 use tonic::{Code, Status};
 
+use super::{checkpointed, serves};
 use crate::client::Client;
+use crate::copy::copy_dir;
 
 /// Room for the segments of a log, a checkpoint of as much, and some more.
 const DISK_MIB: u64 = 400;
@@ -36,6 +38,11 @@ struct SmallDisk {
 
 impl SmallDisk {
     fn mount() -> SmallDisk {
+        SmallDisk::of_size(DISK_MIB)
+    }
+
+    /// A size of zero is no limit.
+    fn of_size(mib: u64) -> SmallDisk {
         let dir = TempDir::with_prefix("pintle-full-").unwrap();
         let data = dir.path().join("data");
         fs::create_dir(&data).unwrap();
@@ -48,7 +55,7 @@ impl SmallDisk {
         let mut holder = command
             .args(["--mount", "sh", "-c", script])
             .arg(&data)
-            .arg(DISK_MIB.to_string())
+            .arg(mib.to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -323,4 +330,35 @@ async fn a_member_with_a_checkpoint_starts_on_a_full_disk_again_and_again() {
         let mut client = Client::connect(&server.client_url()).await.unwrap();
         check(&mut client, "first", 12).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_system_that_reports_no_size_is_not_full() {
+    let disk = SmallDisk::of_size(0);
+    let mut options = Options::new(disk.server());
+    options.dir = Some(disk.dir.path().to_path_buf());
+    let mut server = checkpointed(options).await;
+    server.restart().unwrap();
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    serves(&mut client, "again").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sparse_copy_starts_on_a_disk_that_has_filled_up_since() {
+    let original = checkpointed(Options::new(harness::binary("etcd").unwrap())).await;
+    let disk = SmallDisk::mount();
+    copy_dir(&original.data_dir(), &disk.data()).unwrap();
+    let mut options = Options::new(disk.server());
+    options.dir = Some(disk.dir.path().to_path_buf());
+    let mut server = Server::start_with(options).unwrap();
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    disk.fill();
+    // More than what is left of the last block that the copy has written.
+    let value = vec![1; VALUE_BYTES];
+    client.put("large", value.clone(), 0).await.unwrap();
+    server.kill();
+    disk.fill();
+    server.restart().unwrap();
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    assert!(client.get("large").await.unwrap().unwrap().value == value);
 }

@@ -8,7 +8,7 @@ use super::*;
 fn make(member: &Path, names: &[&str]) {
     for name in names {
         fs::create_dir_all(member.join(name).join("blobs")).unwrap();
-        fs::write(member.join(name).join("file"), name).unwrap();
+        fs::write(member.join(name).join("db"), name).unwrap();
     }
 }
 
@@ -81,4 +81,26 @@ fn nothing_is_published_twice() {
     folder.abandon();
     folder.discard(&path);
     assert!(left(dir.path()).is_empty());
+}
+
+#[test]
+fn foreign_files_outlive_their_checkpoint_in_place() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = dir.path();
+    let (ten, twenty) = ("sled-000000000000000a", "sled-0000000000000014");
+    let obsolete = ["incoming", "removed-sled", "sled", twenty];
+    make(member, &obsolete);
+    make(member, &[ten, "removed-by-me"]);
+    let foreign = obsolete.map(|name| member.join(name).join("blobs/notes"));
+    for path in &foreign {
+        fs::write(path, "mine").unwrap();
+    }
+    remove_others(member, &member.join(ten)).unwrap();
+    for (name, path) in obsolete.iter().zip(&foreign) {
+        assert_eq!(left(&member.join(name)), ["blobs"]);
+        assert_eq!(fs::read(path).unwrap(), b"mine");
+    }
+    assert!(member.join("removed-by-me/db").exists());
+    let chosen = current(member, 30, |path| panic!("{path:?} was opened"));
+    assert_eq!(chosen.unwrap(), member.join(ten));
 }
