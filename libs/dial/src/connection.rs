@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::Target;
-use crate::preface::PrefaceDetector;
+use crate::preface::{PrefaceDetector, PrefaceError};
 
 /// How long one attempt to connect may take (gRPC's minimum).
 const ATTEMPT_MAX: Duration = Duration::from_secs(20);
@@ -96,7 +96,7 @@ async fn open(
     });
     let channel = endpoint.connect_with_connector(connector).await;
     let channel = channel.map_err(undialled)?;
-    let heard = heard.await.unwrap_or_else(|_| Err("EOF".to_owned()));
+    let heard = heard.await.unwrap_or(Err(PrefaceError::Closed));
     heard.map_err(|why| format!("error reading server preface: {why}"))?;
     Ok(Connection {
         channel,

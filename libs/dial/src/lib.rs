@@ -10,9 +10,10 @@
 
 mod connection;
 pub mod http;
-mod preface;
+pub mod preface;
 pub mod srv;
 mod target;
+pub mod tcp;
 
 pub use connection::{Connection, Pings, peer};
 pub use target::{ReadWrite, Stream, Target};

@@ -11,18 +11,53 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::oneshot;
 
-/// A stream that tells once whether anything was read from it.
-pub(super) struct PrefaceDetector<S> {
+/// The record type of a TLS alert (RFC 8446 §5.1).
+const TLS_ALERT: u8 = 21;
+
+/// What came instead of the server's preface.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PrefaceError {
+    /// The server closed the connection.
+    #[error("EOF")]
+    Closed,
+    /// The server responded in HTTP/1.
+    #[error("the server does not speak HTTP/2")]
+    Http1,
+    /// The server responded with a TLS alert on a connection without TLS.
+    #[error("the server expects TLS")]
+    ExpectsTls,
+    /// The server rejected the TLS session.
+    #[error("{0}")]
+    Tls(String),
+    /// Reading failed.
+    #[error(transparent)]
+    Io(io::Error),
+}
+
+impl PrefaceError {
+    fn of(error: &io::Error) -> Self {
+        match error.kind() {
+            // TLS expects a close notification, which few servers send.
+            io::ErrorKind::UnexpectedEof => Self::Closed,
+            _ if tls::go_error_text(error).is_some() => Self::Tls(error.to_string()),
+            kind => Self::Io(io::Error::new(kind, error.to_string())),
+        }
+    }
+}
+
+/// A stream that reports the outcome of its first read.
+pub struct PrefaceDetector<S> {
     stream: S,
-    heard: Option<oneshot::Sender<Result<(), String>>>,
+    heard: Option<oneshot::Sender<Result<(), PrefaceError>>>,
 }
 
 impl<S> PrefaceDetector<S> {
-    /// The stream, and what is told of it.
-    pub(super) fn new(stream: S) -> (Self, oneshot::Receiver<Result<(), String>>) {
-        let (heard, told) = oneshot::channel();
+    /// Returns the stream and the receiver of that outcome.
+    pub fn new(stream: S) -> (Self, oneshot::Receiver<Result<(), PrefaceError>>) {
+        let (heard, outcome) = oneshot::channel();
         let heard = Some(heard);
-        (Self { stream, heard }, told)
+        (Self { stream, heard }, outcome)
     }
 }
 
@@ -35,14 +70,13 @@ impl<S: AsyncRead + Unpin> AsyncRead for PrefaceDetector<S> {
         let before = buffer.filled().len();
         let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
         if let Some(heard) = self.heard.take() {
-            let is_end = buffer.filled().len() == before;
             // Whoever waited for it may have given up.
-            let _ = heard.send(match &read {
-                // TLS wants to be told of an end, which few care for.
-                Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => Err("EOF".into()),
-                Err(why) => Err(why.to_string()),
-                Ok(()) if is_end => Err("EOF".into()),
-                Ok(()) => Ok(()),
+            let _ = heard.send(match (&read, &buffer.filled()[before..]) {
+                (Err(error), _) => Err(PrefaceError::of(error)),
+                (Ok(()), []) => Err(PrefaceError::Closed),
+                (Ok(()), [b'H', b'T', b'T', b'P', ..]) => Err(PrefaceError::Http1),
+                (Ok(()), [TLS_ALERT, 3, ..]) => Err(PrefaceError::ExpectsTls),
+                (Ok(()), _) => Ok(()),
             });
         }
         Poll::Ready(read)
@@ -56,6 +90,18 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for PrefaceDetector<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::UnixStream;
 
 use crate::os_error;
 
@@ -129,28 +129,21 @@ async fn tcp(address: &str) -> Result<Socket, String> {
         Ok(_) => {}
         Err(_) => return Err(format!("dial tcp: lookup tcp/{port}: unknown port")),
     }
+    let no_host = || format!("dial tcp: lookup {host}: no such host");
     let found = tokio::net::lookup_host(address).await;
-    let found = found.map_err(|_| format!("dial tcp: lookup {host}: no such host"))?;
-    let mut latest = format!("dial tcp: lookup {host}: no such host");
-    for candidate in found {
-        match TcpStream::connect(candidate).await {
-            Ok(stream) => {
-                // Requests are small and wait for their answers.
-                let _ = stream.set_nodelay(true);
-                let shown = |end: io::Result<SocketAddr>| end.map(|a| a.to_string());
-                return Ok(Socket {
-                    remote: shown(stream.peer_addr()).unwrap_or_default(),
-                    local: shown(stream.local_addr()).unwrap_or_default(),
-                    stream: Box::pin(stream),
-                });
-            }
-            Err(why) => {
-                let why = os_error(&why);
-                latest = format!("dial tcp {candidate}: connect: {why}");
-            }
-        }
-    }
-    Err(latest)
+    let stream = crate::tcp::connect(found.map_err(|_| no_host())?, None).await;
+    let stream = stream.map_err(|failure| match failure {
+        Some((address, why)) => format!("dial tcp {address}: connect: {}", os_error(&why)),
+        None => no_host(),
+    })?;
+    // Requests are small and wait for their responses.
+    let _ = stream.set_nodelay(true);
+    let shown = |end: io::Result<SocketAddr>| end.map(|a| a.to_string());
+    Ok(Socket {
+        remote: shown(stream.peer_addr()).unwrap_or_default(),
+        local: shown(stream.local_addr()).unwrap_or_default(),
+        stream: Box::pin(stream),
+    })
 }
 
 /// What is read from and written to.
