@@ -117,12 +117,17 @@ impl Proposer {
         hand_over: impl FnOnce(Bytes, Waiter),
     ) -> Result<Outcome, ProposeError> {
         let inner = &*self.inner;
-        if inner.raft.link().is_full() {
+        let link = inner.raft.link();
+        // With a healthy quorum beside it, this member's log grows whoever proposes.
+        if link.is_full() && !link.has_healthy_quorum() {
             return Err(ProposeError::NoSpace);
         }
         let data = command.borrow().encode_by(caller, self.next_id());
         let payload = data.len() - HEADER_LEN;
-        if payload + ENVELOPE_LEN + prost::length_delimiter_len(payload) > inner.request_bytes_max {
+        let size = payload + ENVELOPE_LEN + prost::length_delimiter_len(payload);
+        // The limit is for clients' requests.
+        let is_internal = matches!(command.borrow(), Command::LeaseCheckpoint(_));
+        if size > inner.request_bytes_max && !is_internal {
             return Err(ProposeError::TooLarge);
         }
         let name = Command::kind_name(&data);

@@ -23,6 +23,7 @@ pub use change::Change;
 pub use driver::{Committed, Driver, Event, Kind, Progress, Received, Settings};
 pub use engine::{GATHER, QUIET};
 pub use entry::{change_entry, read_entry};
+pub(crate) use error::LostLog;
 pub use error::{ProposeError, ReadError};
 pub use handle::Handle;
 pub use link::Link;

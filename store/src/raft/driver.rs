@@ -10,14 +10,17 @@
 //! 4. Raft learns of persistence through [`Event::Persisted`], and entries committed as a result are applied.
 //! 5. A received snapshot is first recorded in the WAL, then replaces the state, and then later entries are applied.
 //!
-//! Submodules: `event` (inputs and outputs), `round` (submitting a round's batch), `proposals` (forwarding and retry),
-//! `reads` (ReadIndex), `quorum` (which voters confirm a read), `changes` (configuration changes), `snapshots`
-//! (received snapshots), `leading` (leader duties), `disk` (stalled disk detection) and `leader_failure` (fast
-//! failover).
+//! Submodules: `event` (inputs and outputs), `inbound` (other members' messages), `round` (submitting a round's batch),
+//! `proposals` (forwarding and retry), `reads` (ReadIndex), `quorum` (which voters confirm a read), `changes`
+//! (configuration changes), `snapshots` (received snapshots), `leading` (leader duties), `flow_control` (slow followers),
+//! `disk` (WAL writes in flight), `elections` (when to campaign) and `leader_failure` (the order of a fast failover).
 
 mod changes;
 mod disk;
+mod elections;
 mod event;
+mod flow_control;
+mod inbound;
 mod leader_failure;
 mod leading;
 mod proposals;
@@ -29,7 +32,6 @@ mod snapshots;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use raft::eraftpb::{ConfChangeV2, Entry, EntryType, HardState, Message, MessageType};
 use raft::{Config, RawNode, SnapshotStatus, StateRole};
 
@@ -44,6 +46,7 @@ use self::proposals::Proposals;
 use self::quorum::Quorum;
 use self::reads::Reads;
 use super::convert::{self, from_raft};
+use super::error::LostLog;
 use super::log::{Boot, EntrySource, Log};
 use crate::cluster::Conf;
 use crate::wal::{self, Position};
@@ -69,7 +72,11 @@ pub struct Driver {
     conf: Conf,
     proposals: Proposals,
     reads: Reads,
+    /// Followers' ReadIndex requests. raft-rs would drop those that reach a leader before its first commit.
+    forwarded_reads: Vec<Message>,
     quorum: Quorum,
+    /// The followers that were sent an empty append since the last tick.
+    probed: Vec<u64>,
     /// The highest commit index that followers have been told along with entries.
     commit_told: u64,
     /// The last entry of this log that another member proposed.
@@ -77,8 +84,6 @@ pub struct Driver {
     hard_state: HardState,
     /// The number of the last ready.
     given: u64,
-    /// Jobs the WAL has not confirmed.
-    persisting: VecDeque<u64>,
     /// The last job that brings another term or vote, until it is persisted.
     voting: Option<u64>,
     /// Messages to be sent when the job of that number is persisted.
@@ -102,6 +107,10 @@ pub struct Driver {
     /// The term of the last entry handed out.
     handed_term: u64,
     standing: Option<LeaderStatus>,
+    /// Once this is set the member takes no part any more: it could help to elect a leader that lacks committed entries.
+    lost_log: Option<LostLog>,
+    #[cfg(feature = "planted-bugs")]
+    campaigns_before_sync: bool,
 }
 
 impl Driver {
@@ -140,12 +149,13 @@ impl Driver {
             conf: boot.conf.clone(),
             proposals: Proposals::new(settings.id, settings.nonce),
             reads: Reads::new(settings.id, settings.nonce, settings.read_retry_ticks),
+            forwarded_reads: Vec::new(),
             quorum: Quorum::default(),
+            probed: Vec::new(),
             commit_told: 0,
             foreign_last: 0,
             hard_state,
             given: 0,
-            persisting: VecDeque::new(),
             voting: None,
             held_back: VecDeque::new(),
             changing: VecDeque::new(),
@@ -155,10 +165,13 @@ impl Driver {
             election_ticks: settings.election_ticks,
             election_timeout: None,
             held_ticks: 0,
-            disk: Disk::new(settings.election_ticks),
+            disk: Disk::default(),
             vanished: LeaderFailure::new(settings.election_ticks),
             handed_term: boot.applied.1,
             standing: None,
+            lost_log: None,
+            #[cfg(feature = "planted-bugs")]
+            campaigns_before_sync: false,
         })
     }
 
@@ -172,7 +185,9 @@ impl Driver {
     pub fn handle(&mut self, events: impl IntoIterator<Item = Event>) -> Actions {
         let mut actions = Actions::default();
         for event in events {
-            self.take_in(event, &mut actions);
+            if self.lost_log.is_none() {
+                self.take_in(event, &mut actions);
+            }
         }
         self.propose(&mut actions);
         self.ask_for_reads();
@@ -197,6 +212,16 @@ impl Driver {
         self.proposals.in_flight() + self.reads.in_flight()
     }
 
+    /// Ticks for which the WAL has confirmed nothing although writes are waiting.
+    pub(super) fn disk_stalled_ticks(&self) -> usize {
+        self.disk.stalled_ticks()
+    }
+
+    /// Set once the leader has shown that this member's log lacks entries that it acknowledged.
+    pub(super) fn lost_log(&self) -> Option<LostLog> {
+        self.lost_log
+    }
+
     fn take_in(&mut self, event: Event, actions: &mut Actions) {
         match event {
             Event::Propose { data, waiter } => self.proposals.add(data, waiter),
@@ -207,7 +232,7 @@ impl Driver {
             } => self.proposals.add_change(&changes, data, waiter),
             Event::Read(waiter) => self.reads.add(waiter),
             Event::Message(bytes) => self.step(&bytes, actions),
-            Event::Unreachable(id) => self.raw.report_unreachable(id),
+            Event::Unreachable(id) => self.unreachable(id),
             Event::Vanished(id) => self.vanished(id),
             Event::SnapshotSent { to, ok } => {
                 let status = match ok {
@@ -243,21 +268,12 @@ impl Driver {
         }
     }
 
-    /// Stands for election, unless it leads already, has no vote, or may not now.
-    fn campaign(&mut self) {
-        let raft = &self.raw.raft;
-        if self.may_stand() && raft.promotable() && raft.state != StateRole::Leader {
-            // Refused only by a member that leads.
-            let _ = self.raw.campaign();
-        }
-    }
-
     fn tick(&mut self) {
         // At each tick: raft draws another whenever it stands, which it may do in every one of them.
         if let Some(ticks) = self.election_timeout {
             self.raw.raft.set_randomized_election_timeout(ticks);
         }
-        if self.may_stand() {
+        if self.may_campaign() {
             self.raw.tick();
         }
         // Who is heard of is forgotten once in each election time-out, so it is not looked at alone.
@@ -267,60 +283,12 @@ impl Driver {
         };
         self.proposals.forget_the_gone();
         self.reads.tick();
-        if self.vanished.tick() {
-            self.campaign();
-        }
-        // Whoever is first in the order stands at the next tick, when the others doubt, too.
-        let raft = &self.raw.raft;
-        let is_led = raft.leader_id != raft::INVALID_ID;
-        if is_led && raft.election_elapsed >= self.vanished.timeout_ticks() {
-            self.vanished(raft.leader_id);
-        }
-        self.judge_own_disk();
+        self.quorum.reset();
+        self.probed.clear();
+        self.disk.tick();
+        self.tick_failover();
+        self.transfer_if_disk_stalls();
         self.leave_joint();
-    }
-
-    /// The process of this member is gone, or is silent. If it led, another has to.
-    fn vanished(&mut self, id: u64) {
-        let raft = &mut self.raw.raft;
-        if raft.leader_id != id || raft.state != StateRole::Follower {
-            return;
-        }
-        let term = raft.term;
-        raft.become_follower(term, raft::INVALID_ID);
-        if self.conf.voters.contains(&raft.id) {
-            self.vanished.noticed(raft.id, id, &self.conf.voters);
-        }
-    }
-
-    fn step(&mut self, bytes: &Bytes, actions: &mut Actions) {
-        let Some(message) = convert::message_from_bytes(bytes) else {
-            return;
-        };
-        let raft = &self.raw.raft;
-        match message.get_msg_type() {
-            // A snapshot comes with its state, by `Event::Install`.
-            MessageType::MsgSnapshot => {}
-            MessageType::MsgTimeoutNow if self.installing.is_some() => {}
-            MessageType::MsgPropose => {
-                let leads = raft.state == StateRole::Leader;
-                self.proposals.take_foreign(message, leads, raft.term);
-            }
-            MessageType::MsgReadIndex => {
-                let asker = message.from;
-                // Not answered if this member does not lead any more; who asks tries again.
-                self.ask(Some(asker), |raw| drop(raw.step(message)));
-            }
-            kind => {
-                actions.appends.received += u64::from(kind == MessageType::MsgAppend);
-                if kind == MessageType::MsgHeartbeatResponse {
-                    self.quorum.answered(message.from);
-                }
-                if let Err(error) = self.raw.step(message) {
-                    tracing::debug!(%error, "failed to step Raft message");
-                }
-            }
-        }
     }
 
     fn ready(&mut self, actions: &mut Actions) {
@@ -359,7 +327,8 @@ impl Driver {
                 entries: entries.iter().map(from_raft).collect(),
                 hard_state: hard_state(&self.hard_state),
             });
-            self.persisting.push_back(number);
+            let bytes = entries.iter().map(|entry| entry.data.len()).sum();
+            self.disk.submitted(number, bytes);
         }
         let (promises, others) = held_back.into_iter().partition::<Vec<_>, _>(is_promise);
         self.send(others, actions);
@@ -367,7 +336,7 @@ impl Driver {
             self.held_back.push_back((number, promises));
         }
         self.raw.advance_append_async(ready);
-        if self.persisting.is_empty() {
+        if self.disk.oldest().is_none() {
             self.raw.on_persist_ready(number);
             self.release(number, actions);
         }
@@ -375,11 +344,9 @@ impl Driver {
 
     fn persisted(&mut self, number: u64, positions: &[(u64, Position)], actions: &mut Actions) {
         self.raw.mut_store().written(positions);
-        while self.persisting.front().is_some_and(|n| *n <= number) {
-            self.persisting.pop_front();
-        }
+        self.disk.persisted(number);
         // Readies without anything to write rode on this job: they count up to the next job.
-        let upto = match self.persisting.front() {
+        let upto = match self.disk.oldest() {
             Some(next) => next - 1,
             None => u64::MAX,
         };
@@ -448,7 +415,8 @@ impl Driver {
         if self.standing == Some(now) {
             return;
         }
-        if self.standing.is_some_and(|old| old.leader != now.leader) {
+        let is_new_leader = |old: LeaderStatus| (old.leader, old.term) != (now.leader, now.term);
+        if self.standing.is_some_and(is_new_leader) {
             self.reads.ask_again();
         }
         if now.leader != raft::INVALID_ID {

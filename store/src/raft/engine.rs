@@ -298,6 +298,12 @@ impl Rounds {
             self.gathering_until = Some(Instant::now() + GATHER);
         }
         self.link.add_appends(actions.appends);
+        let stalled_ticks = u32::try_from(self.driver.disk_stalled_ticks()).unwrap_or(u32::MAX);
+        self.link
+            .set_disk_stalled_for(self.tick.saturating_mul(stalled_ticks));
+        if let Some(lost) = self.driver.lost_log() {
+            self.link.set_lost_log(lost);
+        }
         if let Some(standing) = actions.standing {
             self.link.set_standing(standing);
             tracing::info!(

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
+use super::LostLog;
 use super::driver::{Appends, LeaderStatus};
 
 /// Raft status that any thread can read.
@@ -26,6 +28,11 @@ pub struct Link {
     leader_since: Mutex<Option<Instant>>,
     appends_sent: AtomicU64,
     appends_received: AtomicU64,
+    /// The newest term in which a leader was known.
+    leader_term: watch::Sender<u64>,
+    disk_stalled_ms: AtomicU64,
+    has_healthy_quorum: AtomicBool,
+    lost_log: watch::Sender<Option<LostLog>>,
 }
 
 impl Link {
@@ -98,6 +105,46 @@ impl Link {
         self.is_sole_voter() && self.leads_with_all()
     }
 
+    /// Subscribes to the newest term in which a leader was known. It changes after [`Link::leader`].
+    pub(crate) fn leader_term(&self) -> watch::Receiver<u64> {
+        self.leader_term.subscribe()
+    }
+
+    /// For how long the WAL has confirmed nothing although writes are waiting.
+    pub(crate) fn disk_stalled_for(&self) -> Duration {
+        Duration::from_millis(self.disk_stalled_ms.load(Ordering::Relaxed))
+    }
+
+    pub(super) fn set_disk_stalled_for(&self, stalled: Duration) {
+        self.disk_stalled_ms
+            .store(stalled.as_millis() as u64, Ordering::Relaxed);
+    }
+
+    /// Whether the other voters that are connected and have working disks are a quorum by themselves.
+    pub(crate) fn has_healthy_quorum(&self) -> bool {
+        self.has_healthy_quorum.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_healthy_quorum(&self, is_healthy: bool) {
+        self.has_healthy_quorum.store(is_healthy, Ordering::Relaxed);
+    }
+
+    /// Waits until this member turns out to have lost its log.
+    pub(crate) async fn lost_log(&self) -> LostLog {
+        let mut lost = self.lost_log.subscribe();
+        loop {
+            if let Some(lost) = *lost.borrow_and_update() {
+                return lost;
+            }
+            // The sender is borrowed, so it is not gone.
+            let _ = lost.changed().await;
+        }
+    }
+
+    pub(super) fn set_lost_log(&self, lost: LostLog) {
+        self.lost_log.send_replace(Some(lost));
+    }
+
     pub(crate) fn set_applied(&self, index: u64, term: u64) {
         self.applied_index.store(index, Ordering::Release);
         self.applied_term.store(term, Ordering::Release);
@@ -114,5 +161,9 @@ impl Link {
         self.is_leader.store(standing.is_leader, Ordering::Release);
         self.is_sole_voter
             .store(standing.is_sole_voter, Ordering::Release);
+        if standing.leader != 0 {
+            self.leader_term
+                .send_if_modified(|term| std::mem::replace(term, standing.term) != standing.term);
+        }
     }
 }

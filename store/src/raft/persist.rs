@@ -18,6 +18,10 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How often the room left on the disk is looked at while nothing is written.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// An append that takes longer is logged, at most once per [`SLOW_WARNING_INTERVAL`].
+const SLOW_APPEND: Duration = Duration::from_millis(100);
+const SLOW_WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Writing so many bytes takes as long as carrying out a command.
 const BYTES_PER_COMMAND: usize = 4096;
 
@@ -111,6 +115,8 @@ pub(super) struct Persister {
     pub(super) wrote: Instant,
     /// What a full disk did not take.
     pub(super) refused: Option<Gathered>,
+    /// When a slow append was last logged.
+    pub(super) warned: Option<Instant>,
 }
 
 impl Consumer for Persister {
@@ -187,6 +193,7 @@ impl Persister {
         let disk = &self.metrics.disk;
         disk.wal_write_bytes.add(bytes as i64);
         disk.wal_fsync.observe(took.as_secs_f64());
+        self.warn_if_slow(took, bytes);
         self.note_space();
         let indexes = batch.entries.iter().map(|entry| entry.index);
         let positions = indexes.zip(positions).collect();
@@ -199,6 +206,14 @@ impl Persister {
             }
         }
         Ok(true)
+    }
+
+    fn warn_if_slow(&mut self, took: Duration, bytes: usize) {
+        let is_due = |warned: Instant| warned.elapsed() >= SLOW_WARNING_INTERVAL;
+        if took > SLOW_APPEND && self.warned.is_none_or(is_due) {
+            self.warned = Some(self.wrote);
+            tracing::warn!(?took, "expected-duration" = ?SLOW_APPEND, bytes, "slow fdatasync");
+        }
     }
 
     fn note_space(&self) {

@@ -1,5 +1,6 @@
 //! The driver alone: events in, actions out.
 
+mod faults;
 mod several;
 mod threads;
 

@@ -90,6 +90,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         taken: VecDeque::new(),
         wrote: Instant::now(),
         refused: None,
+        warned: None,
     };
     let at = log.clone();
     let persister = std::thread::Builder::new()

@@ -1,5 +1,5 @@
-//! Bugs to be planted around the core, to see that the judges find them. Nothing of them is in the
-//! core: each is something that the code around it does wrongly.
+//! Bugs to be planted, to see that the checks find them. All but [`Plant::CampaignBeforeSync`] are in the code around
+//! the core; that one is behind the store's feature `planted-bugs`.
 
 /// A planted bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +36,8 @@ pub enum Plant {
     CutBeforeCheckpoint,
     /// A membership change takes effect late.
     ChangeLate,
+    /// The last voter campaigns before its log is persisted.
+    CampaignBeforeSync,
 }
 
 impl Plant {
@@ -59,5 +61,6 @@ impl Plant {
         Plant::AppliedBeforeCommit,
         Plant::CutBeforeCheckpoint,
         Plant::ChangeLate,
+        Plant::CampaignBeforeSync,
     ];
 }

@@ -1,15 +1,17 @@
 //! A run: members, clients and trouble, until all is well and everything is settled.
 
+mod membership;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use store::apply::Identity;
-use store::cluster::{MemberChange, Members};
 use store::disk::memory::Loss;
 use store::metrics::Metrics;
 
+use self::membership::member;
 use crate::agenda::{MS, SECOND, Time};
 use crate::around::{Around, Notes, Watcher, What};
 use crate::check::{self, Watching};
@@ -513,6 +515,10 @@ impl World {
     fn slow_disk(&mut self, id: u64) {
         let sync = self.random.between(20, 800) * MS;
         let length = 100 * MS + self.random.around(3 * SECOND);
+        self.slow_disk_for(id, sync, length);
+    }
+
+    fn slow_disk_for(&mut self, id: u64, sync: Time, length: Time) {
         if let Some(member) = self.members.get_mut(&id) {
             member.sync = sync;
             self.around
@@ -563,107 +569,6 @@ impl World {
             self.around
                 .note(|| format!("{leader:x} is to hand over to {to:x}"));
         }
-    }
-
-    /// Wants a change of the membership, of whoever leads.
-    fn change_members(&mut self) {
-        let Some((members, is_joint)) = self.membership() else {
-            return;
-        };
-        let leader = self.members.values().find(|member| member.is_leader());
-        let Some(leader) = leader.map(|member| member.id) else {
-            return;
-        };
-        if is_joint {
-            return;
-        }
-        let voters: Vec<u64> = members.voters().map(|member| member.id).collect();
-        let learners: Vec<u64> = members
-            .iter()
-            .filter(|member| member.is_learner)
-            .map(|member| member.id)
-            .collect();
-        let victim = self.random.pick(&voters).copied().unwrap_or(leader);
-        let changes = match self.random.below(10) {
-            0..=2 if learners.len() < 2 && voters.len() < 6 => vec![self.added(true)],
-            3..=5 if !learners.is_empty() => vec![MemberChange::Promote(learners[0])],
-            6 if voters.len() < 5 => vec![self.added(false)],
-            7 if voters.len() > 3 => vec![MemberChange::Remove(victim)],
-            8 if !learners.is_empty() => vec![MemberChange::Remove(learners[0])],
-            8 if !learners.is_empty() && voters.len() > 1 => vec![
-                MemberChange::Promote(learners[0]),
-                MemberChange::Remove(victim),
-            ],
-            _ if voters.len() > 1 => vec![self.added(false), MemberChange::Remove(victim)],
-            _ => vec![self.added(false)],
-        };
-        self.around
-            .note(|| format!("wanted of {leader:x}: {changes:?}"));
-        let what = What::Member(leader, ANY_LIFE, Stage::Change(changes));
-        self.around.agenda.after(MS, what);
-    }
-
-    fn added(&mut self, is_learner: bool) -> MemberChange {
-        self.newest += 1;
-        let mut member = member(self.newest);
-        member.is_learner = is_learner;
-        MemberChange::Add(store::cluster::Member::from(member))
-    }
-
-    /// The members, as whoever is furthest knows them, and whether a change is under way.
-    fn membership(&self) -> Option<(Members, bool)> {
-        let running = self.members.values().filter_map(|m| m.running.as_ref());
-        let furthest = running.max_by_key(|running| running.applied)?;
-        let state = furthest.state.read();
-        Some((state.members.clone(), state.conf.is_joint()))
-    }
-
-    /// Starts members that have been added, and ends those that have been removed.
-    fn follow_membership(&mut self) {
-        let every = What::Trouble(Trouble::Membership);
-        self.around.agenda.after(200 * MS, every);
-        let Some((members, _)) = self.membership() else {
-            return;
-        };
-        for added in members.iter() {
-            if self.members.contains_key(&added.id) {
-                continue;
-            }
-            let identity = Identity {
-                cluster_id: 0xc1,
-                member_id: added.id,
-                members: self.founders.clone(),
-            };
-            let sync = self.around.plan.sync;
-            let member = Node::new(identity, sync, self.random.fork());
-            self.members.insert(added.id, member);
-            let what = What::Member(added.id, ANY_LIFE, Stage::Boot);
-            let delay = self.random.around(300 * MS);
-            self.around.agenda.after(delay, what);
-        }
-        for id in members.removed() {
-            let is_known = self.is_known_to_be_removed(id, &members);
-            if let Some(member) = self.members.get_mut(&id)
-                && !member.is_removed
-                && is_known
-                && self.random.chance(500)
-            {
-                member.is_removed = true;
-                member.crash(Loss::Nothing, &mut self.around);
-                self.around.note(|| format!("{id:x} is removed"));
-            }
-        }
-    }
-
-    /// A member that is removed goes on until a majority of those who stay know that it has no vote
-    /// any more: before, they may need it to learn so.
-    fn is_known_to_be_removed(&self, id: u64, members: &Members) -> bool {
-        let voters: Vec<u64> = members.voters().map(|voter| voter.id).collect();
-        let knows = |voter: &&u64| {
-            let voter = self.members.get(voter);
-            voter.is_some_and(|voter| voter.knows_without_a_vote(id))
-        };
-        voters.iter().filter(knows).count() > voters.len() / 2
     }
 
     /// Everything is mended.
@@ -758,14 +663,5 @@ impl World {
         }
         let is_due = self.around.watching.iter().any(|watch| watch.is_due);
         is_due.then(|| "a watch has not been looked at".into())
-    }
-}
-
-fn member(id: u64) -> pb::Member {
-    pb::Member {
-        id,
-        name: format!("m{id}"),
-        peer_ur_ls: vec![format!("http://m{id}:2380")],
-        ..Default::default()
     }
 }

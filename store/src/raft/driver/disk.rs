@@ -1,46 +1,51 @@
-//! Stalled disk detection on the leader. A disk that stalls for two election timeouts blocks the cluster although the
-//! other members could continue, so the leader transfers leadership. A cooldown keeps leadership from circling when all
-//! disks are slow.
+//! The WAL writes in flight, as the driver sees them: how much waits for the disk, and for how long it has not moved.
 
-/// Election time-outs for which leadership is not given away again.
-const TRANSFER_COOLDOWN_TIMEOUTS: usize = 60;
+use std::collections::VecDeque;
 
-/// Detects a stalled WAL disk on the leader.
+/// Bytes of entries that a follower holds for its disk. Further appends are dropped, and the leader sends them again.
+const UNPERSISTED_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The persist jobs that the WAL has not confirmed.
+#[derive(Default)]
 pub(super) struct Disk {
-    patience_ticks: usize,
-    rest_ticks: usize,
-    /// Ticks until leadership may be given away again.
-    rest: usize,
-    /// The oldest job under way, and for how many ticks it has been the same.
-    oldest: Option<(u64, usize)>,
+    /// The number of each job and the bytes of its entries, oldest first.
+    jobs: VecDeque<(u64, usize)>,
+    bytes: usize,
+    /// Ticks since a job was confirmed, while others are waiting.
+    stalled_ticks: usize,
 }
 
 impl Disk {
-    pub(super) fn new(election_ticks: usize) -> Self {
-        Self {
-            patience_ticks: 2 * election_ticks,
-            rest_ticks: TRANSFER_COOLDOWN_TIMEOUTS * election_ticks,
-            rest: 0,
-            oldest: None,
+    pub(super) fn submitted(&mut self, number: u64, bytes: usize) {
+        self.jobs.push_back((number, bytes));
+        self.bytes += bytes;
+    }
+
+    /// The WAL has confirmed all jobs up to this one.
+    pub(super) fn persisted(&mut self, number: u64) {
+        while let Some(&(oldest, bytes)) = self.jobs.front()
+            && oldest <= number
+        {
+            self.jobs.pop_front();
+            self.bytes -= bytes;
         }
+        self.stalled_ticks = 0;
     }
 
-    /// Leadership is given away because of the disk.
-    pub(super) fn given_away(&mut self) {
-        self.rest = self.rest_ticks;
+    pub(super) fn tick(&mut self) {
+        self.stalled_ticks += usize::from(!self.jobs.is_empty());
     }
 
-    /// A tick passed, and `oldest` is the first job that the disk has not confirmed. Whether it has
-    /// been so for too long.
-    pub(super) fn stalls(&mut self, oldest: Option<u64>) -> bool {
-        self.oldest = match (self.oldest, oldest) {
-            (Some((number, ticks)), Some(same)) if number == same => Some((number, ticks + 1)),
-            (_, oldest) => oldest.map(|number| (number, 0)),
-        };
-        self.rest = self.rest.saturating_sub(1);
-        self.rest == 0
-            && self
-                .oldest
-                .is_some_and(|(_, ticks)| ticks >= self.patience_ticks)
+    /// The number of the oldest job in flight.
+    pub(super) fn oldest(&self) -> Option<u64> {
+        self.jobs.front().map(|(number, _)| *number)
+    }
+
+    pub(super) fn stalled_ticks(&self) -> usize {
+        self.stalled_ticks
+    }
+
+    pub(super) fn is_backlogged(&self) -> bool {
+        self.bytes > UNPERSISTED_BYTES_MAX
     }
 }

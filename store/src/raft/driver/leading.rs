@@ -24,18 +24,17 @@ impl Driver {
         }
     }
 
-    /// A leader whose disk stands still gives leadership away, if somebody can have it.
-    pub(super) fn judge_own_disk(&mut self) {
+    /// Transfers leadership once the disk has stalled for an election timeout, if the followers commit without it. So
+    /// leadership does not circle when all disks are slow.
+    pub(super) fn transfer_if_disk_stalls(&mut self) {
         let raft = &self.raw.raft;
-        let oldest = self.persisting.front().copied();
-        let stalls = self.disk.stalls(oldest);
-        if stalls
-            && raft.state == StateRole::Leader
+        if self.disk.stalled_ticks() >= self.election_ticks
             && raft.lead_transferee.is_none()
+            && raft.state == StateRole::Leader
+            && raft.raft_log.committed > raft.raft_log.persisted
             && let Some(best) = self.most_advanced_voter()
         {
             tracing::warn!("WAL disk is stalled, attempting to transfer leadership to {best:x}");
-            self.disk.given_away();
             self.raw.transfer_leader(best);
         }
     }

@@ -1,45 +1,64 @@
-//! Selects the voters that confirm a ReadIndex request: a minimal quorum of those that responded first last time. If
-//! one of them does not respond, the next regular heartbeat goes to all.
+//! Selects the voters that confirm a ReadIndex request: a minimal quorum of the nearest ones.
+//!
+//! The first request after each tick goes to all members, and the order of their responses ranks them until the next
+//! tick. If a selected voter fails, the next regular heartbeat, which goes to all, confirms the request.
+
+use bytes::Bytes;
 
 use crate::cluster::Conf;
 
-/// The voters that responded first to the last ReadIndex round.
+/// The members that responded to this tick's first ReadIndex request.
 #[derive(Default)]
 pub(super) struct Quorum {
-    /// Members, the one that answered last first.
-    quick: Vec<u64>,
+    /// The context of that request.
+    context: Option<Bytes>,
+    /// In the order of their responses.
+    ranking: Vec<u64>,
 }
 
 impl Quorum {
-    /// A member has answered.
-    pub(super) fn answered(&mut self, id: u64) {
-        if self.quick.first() == Some(&id) {
-            return;
-        }
-        self.quick.retain(|other| *other != id);
-        self.quick.insert(0, id);
+    /// Starts a new ranking.
+    pub(super) fn reset(&mut self) {
+        self.context = None;
+        self.ranking.clear();
     }
 
-    /// Whom to ask besides oneself; nothing if everybody has to be. `asker` is the follower that
-    /// wants to know, if it is one: its own answer counts, and it learns along with the question
-    /// what is committed.
-    pub(super) fn of(&self, conf: &Conf, own: u64, asker: Option<u64>) -> Option<Vec<u64>> {
+    /// A request with this context was sent to all members.
+    pub(super) fn broadcast(&mut self, context: &Bytes) {
+        self.context.get_or_insert_with(|| context.clone());
+    }
+
+    /// A member responded to a heartbeat with this context.
+    pub(super) fn responded(&mut self, id: u64, context: &Bytes) {
+        if self.context.as_ref() == Some(context) && !self.ranking.contains(&id) {
+            self.ranking.push(id);
+        }
+    }
+
+    pub(super) fn is_ranked(&self, id: u64) -> bool {
+        self.ranking.contains(&id)
+    }
+
+    /// The members to send a request to; `None` for all. `requester` is the follower whose read it is. It is always
+    /// included, because the heartbeat carries the commit index, and unless it is far away it counts for the quorum.
+    pub(super) fn select(&self, conf: &Conf, own: u64, requester: Option<u64>) -> Option<Vec<u64>> {
         if conf.is_joint() {
             return None;
         }
-        let enough = conf.voters.len() / 2;
-        let is_voter = |id: &u64| *id != own && conf.voters.contains(id);
-        let mut asked: Vec<u64> = asker.into_iter().collect();
-        let quick = self.quick.iter().copied().filter(|id| asker != Some(*id));
-        let mut voters = asked.iter().filter(|id| is_voter(id)).count();
-        for id in quick.filter(is_voter) {
-            if voters >= enough {
-                break;
-            }
-            asked.push(id);
-            voters += 1;
+        let needed = conf.voters.len() / 2;
+        let near_requester = requester.filter(|id| self.is_ranked(*id));
+        let others = self.ranking.iter().copied();
+        let mut selected: Vec<u64> = near_requester
+            .into_iter()
+            .chain(others.filter(|id| requester != Some(*id)))
+            .filter(|id| *id != own && conf.voters.contains(id))
+            .take(needed)
+            .collect();
+        if selected.len() < needed {
+            return None;
         }
-        (voters >= enough).then_some(asked)
+        selected.extend(requester.filter(|id| !selected.contains(id)));
+        Some(selected)
     }
 }
 

@@ -55,32 +55,45 @@ impl Driver {
         }
     }
 
-    /// All reads of a round share one question to the quorum.
+    /// Submits the followers' ReadIndex requests, and one for all local reads.
     pub(super) fn ask_for_reads(&mut self) {
         let raft = &self.raw.raft;
-        if raft.leader_id == raft::INVALID_ID {
-            return;
-        }
         // A leader knows what is committed only after an entry of its own term is (raft §8).
         if raft.state == StateRole::Leader && !raft.commit_to_current_term() {
             return;
         }
-        if let Some(question) = self.reads.question() {
-            self.ask(None, |raw| raw.read_index(question));
+        for request in std::mem::take(&mut self.forwarded_reads) {
+            // The requester retries if this member no longer leads.
+            self.confirm(Some(request.from), |raw| drop(raw.step(request)));
+        }
+        if self.raw.raft.leader_id != raft::INVALID_ID
+            && let Some(context) = self.reads.question()
+        {
+            self.confirm(None, |raw| raw.read_index(context));
         }
     }
 
-    /// Puts a question to the quorum, and to no more members than are needed.
-    pub(super) fn ask(&mut self, asker: Option<u64>, question: impl FnOnce(&mut RawNode<Log>)) {
+    /// Submits a ReadIndex request, and sends its heartbeats to no more members than needed.
+    fn confirm(&mut self, requester: Option<u64>, submit: impl FnOnce(&mut RawNode<Log>)) {
         let before = self.raw.raft.msgs.len();
-        question(&mut self.raw);
+        submit(&mut self.raw);
         let raft = &mut self.raw.raft;
-        if let Some(asked) = self.quorum.of(&self.conf, raft.id, asker) {
-            let added = raft.msgs.split_off(before);
-            let is_wanted = |message: &Message| {
-                message.get_msg_type() != MessageType::MsgHeartbeat || asked.contains(&message.to)
-            };
-            raft.msgs.extend(added.into_iter().filter(is_wanted));
+        let is_heartbeat = |message: &Message| message.get_msg_type() == MessageType::MsgHeartbeat;
+        if let Some(selected) = self.quorum.select(&self.conf, raft.id, requester) {
+            let added = raft.msgs.split_off(before).into_iter();
+            let is_wanted = |m: &Message| !is_heartbeat(m) || selected.contains(&m.to);
+            raft.msgs.extend(added.filter(is_wanted));
+        } else if let Some(heartbeat) = raft.msgs[before..].iter().find(|m| is_heartbeat(m)) {
+            self.quorum.broadcast(&heartbeat.context);
+        }
+    }
+
+    /// Messages to a member were lost. If reads may be waiting for it, the others confirm them.
+    pub(super) fn unreachable(&mut self, id: u64) {
+        self.raw.report_unreachable(id);
+        if self.quorum.is_ranked(id) {
+            self.quorum.reset();
+            self.raw.ping();
         }
     }
 }

@@ -64,12 +64,6 @@ impl Driver {
         Some(mark)
     }
 
-    /// Whether this member may stand for election. Not while a snapshot is on its way into the WAL:
-    /// raft would look for the entries between the applied one and the snapshot, which are gone.
-    pub(super) fn may_stand(&self) -> bool {
-        self.installing.is_none()
-    }
-
     /// Whether some member that lives is sent a snapshot, or is further behind than the log is kept
     /// for, but can be served from it yet.
     pub(super) fn is_bringing_up(&self) -> bool {

@@ -104,8 +104,11 @@ impl Member {
             catchup_entries: around.plan.catchup_entries,
             nonce: self.random.draw(),
         };
-        let driver = Driver::new(settings, &boot, Some(Arc::new(wal.reader())))
+        let mut driver = Driver::new(settings, &boot, Some(Arc::new(wal.reader())))
             .map_err(|e| broken("raft", &e))?;
+        if self.has(crate::plant::Plant::CampaignBeforeSync, around) {
+            driver.plant_campaign_before_sync();
+        }
         let state = Arc::new(RwLock::new(state));
         let replay_end = boot.tail.last().map_or(0, |(entry, _)| entry.index);
         let entries = Some(around.plan.checkpoint_entries);

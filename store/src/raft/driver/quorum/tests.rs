@@ -1,40 +1,51 @@
+use bytes::Bytes;
+
 use super::Quorum;
 use crate::cluster::Conf;
 
-#[test]
-fn as_few_as_are_enough_are_asked() {
-    let conf = Conf::of_voters(1..=5);
+const CONTEXT: Bytes = Bytes::from_static(b"first read");
+
+fn ranked(ids: &[u64]) -> Quorum {
     let mut quorum = Quorum::default();
-    assert_eq!(quorum.of(&conf, 1, None), None, "nobody has answered yet");
-    quorum.answered(4);
-    assert_eq!(quorum.of(&conf, 1, None), None, "one of five is not enough");
-    quorum.answered(2);
-    quorum.answered(3);
-    assert_eq!(quorum.of(&conf, 1, None), Some(vec![3, 2]));
-    quorum.answered(4);
-    assert_eq!(quorum.of(&conf, 1, None), Some(vec![4, 3]));
+    quorum.broadcast(&CONTEXT);
+    ids.iter().for_each(|id| quorum.responded(*id, &CONTEXT));
+    quorum
 }
 
 #[test]
-fn a_follower_that_asks_answers_too() {
+fn the_first_voters_to_respond_are_selected() {
+    let conf = Conf::of_voters(1..=5);
+    assert_eq!(ranked(&[]).select(&conf, 1, None), None);
+    assert_eq!(ranked(&[4]).select(&conf, 1, None), None);
+    let selected = ranked(&[4, 2, 3, 5]).select(&conf, 1, None);
+    assert_eq!(selected, Some(vec![4, 2]));
+}
+
+#[test]
+fn a_late_response_to_an_earlier_request_does_not_rank_a_member() {
+    let mut quorum = ranked(&[3]);
+    quorum.reset();
+    let next = Bytes::from_static(b"next read");
+    quorum.broadcast(&next);
+    quorum.responded(3, &CONTEXT);
+    quorum.responded(3, &Bytes::new());
+    quorum.responded(2, &next);
+    let selected = quorum.select(&Conf::of_voters(1..=3), 1, None);
+    assert_eq!(selected, Some(vec![2]));
+}
+
+#[test]
+fn a_requester_confirms_its_own_read_unless_it_is_far_or_a_learner() {
     let mut conf = Conf::of_voters(1..=3);
     conf.learners = vec![9];
-    let mut quorum = Quorum::default();
-    assert_eq!(quorum.of(&conf, 1, Some(2)), Some(vec![2]));
-    quorum.answered(3);
-    assert_eq!(quorum.of(&conf, 1, Some(2)), Some(vec![2]));
-    assert_eq!(
-        quorum.of(&conf, 1, Some(9)),
-        Some(vec![9, 3]),
-        "a learner's answer does not count"
-    );
+    assert_eq!(ranked(&[3, 2]).select(&conf, 1, Some(2)), Some(vec![2]));
+    assert_eq!(ranked(&[3]).select(&conf, 1, Some(2)), Some(vec![3, 2]));
+    assert_eq!(ranked(&[9, 3]).select(&conf, 1, Some(9)), Some(vec![3, 9]));
 }
 
 #[test]
-fn in_a_joint_configuration_everybody_is_asked() {
+fn a_joint_configuration_selects_all() {
     let mut conf = Conf::of_voters(1..=3);
     conf.voters_outgoing = vec![1, 2, 4];
-    let mut quorum = Quorum::default();
-    quorum.answered(2);
-    assert_eq!(quorum.of(&conf, 1, None), None);
+    assert_eq!(ranked(&[2, 3]).select(&conf, 1, None), None);
 }
