@@ -15,6 +15,7 @@ pub mod discovery;
 pub mod etcd;
 pub mod gateway;
 pub mod http;
+mod idle_timeout;
 pub mod inline_executor;
 pub mod logging;
 pub mod metrics;

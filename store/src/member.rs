@@ -4,12 +4,15 @@
 
 mod bootstrap;
 mod checkpoints;
+mod clients;
 mod compactor;
 mod copy;
 mod corrupt;
 mod expiry;
+mod health;
 mod leaderless;
 mod local;
+mod metrics_port;
 mod open;
 mod probe;
 mod run;

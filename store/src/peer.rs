@@ -8,7 +8,8 @@
 //! ```
 //!
 //! - Each member opens its own streams to every peer ([`lane`]); Raft responses arrive on the streams that the peer
-//!   opens.
+//!   opens. A peer that cannot be dialled supplies the connections for them ([`connect`], [`callback`]).
+//! - A connection is alive while any bytes arrive on it, however slowly ([`notices`]).
 //! - Everything queued for a peer is sent as one message, one frame and one write ([`queue`]). Messages are opaque
 //!   [`bytes::Bytes`], inspected only to separate log entries from the rest ([`kind`]), which never waits behind them.
 //! - The log entry streams in both directions have a dedicated thread, on which a follower may write them to its WAL
@@ -19,16 +20,20 @@
 //!
 //! The protocol is defined in `proto/proto/pintle/peer.proto`.
 
+mod callback;
+mod connect;
 mod dial;
 mod greeting;
 mod kind;
 mod lane;
 mod link;
 mod local;
+mod notices;
 mod peers;
 mod queue;
 mod remote_cluster;
 mod renew;
+pub(crate) mod server;
 mod service;
 mod snapshot;
 mod status;

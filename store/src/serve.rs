@@ -8,12 +8,12 @@
 //!
 //! A connection's first bytes select the protocol, and a request's content type selects the service. `authority`
 //! accepts old clients with an invalid `:authority`, `messages` counts and limits incoming messages, `measured` counts
-//! outgoing ones, `coalesce` batches small writes, and `reject` fails calls with invalid headers. Peer traffic is
-//! neither counted as client calls nor limited here.
+//! outgoing ones, `coalesce` batches small writes, `read_ahead` buffers the requests of streams, and `reject` fails calls
+//! with invalid headers. Peer traffic is neither counted as client calls nor limited here.
 //!
 //! Invariants: connections are limited to the open file limit minus `FILES_RESERVED`, so that the WAL can always be
-//! opened; the memory that one connection can pin is bounded by `CONNECTION_WINDOW_BYTES`; shutdown completes within
-//! its timeout.
+//! opened; the unread bytes of one connection are bounded by `CONNECTION_WINDOW_BYTES` and its read-ahead; shutdown
+//! completes within its timeout.
 
 mod coalesce;
 mod connection;
@@ -24,12 +24,14 @@ mod lanes;
 mod listen;
 mod measured;
 mod messages;
+mod read_ahead;
 mod receive_budget;
 mod reject;
 mod slow;
 mod sniff;
 mod socket;
 
+pub(crate) use listen::Address;
 pub use listen::{Bound, Error, bind, bind_at, bind_metrics, bind_metrics_at, bind_peers};
 
 use crate::config::{Config, Keepalive};
@@ -50,13 +52,6 @@ const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024 + 64 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 /// What all large messages that have arrived in part may hold together, unless one alone may be larger.
 const ARRIVING_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// What another member may send on one stream before it was read: bounds what waits here of
-/// members that send faster than this one works.
-const PEER_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// The largest frame another member may send: a batch of messages in one piece.
-const PEER_FRAME_BYTES: u32 = 1024 * 1024;
-/// Streams of one connection between members: one long one and the calls beside it.
-const PEER_STREAMS_MAX: u32 = 1024;
 /// How long requests under way may take after a stop was asked for. Streams that would last for as
 /// long as their client likes end at once.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
@@ -78,10 +73,8 @@ pub struct Options {
     pub keepalive_timeout: Duration,
     /// Grace period for open streams after shutdown is requested.
     pub stop_within: Duration,
-    /// What the other end may send before it was read: on one stream, on all of a connection.
-    windows: (u32, u32),
-    /// The largest frame, where it is not the smallest that HTTP/2 allows.
-    frame_bytes: Option<u32>,
+    /// The read and write timeouts of a peer's connection.
+    peer_timeouts: (Duration, Duration),
     /// Whether a certificate must name the address that its owner calls from.
     checks_address: bool,
     /// Whether a certificate tells which user its owner is.
@@ -100,8 +93,7 @@ impl Options {
             keepalive_interval: config.keepalive.interval,
             keepalive_timeout: config.keepalive.timeout,
             stop_within: SHUTDOWN_TIMEOUT,
-            windows: (STREAM_WINDOW_BYTES, CONNECTION_WINDOW_BYTES),
-            frame_bytes: None,
+            peer_timeouts: (config.raft_read_timeout, config.raft_write_timeout),
             checks_address: false,
             names_users: config.client_security.tls.client_cert_auth,
             warn_after: config.warning_unary_request_duration,
@@ -117,8 +109,7 @@ impl Options {
             keepalive_interval: keepalive.interval,
             keepalive_timeout: keepalive.timeout,
             stop_within: SHUTDOWN_TIMEOUT,
-            windows: (STREAM_WINDOW_BYTES, CONNECTION_WINDOW_BYTES),
-            frame_bytes: None,
+            peer_timeouts: (keepalive.timeout, keepalive.timeout),
             checks_address: false,
             names_users: false,
             warn_after: Duration::MAX,
@@ -128,20 +119,31 @@ impl Options {
     /// The options of a configuration for the listeners of other members.
     #[must_use]
     pub fn peers(config: &Config) -> Self {
-        // Half of the time passes before the ping, half before its answer is missed.
-        let half = config.raft_read_timeout / 2;
         Self {
             max_receive_bytes: usize::MAX,
-            max_concurrent_streams: PEER_STREAMS_MAX,
-            keepalive_interval: Some(half),
-            keepalive_timeout: half,
-            stop_within: SHUTDOWN_TIMEOUT,
-            windows: (PEER_WINDOW_BYTES, PEER_WINDOW_BYTES),
-            frame_bytes: Some(PEER_FRAME_BYTES),
             checks_address: !config.peer_security.tls.skip_client_san,
             names_users: false,
             warn_after: Duration::MAX,
+            ..Self::new(config)
         }
+    }
+}
+
+/// The limit on connections, which the limit on open files sets. Clones share it.
+#[derive(Clone)]
+pub(crate) struct ConnectionLimit(Arc<Semaphore>);
+
+impl ConnectionLimit {
+    pub(crate) fn of_process() -> Self {
+        let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+        let most = files
+            .unwrap_or(u64::MAX)
+            .saturating_sub(FILES_RESERVED)
+            .max(1);
+        let most = usize::try_from(most)
+            .unwrap_or(usize::MAX)
+            .min(Semaphore::MAX_PERMITS);
+        Self(Arc::new(Semaphore::new(most)))
     }
 }
 
@@ -172,15 +174,24 @@ pub async fn run(
     options: Options,
     stop: watch::Receiver<bool>,
 ) {
-    let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    let most = files
-        .unwrap_or(u64::MAX)
-        .saturating_sub(FILES_RESERVED)
-        .max(1);
-    let most = usize::try_from(most)
-        .unwrap_or(usize::MAX)
-        .min(Semaphore::MAX_PERMITS);
-    let room = Arc::new(Semaphore::new(most));
+    run_within(
+        ConnectionLimit::of_process(),
+        bound,
+        services,
+        options,
+        stop,
+    )
+    .await;
+}
+
+/// As [`run`], with a connection limit that other listeners share.
+pub(crate) async fn run_within(
+    ConnectionLimit(room): ConnectionLimit,
+    bound: Vec<Bound>,
+    services: Services,
+    options: Options,
+    stop: watch::Receiver<bool>,
+) {
     let front = Arc::new(connection::Front::new(services, options, stop.clone()));
     let mut listeners = JoinSet::new();
     for listener in bound {

@@ -25,6 +25,7 @@ mod client;
 mod command;
 mod corrupt;
 mod curve;
+mod degraded;
 mod discovery;
 mod dns;
 mod drill;

@@ -186,10 +186,10 @@ fn the_store_and_its_proxies_warn() {
     let flags = [
         "--max-wals=9",
         "--enable-pprof=false",
-        "--feature-gates=InitialCorruptCheck=true,SetMemberLocalAddr=true",
+        "--feature-gates=InitialCorruptCheck=true,StopGRPCServiceOnDefrag=true",
     ];
     let store = harness::Server::start(harness::binary("etcd").unwrap(), &flags).unwrap();
-    let subjects = ["--feature-gates=SetMemberLocalAddr=true", "--max-wals"];
+    let subjects = ["--feature-gates=StopGRPCServiceOnDefrag=true", "--max-wals"];
     assert_eq!(warned(&store.log()), subjects);
     // The data directory is a file, so this one ends at once.
     expect(

@@ -31,7 +31,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// What every client of HTTP/2 sends first (RFC 9113 §3.4).
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// The largest header block that is looked at; `h2` refuses lists above 16 KiB anyway.
+/// The largest header block that is inspected.
 const BLOCK_BYTES_MAX: usize = 64 * 1024;
 /// The largest payload a frame may have unless the server allows more, which it does not.
 const FRAME_BYTES_MAX: usize = 16 * 1024;

@@ -9,12 +9,11 @@ use super::{Loudness, Notice};
 
 /// The feature gates that switch nothing: what happens instead, and the value that asks for just that.
 #[rustfmt::skip]
-const GATES: [(&str, &str, Option<bool>); 7] = [
+const GATES: [(&str, &str, Option<bool>); 6] = [
     ("FastLeaseKeepAlive", "there is only one way to renew a lease", Some(true)),
     ("LeaseCheckpoint", "the remaining TTL of leases is always checkpointed", Some(true)),
     ("LeaseCheckpointPersist", "lease checkpoints are always persisted", Some(true)),
     ("PriorityRequest", "a fixed share of the backlog is kept for leases, compaction and membership", None),
-    ("SetMemberLocalAddr", "the kernel chooses the source address of peer connections", Some(false)),
     ("StopGRPCServiceOnDefrag", "defragmentation never pauses the member", Some(false)),
     ("TxnModeWriteWithSharedBuffer", "there is no bbolt buffer", None),
 ];

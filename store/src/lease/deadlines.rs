@@ -162,6 +162,15 @@ impl Deadlines {
         Renewal::Renewed(ttl)
     }
 
+    /// Moves the deadline of a lease that has not run out to a full TTL from now, ahead of [`Deadlines::renew`]. This
+    /// promises nothing, so its checkpoint stays.
+    pub(super) fn extend(&mut self, id: i64, now: u64) {
+        let alive = |deadline: &&mut Deadline| !deadline.is_ending && deadline.ends > now;
+        if let Some(deadline) = self.leases.get_mut(&id).filter(alive) {
+            deadline.ends = deadline.ends.max(after(now, deadline.ttl));
+        }
+    }
+
     /// Whole seconds a lease has left, rounded as etcd does (downwards), never below 0.
     pub fn seconds_left(&self, id: i64, now: u64) -> Option<i64> {
         let deadline = self.leases.get(&id)?;
@@ -227,7 +236,7 @@ impl Deadlines {
     }
 
     fn set(&mut self, lease: Which, ttl: i64, left: i64, is_checkpointed: bool, now: u64) {
-        let ends = now.saturating_add((left.max(0) as u64).saturating_mul(1000));
+        let ends = after(now, left);
         let look = next_look(now, ends);
         self.leases.insert(
             lease.id,
@@ -252,6 +261,10 @@ impl Deadlines {
                 .collect();
         }
     }
+}
+
+fn after(now: u64, seconds: i64) -> u64 {
+    now.saturating_add((seconds.max(0) as u64).saturating_mul(1000))
 }
 
 fn next_look(now: u64, ends: u64) -> u64 {

@@ -1,27 +1,26 @@
 //! The lessor: on the leader, renews leases and proposes their expiry and TTL checkpoints.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use futures::stream::{self, StreamExt};
+use futures::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{Deadlines, Due, Renewal, Table, Which};
 use crate::apply::{Reply, Shared};
-use crate::command::{Command, LeaseCheckpoint};
+use crate::command::{Command, LeaseCheckpoint, LeaseLeft};
 use crate::metrics::Metrics;
 use crate::propose::Proposer;
 use crate::raft::{Link, ProposeError};
 
 /// How often deadlines are looked at; etcd's interval.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Maximum number of leases expired per tick, so that a burst does not starve other work (etcd revokes at most 1,000 a
-/// second).
-const DUE_MAX: usize = 500;
-/// Proposals of ends under way at once.
-const PARALLEL: usize = 16;
+/// The most expiries and checkpoints that are proposed together. The next ones wait until these are applied, so that a
+/// burst does not starve other writes.
+const DUE_MAX: usize = 1_000;
 
 /// Why a lease was not renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +44,12 @@ pub struct Lessor {
     led_in: AtomicU64,
     /// Some lease is gone.
     gone: Notify,
+    /// A renewal waits for a lease that has run out to be revoked.
+    overdue: Notify,
+    /// Held from choosing checkpoints until they are in the log, so that clearing one cannot overtake it.
+    checkpointing: tokio::sync::Mutex<()>,
+    /// Milliseconds that a new leader adds to every lease.
+    grace: u64,
     metrics: Arc<Metrics>,
 }
 
@@ -56,8 +61,17 @@ impl Lessor {
             deadlines: Mutex::default(),
             led_in: AtomicU64::new(0),
             gone: Notify::new(),
+            overdue: Notify::new(),
+            checkpointing: tokio::sync::Mutex::default(),
+            grace: 0,
             metrics,
         }
+    }
+
+    /// Extends all leases by this much after each election, as etcd does: clients need time to find a working member.
+    pub(crate) fn with_grace(self, grace: Duration) -> Self {
+        let grace = grace.as_millis() as u64;
+        Self { grace, ..self }
     }
 
     fn now(&self) -> u64 {
@@ -106,25 +120,76 @@ impl Lessor {
     /// # Errors
     /// See [`RenewError`].
     pub async fn renew(&self, id: i64, proposer: &Proposer) -> Result<i64, RenewError> {
-        let mut taken_back = None;
+        match self.renew_all(&[id], proposer).await?[0] {
+            0 => Err(RenewError::NotFound),
+            ttl => Ok(ttl),
+        }
+    }
+
+    /// Keeps leases from running out while their renewal waits for a quorum.
+    pub(crate) fn extend(&self, ids: &[i64]) {
+        let now = self.now();
+        let mut deadlines = self.deadlines.lock();
+        ids.iter().for_each(|id| deadlines.extend(*id, now));
+    }
+
+    /// As [`Lessor::renew`], with one proposal for all checkpoints to be cleared. A lease that does not exist gets 0.
+    pub(crate) async fn renew_all(
+        &self,
+        ids: &[i64],
+        proposer: &Proposer,
+    ) -> Result<Vec<i64>, RenewError> {
+        let mut ttls = vec![0; ids.len()];
+        // The position of each lease that is not renewed yet, and its checkpoint that has been cleared.
+        let mut pending: Vec<_> = (0..ids.len()).map(|at| (at, None)).collect();
         loop {
-            let gone = self.gone.notified();
-            tokio::pin!(gone);
+            let mut gone = pin!(self.gone.notified());
             gone.as_mut().enable();
-            let renewal = self.deadlines.lock().renew(id, taken_back, self.now());
-            match renewal {
-                Renewal::Renewed(ttl) => {
-                    self.metrics.lease.renewed.inc();
-                    return Ok(ttl);
-                }
-                Renewal::TakeBack(checkpoint) => {
-                    let term = self.led_in.load(Ordering::Acquire);
-                    take_back(checkpoint.lease, term, proposer).await?;
-                    taken_back = Some(checkpoint);
-                }
-                Renewal::Ending => gone.await,
-                Renewal::Unknown => return Err(RenewError::NotFound),
+            let mut to_clear = Vec::new();
+            {
+                let now = self.now();
+                let mut deadlines = self.deadlines.lock();
+                pending.retain_mut(|(at, cleared)| {
+                    match deadlines.renew(ids[*at], *cleared, now) {
+                        Renewal::Renewed(ttl) => {
+                            self.metrics.lease.renewed.inc();
+                            ttls[*at] = ttl;
+                            false
+                        }
+                        Renewal::TakeBack(checkpoint) => {
+                            to_clear.push(checkpoint.lease.left(0));
+                            *cleared = Some(checkpoint);
+                            true
+                        }
+                        Renewal::Ending => true,
+                        Renewal::Unknown => false,
+                    }
+                });
             }
+            if pending.is_empty() {
+                return Ok(ttls);
+            }
+            if to_clear.is_empty() {
+                self.overdue.notify_one();
+                gone.await;
+            } else {
+                self.clear_checkpoints(to_clear, proposer).await?;
+            }
+        }
+    }
+
+    async fn clear_checkpoints(
+        &self,
+        leases: Vec<LeaseLeft>,
+        proposer: &Proposer,
+    ) -> Result<(), RenewError> {
+        let term = self.led_in.load(Ordering::Acquire);
+        drop(self.checkpointing.lock().await);
+        let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
+        match proposer.propose(&command).await? {
+            Ok(Reply::Fenced) => Err(RenewError::LeaderChanged),
+            Ok(_) => Ok(()),
+            Err(_) => Err(RenewError::NotFound),
         }
     }
 
@@ -132,8 +197,13 @@ impl Lessor {
     pub async fn run(&self, state: Shared, proposer: Proposer, link: &Link) {
         let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut leader_term = link.leader_term();
         loop {
-            ticks.tick().await;
+            tokio::select! {
+                _ = ticks.tick() => {}
+                () = self.overdue.notified() => {}
+            }
+            leader_term.mark_unchanged();
             if !link.is_leader() {
                 self.led_in.store(0, Ordering::Relaxed);
                 continue;
@@ -144,9 +214,10 @@ impl Lessor {
             }
             let term = link.term();
             self.take_over(&state, term);
-            let due = self.deadlines.lock().due(self.now(), DUE_MAX);
-            if !due.is_empty() {
-                self.propose(due, term, &proposer).await;
+            // What is proposed counts only in this term, so nothing waits for it in the next.
+            tokio::select! {
+                () = self.propose_due(term, &proposer) => {}
+                _ = leader_term.changed() => {}
             }
         }
     }
@@ -164,41 +235,48 @@ impl Lessor {
         if self.led_in.swap(term, Ordering::AcqRel) == term {
             return;
         }
-        deadlines.take_over(&state.leases, now);
+        deadlines.take_over(&state.leases, now + self.grace);
     }
 
-    async fn propose(&self, due: Vec<Due>, term: u64, proposer: &Proposer) {
-        let mut leases = Vec::new();
-        let mut ends = Vec::new();
-        for due in due {
-            match due {
-                Due::Expire(lease) => ends.push(lease),
-                Due::Checkpoint(lease, seconds) => leases.push(lease.left(seconds)),
+    /// Proposes expiries and checkpoints until none is due.
+    async fn propose_due(&self, term: u64, proposer: &Proposer) {
+        loop {
+            let checkpointing = self.checkpointing.lock().await;
+            let due = self.deadlines.lock().due(self.now(), DUE_MAX);
+            let is_last = due.len() < DUE_MAX;
+            let (mut leases, mut expiries) = (Vec::new(), Vec::new());
+            for due in due {
+                match due {
+                    Due::Expire(lease) => expiries.push(self.expire(lease, term, proposer)),
+                    Due::Checkpoint(lease, seconds) => leases.push(lease.left(seconds)),
+                }
+            }
+            let checkpoint = async move {
+                if !leases.is_empty() {
+                    let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
+                    if let Err(error) = proposer.propose(&command).await {
+                        tracing::debug!(%error, "failed to write lease checkpoint");
+                    }
+                }
+                drop(checkpointing);
+            };
+            join(checkpoint, join_all(expiries)).await;
+            if is_last {
+                return;
             }
         }
-        if !leases.is_empty() {
-            let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
-            if let Err(error) = proposer.propose(&command).await {
-                tracing::debug!(%error, "failed to write lease checkpoint");
-            }
+    }
+
+    async fn expire(&self, lease: Which, term: u64, proposer: &Proposer) {
+        let command = Command::LeaseExpire(lease.expire(term));
+        match proposer.propose(&command).await {
+            Ok(Ok(Reply::Fenced)) => {}
+            Ok(Ok(_)) => self.metrics.server.lease_expired.inc(),
+            // Somebody revoked it first.
+            Ok(Err(crate::apply::Error::Lease(_))) => {}
+            Ok(Err(error)) => self.try_again(lease, &error),
+            Err(error) => self.try_again(lease, &error),
         }
-        stream::iter(ends)
-            .for_each_concurrent(PARALLEL, |lease| async move {
-                // While others were ended, it may have been revoked.
-                if !self.deadlines.lock().is_ending(lease) {
-                    return;
-                }
-                let command = Command::LeaseExpire(lease.expire(term));
-                match proposer.propose(&command).await {
-                    Ok(Ok(Reply::Fenced)) => {}
-                    Ok(Ok(_)) => self.metrics.server.lease_expired.inc(),
-                    // Somebody revoked it first.
-                    Ok(Err(crate::apply::Error::Lease(_))) => {}
-                    Ok(Err(error)) => self.try_again(lease, &error),
-                    Err(error) => self.try_again(lease, &error),
-                }
-            })
-            .await;
     }
 
     fn try_again(&self, lease: Which, error: &dyn std::error::Error) {
@@ -206,15 +284,5 @@ impl Lessor {
         tracing::warn!(lease = %format_args!("{id:x}"), %error, "failed to revoke lease");
         let next = self.now() + INTERVAL.as_millis() as u64;
         self.deadlines.lock().retry(lease, next);
-    }
-}
-
-async fn take_back(lease: Which, term: u64, proposer: &Proposer) -> Result<(), RenewError> {
-    let leases = vec![lease.left(0)];
-    let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
-    match proposer.propose(&command).await? {
-        Ok(Reply::Fenced) => Err(RenewError::LeaderChanged),
-        Ok(_) => Ok(()),
-        Err(_) => Err(RenewError::NotFound),
     }
 }

@@ -220,3 +220,14 @@ fn leases_are_listed_by_their_end() {
     deadlines.remove(7);
     assert_eq!(deadlines.by_end(), [6, 5]);
 }
+
+#[test]
+fn a_lease_does_not_run_out_while_its_renewal_waits_for_a_quorum() {
+    let mut deadlines = Deadlines::default();
+    deadlines.insert(lease(1), 2, 2, 0);
+    deadlines.insert(lease(2), 1, 1, 0);
+    deadlines.extend(1, 1_900);
+    deadlines.extend(2, 1_900);
+    assert_eq!(deadlines.renew(1, None, 2_500), Renewal::Renewed(2));
+    assert_eq!(deadlines.renew(2, None, 2_500), Renewal::Ending);
+}

@@ -82,6 +82,7 @@ pub(super) fn ask(
         Some(async move { (url, peer::members(dialer, &parsed, timeout).await) })
     });
     let mut asking: FuturesUnordered<_> = asking.collect();
+    let mut failures = Vec::new();
     runtime.block_on(async {
         while let Some((url, answer)) = asking.next().await {
             match answer {
@@ -90,9 +91,19 @@ pub(super) fn ask(
                         return;
                     }
                 }
-                Err(error) => {
-                    tracing::debug!(address = url, %error, "failed to get cluster response");
+                Err(error) => failures.push((url, error)),
+            }
+        }
+        for (address, error) in failures {
+            match &error {
+                // The members of a new cluster are not up yet; the transport reports those that stay away.
+                _ if timeout == NEW_TIMEOUT => {
+                    tracing::debug!(address, %error, "failed to get cluster response");
                 }
+                peer::AskError::Dial(dial) => {
+                    tracing::warn!(address, %error, remedy = dial.remedy(), "failed to get cluster response");
+                }
+                _ => tracing::warn!(address, %error, "failed to get cluster response"),
             }
         }
     });

@@ -23,6 +23,9 @@ use crate::snapshot_transfer::{self, Greeting, Inbox};
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to look whether it did.
 const INSTALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a snapshot transfer may seem to stand still. The transport detects a dead receiver; this has to cover the
+/// 10 MiB that can be in flight on a slow link.
+const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The local member as the peer transport calls it.
 pub(super) struct Local {
@@ -79,7 +82,10 @@ impl peer::Local for Local {
         let sending = snapshot_transfer::send(
             self.member.state.clone(),
             greeting,
-            snapshot_transfer::Options::default(),
+            snapshot_transfer::Options {
+                stall: SNAPSHOT_STALL_TIMEOUT,
+                ..Default::default()
+            },
             frames.outgoing,
             frames.incoming,
         );
@@ -116,8 +122,7 @@ impl peer::Local for Local {
 
     fn renew(&self, ids: Vec<i64>) -> BoxFuture<'_, Result<LeaseRenewResponse, Status>> {
         async move {
-            let renewals = ids.into_iter().map(|id| self.member.renew_here(id));
-            let ttls = futures::future::try_join_all(renewals).await?;
+            let ttls = self.member.renew_all_here(&ids).await?;
             let term = self.member.raft.link().term();
             Ok(LeaseRenewResponse { ttls, term })
         }

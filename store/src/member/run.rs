@@ -121,7 +121,7 @@ pub fn start(
     drop(boot);
     let raft = started.handle;
     let hub = Arc::new(Hub::new(state.clone(), metrics.clone()));
-    let leases = Arc::new(Lessor::new(metrics.clone()));
+    let leases = Arc::new(Lessor::new(metrics.clone()).with_grace(config.election_timeout));
     leases.replaced(&state.read().leases);
     let is_enabled = state.read().auth.is_enabled();
     let tokens = Arc::new(Tokens::new(scheme, config.auth_token_ttl, is_enabled));
@@ -277,32 +277,8 @@ impl Running {
     /// Transfers leadership, if this member is the leader and another can take over. Waits at most one election
     /// timeout.
     pub async fn hand_over(&self, election_timeout: Duration) {
-        let link = self.raft.link();
-        if !link.is_leader() || link.is_sole_voter() {
-            return;
-        }
-        let own = self.member.identity.member_id;
-        let progress = self.raft.progress().await;
         let is_reached = |id| self.member.others.active_since(id).is_some();
-        let Some(to) = successor(own, &progress, is_reached) else {
-            tracing::warn!("skipped leadership transfer: no other voter is active");
-            return;
-        };
-        tracing::info!(
-            "local-member-id" = %format_args!("{own:x}"),
-            "transferee-member-id" = %format_args!("{to:x}"),
-            "leadership transfer starting"
-        );
-        self.raft.transfer_leader(to);
-        let began = Instant::now();
-        while link.is_leader() || link.leader() == 0 {
-            if began.elapsed() > election_timeout {
-                tracing::warn!("leadership transfer timed out");
-                return;
-            }
-            tokio::time::sleep(LEADER_POLL).await;
-        }
-        tracing::info!(took = ?began.elapsed(), "leadership transfer finished");
+        transfer_leadership(&self.member, election_timeout, is_reached).await;
     }
 
     /// Stops everything; what was acknowledged is in the log.
@@ -322,6 +298,39 @@ impl Running {
             Err(_) => Ok(()),
         }
     }
+}
+
+/// Transfers leadership to an eligible voter, if this member is the leader. Waits at most one election timeout.
+pub(super) async fn transfer_leadership(
+    member: &Member,
+    election_timeout: Duration,
+    is_eligible: impl Fn(u64) -> bool,
+) {
+    let link = member.raft.link();
+    if !link.is_leader() || link.is_sole_voter() {
+        return;
+    }
+    let own = member.identity.member_id;
+    let progress = member.raft.progress().await;
+    let Some(to) = successor(own, &progress, is_eligible) else {
+        tracing::warn!("skipped leadership transfer: no other voter is active");
+        return;
+    };
+    tracing::info!(
+        "local-member-id" = %format_args!("{own:x}"),
+        "transferee-member-id" = %format_args!("{to:x}"),
+        "leadership transfer starting"
+    );
+    member.raft.transfer_leader(to);
+    let began = Instant::now();
+    while link.is_leader() || link.leader() == 0 {
+        if began.elapsed() > election_timeout {
+            tracing::warn!("leadership transfer timed out");
+            return;
+        }
+        tokio::time::sleep(LEADER_POLL).await;
+    }
+    tracing::info!(took = ?began.elapsed(), "leadership transfer finished");
 }
 
 /// Who is to lead next: of the voters that are reached the one that has most of the log. raft takes a

@@ -8,18 +8,20 @@ use std::time::Duration;
 use rustix::mm::MlockAllFlags;
 use tokio::sync::{Notify, oneshot, watch};
 
+use super::clients::{self, Listeners};
 use super::local::Local;
-use super::{Error, Running, bootstrap, corrupt, open, start};
+use super::metrics_port::MetricsPort;
+use super::{Error, Running, bootstrap, corrupt, health, open, start};
 use crate::cluster::Members;
 use crate::config::Config;
 use crate::disk::Real;
-use crate::etcd::{Failure, Ready, Start};
-use crate::gateway;
-use crate::http::{self, Access, Probe};
+use crate::etcd::{Failure, Start};
+use crate::http::{self, Probe};
 use crate::metrics::Metrics;
 use crate::peer::{self, Dialer, Peers};
+use crate::raft::LostLog;
 use crate::rpc::{LocalKv, Member};
-use crate::serve::{self, Bound, Options, Services};
+use crate::serve::{self, Bound, ConnectionLimit, Options, Services};
 use crate::snapshot_transfer::Inbox;
 use crate::spans::Spans;
 
@@ -42,6 +44,8 @@ enum End {
     Requested,
     /// Its log cannot be written any more.
     LogBroken,
+    /// Its log lacks entries that it has acknowledged.
+    LogLost(LostLog),
     /// It belongs to the cluster no more.
     Removed,
 }
@@ -75,9 +79,22 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let spans = spans.map(Arc::new);
     let metrics = Arc::new(Metrics::new(config.metrics_extensive)?);
     let config = Arc::new(config);
+    let (for_metrics, bound) = bound.into_iter().partition(Bound::is_for_metrics);
+    let limit = ConnectionLimit::of_process();
+    let (unfit_sender, unfit) = watch::channel(None);
+    let metrics_port = MetricsPort::start(
+        for_metrics,
+        &config,
+        metrics.clone(),
+        limit.clone(),
+        unfit.clone(),
+    );
     let opening = config.clone();
     let runtime = tokio::runtime::Handle::current();
-    let dialer = Dialer::new(config.peer_security.tls.clone());
+    let mut dialer = Dialer::new(config.peer_security.tls.clone());
+    if config.gates.enabled("SetMemberLocalAddr") {
+        dialer = dialer.bound_to(&config.initial_advertise_peer_urls).await;
+    }
     let asker = dialer.clone();
     let opened = tokio::task::spawn_blocking(move || {
         open(&opening, Arc::new(Real::new()), &|urls, timeout, heard| {
@@ -99,6 +116,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let runtime = tokio::runtime::Handle::current();
     let peers = Peers::new(settings, metrics.clone(), runtime);
     let mut running = start(&config, opened, metrics, peers.clone(), peers.clone())?;
+    metrics_port.started(running.member.clone());
     let removed = Arc::new(Notify::new());
     // As in etcd a member that is new to its cluster has nothing that could differ.
     let is_checking = config.gates.enabled("InitialCorruptCheck") && data.is_initialized();
@@ -113,10 +131,14 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let serving_peers = serve_peers(&running, &config, &peers, bound_peers, peers_stopped);
     let connecting = tokio::spawn(connect(peers.clone(), running.members.clone()));
     let hurrying = tokio::spawn(hurry(peers.clone(), running.member.clone(), config.clone()));
+    let monitoring = tokio::spawn(health::run(
+        running.member.clone(),
+        peers.clone(),
+        unfit_sender,
+    ));
 
     let failed = std::mem::replace(&mut running.failed, oneshot::channel().1);
-    let own = running.member.identity.member_id;
-    let mut end = pin!(end(own, stop, failed, running.members.clone(), removed));
+    let mut end = pin!(end(running.member.clone(), stop, failed, removed));
     let joined = tokio::select! {
         joined = join(&running, &config, &is_hashing) => Ok(joined?),
         end = &mut end => Err(end),
@@ -128,10 +150,20 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
             if let Some(routes) = routes {
                 let _ = routes.send(running.member.routes());
             }
-            serve_clients(&running, &config, bound, spans.clone(), ready, end).await
+            let listeners = Listeners {
+                services: clients::services(&running, &config, spans.clone()),
+                options: Options::new(&config),
+                limit,
+                unfit,
+            };
+            metrics_port.serving();
+            ready.notify();
+            serve_clients(&running, listeners, bound, end).await
         }
         Err(end) => end,
     };
+    monitoring.abort();
+    metrics_port.stop().await;
     let stopped = tokio::task::spawn_blocking(move || {
         if let Some(spans) = spans {
             spans.stop();
@@ -149,6 +181,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     stopped?;
     match end {
         End::LogBroken => Err("WAL is no longer writable".into()),
+        End::LogLost(lost) => Err(lost.into()),
         End::Requested | End::Removed => Ok(()),
     }
 }
@@ -228,7 +261,7 @@ fn serve_peers(
     let probe: Arc<dyn Probe> = running.member.clone();
     let services = Services {
         routes: peers.routes(),
-        http: http::peer_router(probe.clone()),
+        http: http::peer_router(probe.clone()).merge(peers.callback_router()),
         metrics_http: http::peer_router(probe),
         metrics: running.member.metrics.clone(),
         spans: None,
@@ -240,41 +273,19 @@ fn serve_peers(
 /// Serves clients until the end.
 async fn serve_clients(
     running: &Running,
-    config: &Config,
+    listeners: Listeners,
     bound: Vec<Bound>,
-    spans: Option<Arc<Spans>>,
-    ready: Ready,
     end: impl Future<Output = End>,
 ) -> End {
-    let probe: Arc<dyn Probe> = running.member.clone();
-    let metrics = running.member.metrics.clone();
-    let access = Access {
-        hosts: config.host_whitelist.clone(),
-        origins: config.cors.clone(),
-    };
-    let routes = running.member.routes();
-    let gateway = config
-        .enable_grpc_gateway
-        .then(|| gateway::router(routes.clone(), config.max_receive_bytes()));
-    let second = config
-        .enable_v2
-        .then(|| http::v2::router(running.member.clone()));
-    let services = Services {
-        routes,
-        http: http::client_router(probe.clone(), metrics.clone(), gateway, second, access),
-        metrics_http: http::metrics_router(probe, metrics.clone()),
-        metrics,
-        spans,
-        apart: running.writers.clone(),
-    };
-    ready.notify();
     let (stop, stopped) = watch::channel(false);
-    let mut served = pin!(serve::run(bound, services, Options::new(config), stopped));
+    let mut served = pin!(listeners.run(bound, stopped));
     let end = async {
         let reason = end.await;
         // While clients are still served: they need not notice that another member leads.
         if reason == End::Requested {
-            running.hand_over(config.election_timeout).await;
+            running
+                .hand_over(running.member.limits.election_timeout)
+                .await;
         }
         reason
     };
@@ -283,7 +294,7 @@ async fn serve_clients(
         reason = &mut end => {
             // Requests under way may end, unless there is no log that could keep them.
             let _ = stop.send(true);
-            if reason != End::LogBroken {
+            if matches!(reason, End::Requested | End::Removed) {
                 served.await;
             }
             reason
@@ -295,12 +306,12 @@ async fn serve_clients(
 
 /// Waits for the first reason to end.
 async fn end(
-    own: u64,
+    member: Arc<Member>,
     mut stop: watch::Receiver<bool>,
     failed: oneshot::Receiver<()>,
-    mut members: watch::Receiver<Members>,
     removed: Arc<Notify>,
 ) -> End {
+    let (own, mut members) = (member.identity.member_id, member.members.clone());
     let is_removed = async {
         tokio::select! {
             Ok(_) = members.wait_for(|members| members.is_removed(own)) => {}
@@ -313,6 +324,7 @@ async fn end(
         // Who could ask for it being gone is a stop too.
         _ = stop.wait_for(|stop| *stop) => End::Requested,
         Ok(()) = failed => End::LogBroken,
+        lost = member.raft.link().lost_log() => End::LogLost(lost),
         () = is_removed => {
             tracing::warn!(
                 "local-member-id" = %format_args!("{own:x}"),

@@ -1,27 +1,31 @@
 //! Dials peers: TCP or a Unix socket, TLS if the URL requires it, HTTP/2, and the identifying metadata on every call.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use dial::preface::{PrefaceDetector, PrefaceError};
 use http::uri::{PathAndQuery, Scheme as UriScheme};
 use http::{Request, Response, Uri};
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use proto::peer::notices_client::NoticesClient;
 use proto::peer::peer_client::PeerClient;
 use tls::Trust;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
-use tokio::task::AbortHandle;
+use tokio::task::JoinSet;
 use tokio_util::either::Either;
 use tonic::body::Body;
 
 use super::greeting::Greeting;
+use super::server::{PONG_TIMEOUT, ping_interval};
 use crate::config::Url;
+use crate::idle_timeout::IdleTimeout;
 use crate::inline_executor::InlineExecutor;
 
 /// What the other end may send on one stream before it was read: answers are small.
@@ -37,8 +41,17 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 512 * 1024 * 1024;
 pub(super) struct Timeouts {
     /// To take a connection.
     pub(super) dial: Duration,
-    /// To answer a ping.
-    pub(super) silence: Duration,
+    /// Without a byte from the peer.
+    pub(super) read: Duration,
+    /// The same while a write is blocked.
+    pub(super) write: Duration,
+}
+
+/// The protocol that TLS negotiates.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Protocol {
+    Http1,
+    Http2,
 }
 
 /// Why there is no connection.
@@ -96,17 +109,57 @@ impl DialError {
             Self::NoUrl | Self::Setup(_) => false,
         }
     }
+
+    /// Whether a server responded, but not as a member of this cluster's kind and with its certificates.
+    pub(super) fn is_misconfiguration(&self) -> bool {
+        match self {
+            Self::Tls { source, .. } => !source.is_end(),
+            Self::NoUrl | Self::Setup(_) => true,
+            Self::Socket { .. } | Self::Http { .. } => self.preface_error().is_some(),
+        }
+    }
+
+    /// What the operator should check.
+    pub(crate) fn remedy(&self) -> &'static str {
+        match (self, self.preface_error()) {
+            (_, Some(PrefaceError::Http1)) => {
+                "the server there is etcd or another program, but all members must be Pintle: correct the peer URL, or migrate by snapshot"
+            }
+            (_, Some(PrefaceError::ExpectsTls)) => "use https:// in the peer URL",
+            _ if self.is_misconfiguration() => {
+                "check the scheme of the peer URL, and that each member's --peer-cert-file names its address and is signed by the other's --peer-trusted-ca-file"
+            }
+            _ => "check that the member runs, its log, its peer URL and the firewall",
+        }
+    }
+
+    fn preface_error(&self) -> Option<&PrefaceError> {
+        match self {
+            Self::Socket { source, .. } => source.get_ref()?.downcast_ref(),
+            _ => None,
+        }
+    }
+
+    fn socket(url: &Url, source: io::Error) -> Self {
+        Self::Socket {
+            network: if url.is_unix() { "unix" } else { "tcp" },
+            address: url.address(),
+            source,
+        }
+    }
 }
 
 /// A connection; ends when this is dropped.
 pub(super) struct Connection {
     pub(super) client: Client,
-    task: AbortHandle,
+    pub(super) notices: NoticesClient<Caller>,
+    tasks: JoinSet<()>,
 }
 
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.task.abort();
+impl Connection {
+    /// Runs a task for as long as the connection lasts.
+    pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(task);
     }
 }
 
@@ -143,7 +196,13 @@ pub struct Dialer {
     settings: Arc<tls::Settings>,
     /// Made for the first URL that asks for it: the machine's own authorities take long to read.
     tls: Arc<OnceLock<Result<tls::Client, String>>>,
+    /// The local address of TCP connections; the kernel chooses if there is none.
+    source: Option<IpAddr>,
 }
+
+/// A connection to a peer before HTTP.
+type Socket = Either<Plain, Box<tls::ClientStream<Plain>>>;
+type Plain = Either<TcpStream, UnixStream>;
 
 impl Dialer {
     /// What shows the certificate of this member to the others.
@@ -152,7 +211,25 @@ impl Dialer {
         Self {
             settings: Arc::new(settings),
             tls: Arc::default(),
+            source: None,
         }
+    }
+
+    /// Dials from the first of these URLs that has a specific address other than loopback (`SetMemberLocalAddr`).
+    pub(crate) async fn bound_to(mut self, advertised: &[Url]) -> Self {
+        for url in advertised.iter().filter(|url| !url.is_unix()) {
+            let found = tokio::net::lookup_host(&url.authority).await;
+            let mut ips = found.into_iter().flatten().map(|address| address.ip());
+            self.source = ips.find(|ip| !ip.is_loopback() && !ip.is_unspecified());
+            if let Some(source) = self.source {
+                tracing::info!("local-address" = %source, "dialing peers from the advertised address");
+                return self;
+            }
+        }
+        tracing::warn!(
+            "SetMemberLocalAddr has no effect: --initial-advertise-peer-urls has no address other than loopback"
+        );
+        self
     }
 
     /// Connects to a member; `executor` is for the tasks of the connection. Must run inside the
@@ -167,64 +244,63 @@ impl Dialer {
         greeting: Option<Greeting>,
         executor: InlineExecutor,
     ) -> Result<Connection, DialError> {
-        let (network, address) = (network(url), url.address());
-        let connecting = self.connect(url, timeouts, greeting, executor);
-        let dialling = tokio::time::timeout(timeouts.dial, connecting);
-        dialling.await.unwrap_or_else(|_| {
+        let socket = self.open(url, Protocol::Http2, timeouts.dial).await?;
+        handshake(socket, url, timeouts, greeting, executor).await
+    }
+
+    /// Opens a socket, with TLS if the URL requires it.
+    pub(super) async fn open(
+        &self,
+        url: &Url,
+        protocol: Protocol,
+        timeout: Duration,
+    ) -> Result<Socket, DialError> {
+        let opening = tokio::time::timeout(timeout, self.connect(url, protocol));
+        opening.await.unwrap_or_else(|_| {
             let source = io::Error::new(io::ErrorKind::TimedOut, "i/o timeout");
-            Err(DialError::Socket {
-                network,
-                address,
-                source,
-            })
+            Err(DialError::socket(url, source))
         })
     }
 
-    async fn connect(
-        &self,
-        url: &Url,
-        timeouts: Timeouts,
-        greeting: Option<Greeting>,
-        executor: InlineExecutor,
-    ) -> Result<Connection, DialError> {
+    async fn connect(&self, url: &Url, protocol: Protocol) -> Result<Socket, DialError> {
         let address = url.address();
         let opened = match url.is_unix() {
             true => UnixStream::connect(&address).await.map(Either::Right),
-            false => connect(&address).await.map(Either::Left),
+            false => self.connect_tcp(&address).await.map(Either::Left),
         };
-        let socket = match opened {
-            Ok(socket) => socket,
-            Err(source) => {
-                return Err(DialError::Socket {
-                    network: network(url),
-                    address,
-                    source,
-                });
-            }
-        };
+        let socket = opened.map_err(|source| DialError::socket(url, source))?;
         if !url.is_tls() {
-            return speak(socket, url, timeouts, greeting, executor).await;
+            return Ok(Either::Left(socket));
         }
         let tls = self.tls.get_or_init(|| {
             tls::Client::new(&self.settings, Trust::Checked).map_err(|error| error.to_string())
         });
         let tls = tls.as_ref().map_err(|why| DialError::Setup(why.clone()))?;
-        match tls.connect(url.host(), socket).await {
-            Ok(socket) => speak(socket, url, timeouts, greeting, executor).await,
+        let secured = match protocol {
+            Protocol::Http1 => tls.connect_http1(url.host(), socket).await,
+            Protocol::Http2 => tls.connect(url.host(), socket).await,
+        };
+        match secured {
+            Ok(socket) => Ok(Either::Right(Box::new(socket))),
             Err(source) => Err(DialError::Tls { address, source }),
+        }
+    }
+
+    async fn connect_tcp(&self, authority: &str) -> io::Result<TcpStream> {
+        let found = tokio::net::lookup_host(authority).await?;
+        match dial::tcp::connect(found, self.source).await {
+            Ok(socket) => {
+                tune(&socket);
+                Ok(socket)
+            }
+            Err(Some((_, error))) => Err(error),
+            Err(None) => Err(io::Error::new(io::ErrorKind::NotFound, "no such host")),
         }
     }
 }
 
-fn network(url: &Url) -> &'static str {
-    match url.is_unix() {
-        true => "unix",
-        false => "tcp",
-    }
-}
-
-/// Begins HTTP/2 on a connection.
-async fn speak(
+/// Starts HTTP/2 on a connection to the peer at `url`, and waits for the peer's preface.
+pub(super) async fn handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     url: &Url,
     timeouts: Timeouts,
@@ -232,9 +308,8 @@ async fn speak(
     executor: InlineExecutor,
 ) -> Result<Connection, DialError> {
     let address = url.authority.clone();
-    // A stopped process keeps its sockets open: only silence tells. The ping goes out after half
-    // of the time and must be answered within the other half.
-    let half = timeouts.silence / 2;
+    let socket = IdleTimeout::new(socket, timeouts.read, timeouts.write);
+    let (socket, preface) = PrefaceDetector::new(socket);
     let mut builder = http2::Builder::new(executor.clone());
     builder
         .timer(TokioTimer::new())
@@ -242,45 +317,37 @@ async fn speak(
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
         .max_send_buf_size(SEND_BUFFER_BYTES)
-        .keep_alive_interval(half)
-        .keep_alive_timeout(half)
+        .keep_alive_interval(ping_interval(timeouts.read))
+        .keep_alive_timeout(PONG_TIMEOUT)
         .keep_alive_while_idle(true);
     let handshake = builder.handshake(TokioIo::new(socket)).await;
-    let (requests, connection) = match handshake {
-        Ok(made) => made,
-        Err(source) => return Err(DialError::Http { address, source }),
-    };
-    let task = tokio::spawn(executor.run(async move {
+    let (requests, connection) = handshake.map_err(|source| DialError::Http { address, source })?;
+    let mut tasks = JoinSet::new();
+    tasks.spawn(executor.run(async move {
         if let Err(error) = connection.await {
             tracing::debug!(%error, "peer connection closed with an error");
         }
     }));
+    if let Err(error) = preface.await.unwrap_or(Err(PrefaceError::Closed)) {
+        let source = match error {
+            PrefaceError::Closed => {
+                io::Error::new(io::ErrorKind::ConnectionReset, "closed by the peer")
+            }
+            PrefaceError::Io(error) => error,
+            other => io::Error::other(other),
+        };
+        return Err(DialError::socket(url, source));
+    }
     let caller = Caller {
         requests,
         greeting: greeting.map(Arc::new),
     };
-    let client =
-        PeerClient::with_origin(caller, origin(url)).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let client = PeerClient::with_origin(caller.clone(), origin(url));
     Ok(Connection {
-        client,
-        task: task.abort_handle(),
+        client: client.max_decoding_message_size(MESSAGE_BYTES_MAX),
+        notices: NoticesClient::with_origin(caller, origin(url)),
+        tasks,
     })
-}
-
-/// Tries the addresses of a host in turn.
-async fn connect(authority: &str) -> io::Result<TcpStream> {
-    let mut last = io::Error::new(io::ErrorKind::NotFound, "no such host");
-    let found: Vec<SocketAddr> = tokio::net::lookup_host(authority).await?.collect();
-    for address in found {
-        match TcpStream::connect(address).await {
-            Ok(socket) => {
-                tune(&socket);
-                return Ok(socket);
-            }
-            Err(error) => last = error,
-        }
-    }
-    Err(last)
 }
 
 /// Small messages leave at once, and a lost one is repeated at a steady pace instead of ever more

@@ -17,12 +17,13 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use futures::Stream;
-use proto::peer::{MessageBatch, Receipt};
+use proto::peer::{DiskState, MessageBatch, Receipt};
 use tokio::time::MissedTickBehavior;
 use tonic::{Code, Streaming};
 
+use super::connect::connect;
 use super::dial::{Connection, DialError};
-use super::greeting::{Greeting, Refusal};
+use super::greeting::Refusal;
 use super::kind::Kind;
 use super::link::Link;
 use super::peers::Shared;
@@ -155,11 +156,28 @@ impl Lane {
                 _ => {}
             }
             attempt = attempt.wrapping_add(1);
+            // An attempt that timed out has been its own backoff.
+            let spent = if was_up {
+                Duration::ZERO
+            } else {
+                began.elapsed()
+            };
             tokio::select! {
-                () = tokio::time::sleep(pause) => pause = (pause * 2).min(BACKOFF_MAX),
+                () = self.back_off(pause.saturating_sub(spent)) => pause = (pause * 2).min(BACKOFF_MAX),
                 _ = heard.changed() => pause = BACKOFF_MIN,
                 _ = urls.changed() => pause = BACKOFF_MIN,
             }
+        }
+    }
+
+    /// Waits before the next attempt. A peer with a stalled disk may not serve log entries, and would only collect the
+    /// connections for them.
+    async fn back_off(&self, delay: Duration) {
+        tokio::time::sleep(delay).await;
+        if self.kind == Kind::Append {
+            let mut disk = self.link.disk.subscribe();
+            // The link is held by this task, so its sender cannot be gone.
+            let _ = disk.wait_for(|disk| *disk != DiskState::Stalled).await;
         }
     }
 
@@ -167,12 +185,8 @@ impl Lane {
     async fn open(&self, url: &Url) -> Result<Session, Lost> {
         let (link, settings) = (&self.link, &self.shared.settings);
         let stream = link.queue(self.kind).open();
-        let greeting = Greeting::new(settings, self.shared.own_urls(), link.id, self.kind);
-        let dialling =
-            settings
-                .dialer
-                .dial(url, settings.timeouts(), Some(greeting), self.executor());
-        let mut connection = dialling.await?;
+        let mut connection =
+            connect(&self.shared, link, url, self.kind, || self.executor()).await?;
         let batches = Batches {
             link: link.clone(),
             kind: self.kind,
@@ -232,17 +246,10 @@ impl Lane {
                     Ok(None) => return Lost::Ended,
                     Err(status) => return self.refused(&status),
                 },
-                _ = ticks.tick() => {
-                    if asked.is_some_and(|asked| asked.elapsed() > settings.read_timeout)
-                        || self.link.queue(self.kind).waiting_for() > settings.write_timeout
-                    {
-                        return Lost::Silent;
-                    }
-                    if probing && asked.is_none() {
-                        number += 1;
-                        asked = Some(Instant::now());
-                        self.link.queue(self.kind).probe(number);
-                    }
+                _ = ticks.tick(), if probing && asked.is_none() => {
+                    number += 1;
+                    asked = Some(Instant::now());
+                    self.link.queue(self.kind).probe(number);
                 }
             }
         }
@@ -338,6 +345,7 @@ impl Lane {
         }
         if self.kind == Kind::Control {
             link.set_client(None);
+            link.set_disk(DiskState::Ok);
             // A change of URLs is no failure of the member.
             if !matches!(lost, Lost::Moved) {
                 link.status.deactivate(&self.described(lost));

@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use proto::peer::DiskState;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::dial::Client;
 use super::kind::Kind;
 use super::queue::Queue;
+use super::renew::Renewals;
 use super::status::Status;
 use crate::config::Url;
 use crate::metrics::{Metrics, PeerMetrics};
@@ -29,6 +31,9 @@ pub(super) struct Link {
     pub(super) urls: watch::Sender<Arc<[Url]>>,
     /// Told when the member has been heard of: then it is worth trying again at once.
     pub(super) heard: watch::Sender<()>,
+    /// What the peer last reported of its disk, while it is connected.
+    pub(super) disk: watch::Sender<DiskState>,
+    pub(super) renewals: Arc<Renewals>,
     pub(super) status: Status,
     pub(super) peer_metrics: PeerMetrics,
     /// The way for single calls, while the member is reached.
@@ -46,6 +51,8 @@ impl Link {
             append: Queue::new(APPEND_BYTES_MAX),
             urls: watch::Sender::new(urls),
             heard: watch::Sender::new(()),
+            disk: watch::Sender::default(),
+            renewals: Arc::default(),
             status: Status::new(
                 id,
                 peer_metrics.active.clone(),
@@ -73,6 +80,11 @@ impl Link {
             }
             is_new
         })
+    }
+
+    pub(super) fn set_disk(&self, disk: DiskState) {
+        self.disk
+            .send_if_modified(|known| std::mem::replace(known, disk) != disk);
     }
 
     /// Since when it is reached.

@@ -1,22 +1,26 @@
 //! The set of remote peers: follows membership changes and routes outgoing Raft messages.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use failures::FailureLog;
 use parking_lot::{Mutex, RwLock};
+use proto::peer::DiskState;
+use proto::peer::notices_server::NoticesServer;
 use proto::peer::peer_server::PeerServer;
 use tokio::runtime::Handle;
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tonic::Status;
 
 use super::Local;
+use super::callback::{self, Callbacks};
 use super::dial::{Client, Dialer, MESSAGE_BYTES_MAX, Timeouts};
 use super::kind::Kind;
 use super::lane::Lane;
 use super::link::Link;
-use super::renew::Renewals;
 use super::service::{Inbounds, Service};
 use super::snapshot;
 use crate::config::Url;
@@ -39,7 +43,7 @@ pub struct Settings {
     pub dial_timeout: Duration,
     /// How long another member may be silent (`--raft-read-timeout`).
     pub read_timeout: Duration,
-    /// How long it may take no messages while some wait (`--raft-write-timeout`).
+    /// The same while a write to it is blocked (`--raft-write-timeout`).
     pub write_timeout: Duration,
     /// Dials peers, with TLS if their URLs require it.
     pub dialer: Dialer,
@@ -49,7 +53,8 @@ impl Settings {
     pub(super) fn timeouts(&self) -> Timeouts {
         Timeouts {
             dial: self.dial_timeout,
-            silence: self.read_timeout,
+            read: self.read_timeout,
+            write: self.write_timeout,
         }
     }
 }
@@ -58,6 +63,11 @@ impl Settings {
 pub(super) struct Shared {
     pub(super) settings: Settings,
     pub(super) metrics: Arc<Metrics>,
+    pub(super) peers: Weak<Peers>,
+    pub(super) callbacks: Callbacks,
+    /// The state of this member's disk.
+    pub(super) disk: watch::Sender<DiskState>,
+    pub(super) failures: FailureLog,
     local: RwLock<Option<Arc<dyn Local>>>,
     own_urls: RwLock<Vec<String>>,
 }
@@ -98,7 +108,6 @@ impl Shared {
 pub struct Peers {
     pub(super) shared: Arc<Shared>,
     pub(super) inbounds: Inbounds,
-    renewals: Arc<Renewals>,
     links: RwLock<HashMap<u64, Entry>>,
     runtime: Handle,
     entries: Threads,
@@ -146,15 +155,18 @@ impl Drop for Entry {
 impl Peers {
     /// A transport without members; its tasks run on `runtime`, but for those of [`Self::entries`].
     pub fn new(settings: Settings, metrics: Arc<Metrics>, runtime: Handle) -> Arc<Self> {
-        Arc::new(Self {
+        Arc::new_cyclic(|peers| Self {
             shared: Arc::new(Shared {
                 settings,
                 metrics,
+                peers: peers.clone(),
+                callbacks: Callbacks::default(),
+                disk: watch::Sender::default(),
+                failures: FailureLog::default(),
                 local: RwLock::new(None),
                 own_urls: RwLock::new(Vec::new()),
             }),
             inbounds: Inbounds::default(),
-            renewals: Arc::default(),
             links: RwLock::new(HashMap::new()),
             runtime,
             entries: Threads::for_entries(),
@@ -184,6 +196,25 @@ impl Peers {
     pub fn routes(self: &Arc<Self>) -> tonic::service::Routes {
         let service = PeerServer::new(Service::new(self.clone()));
         tonic::service::Routes::new(service.max_decoding_message_size(MESSAGE_BYTES_MAX))
+            .add_service(NoticesServer::new(Service::new(self.clone())))
+    }
+
+    /// The HTTP route for the same listeners, at which peers that cannot be dialled call back.
+    pub(crate) fn callback_router(&self) -> axum::Router {
+        callback::router(self.shared.clone())
+    }
+
+    /// Reports the state of this member's disk to its peers. Returns whether it has changed.
+    pub(crate) fn set_disk(&self, disk: DiskState) -> bool {
+        let known = &self.shared.disk;
+        known.send_if_modified(|known| std::mem::replace(known, disk) != disk)
+    }
+
+    /// Whether a peer is connected and reports no trouble with its disk.
+    pub(crate) fn is_healthy(&self, id: u64) -> bool {
+        self.links.read().get(&id).is_some_and(|entry| {
+            entry.link.active_since().is_some() && *entry.link.disk.borrow() == DiskState::Ok
+        })
     }
 
     /// Makes the links those of the cluster's members: id and peer URLs, this member among them.
@@ -235,8 +266,15 @@ impl Peers {
     /// # Errors
     /// The leader is not reached, or is none any more; [`Status`] as it came from there.
     pub async fn renew(&self, leader: u64, id: i64) -> Result<i64, Status> {
-        let client = self.client(leader).ok_or_else(unreached)?;
-        self.renewals.renew(leader, client, id).await
+        Ok(self.renew_all(leader, vec![id]).await?[0])
+    }
+
+    /// As [`Peers::renew`], for several leases.
+    pub(crate) async fn renew_all(&self, leader: u64, ids: Vec<i64>) -> Result<Vec<i64>, Status> {
+        let link = self.links.read().get(&leader).map(|e| e.link.clone());
+        let link = link.ok_or_else(unreached)?;
+        let client = link.client().ok_or_else(unreached)?;
+        link.renewals.renew(client, ids).await
     }
 
     /// A member has opened a stream to this one.

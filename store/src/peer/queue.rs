@@ -6,7 +6,6 @@
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -31,8 +30,6 @@ struct Inner {
     /// Counts the streams; an old one gets nothing of what is for the new one.
     stream: u64,
     reader: Option<Waker>,
-    /// Since when there is something to be taken.
-    waiting_since: Option<Instant>,
 }
 
 /// What is sent at once.
@@ -55,7 +52,6 @@ impl Queue {
                 is_open: false,
                 stream: 0,
                 reader: None,
-                waiting_since: None,
             }),
             bytes_max,
         }
@@ -77,9 +73,6 @@ impl Queue {
             inner.bytes += message.len();
             inner.waiting.push_back(message);
         }
-        if inner.waiting_since.is_none() && !inner.waiting.is_empty() {
-            inner.waiting_since = Some(Instant::now());
-        }
         let reader = inner.reader.take();
         drop(inner);
         if let Some(reader) = reader {
@@ -92,7 +85,6 @@ impl Queue {
     pub(super) fn probe(&self, number: u64) {
         let mut inner = self.inner.lock();
         inner.probe = number;
-        inner.waiting_since.get_or_insert_with(Instant::now);
         let reader = inner.reader.take();
         drop(inner);
         if let Some(reader) = reader {
@@ -115,7 +107,6 @@ impl Queue {
         inner.waiting = VecDeque::new();
         inner.bytes = 0;
         inner.probe = 0;
-        inner.waiting_since = None;
         inner.is_open = false;
         inner.stream += 1;
         let reader = inner.reader.take();
@@ -124,12 +115,6 @@ impl Queue {
             reader.wake();
         }
         dropped
-    }
-
-    /// How long the oldest of what waits has waited.
-    pub(super) fn waiting_for(&self) -> Duration {
-        let since = self.inner.lock().waiting_since;
-        since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// The next batch for the stream of that number; `None` once the stream is over.
@@ -154,7 +139,6 @@ impl Inner {
     fn take(&mut self) -> Batch {
         let probe = std::mem::take(&mut self.probe);
         if self.bytes <= BATCH_BYTES_MAX {
-            self.waiting_since = None;
             return Batch {
                 messages: std::mem::take(&mut self.waiting).into(),
                 bytes: std::mem::take(&mut self.bytes),
@@ -170,7 +154,6 @@ impl Inner {
         let messages: Vec<Bytes> = self.waiting.drain(..count).collect();
         let bytes = messages.iter().map(Bytes::len).sum();
         self.bytes -= bytes;
-        self.waiting_since = (!self.waiting.is_empty()).then(Instant::now);
         Batch {
             messages,
             bytes,

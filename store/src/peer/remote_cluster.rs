@@ -34,7 +34,9 @@ pub async fn members(
 ) -> Result<MembersResponse, AskError> {
     let timeouts = Timeouts {
         dial: timeout,
-        silence: timeout,
+        // The timeout of the whole request comes first.
+        read: timeout * 2,
+        write: timeout * 2,
     };
     let asking = async {
         let mut connection = dialer

@@ -1,10 +1,13 @@
 //! Forwards lease renewals to the leader in batches.
 //!
 //! Clients send keepalives to any member, but only the leader tracks deadlines. Renewals that arrive while calls are in
-//! flight wait and are then sent in one call.
+//! flight wait and are then sent in one call. Each peer has its own queue, so calls that hang at a former leader delay
+//! none to its successor.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::peer::LeaseRenewRequest;
 use tokio::sync::oneshot;
@@ -12,9 +15,9 @@ use tonic::Status;
 
 use super::dial::Client;
 
-/// Calls under way at once. More than one, since a lease that just ends is answered late.
+/// Calls in flight at once. More than one, since the response for a lease that is just expiring is late.
 const CALLS_MAX: usize = 8;
-/// Leases in one call.
+/// Batches are joined into one call up to this many leases.
 const LEASES_MAX: usize = 4096;
 
 /// Lease renewals waiting to be forwarded to one peer.
@@ -25,37 +28,33 @@ pub(super) struct Renewals {
 
 #[derive(Default)]
 struct Inner {
-    /// Who waits for which lease of which leader.
-    waiting: Vec<Waiting>,
+    waiting: VecDeque<Batch>,
     calls: usize,
 }
 
-struct Waiting {
-    leader: u64,
+struct Batch {
     client: Client,
-    id: i64,
-    answer: oneshot::Sender<Result<i64, Status>>,
+    ids: Vec<i64>,
+    response: oneshot::Sender<Result<Vec<i64>, Status>>,
 }
 
 impl Renewals {
-    /// Asks the leader and waits.
+    /// Renews leases at the peer, and returns their TTLs.
     ///
     /// # Errors
-    /// The leader's answer, or that the call failed.
+    /// The peer's error, or that of the connection.
     pub(super) async fn renew(
         self: &Arc<Self>,
-        leader: u64,
         client: Client,
-        id: i64,
-    ) -> Result<i64, Status> {
-        let (answer, answered) = oneshot::channel();
+        ids: Vec<i64>,
+    ) -> Result<Vec<i64>, Status> {
+        let (response, responded) = oneshot::channel();
         let may_call = {
             let mut inner = self.inner.lock();
-            inner.waiting.push(Waiting {
-                leader,
+            inner.waiting.push_back(Batch {
                 client,
-                id,
-                answer,
+                ids,
+                response,
             });
             let may_call = inner.calls < CALLS_MAX;
             inner.calls += usize::from(may_call);
@@ -63,48 +62,54 @@ impl Renewals {
         };
         if may_call {
             let renewals = self.clone();
-            tokio::spawn(async move { renewals.call().await });
+            tokio::spawn(async move {
+                while let Some((client, batches)) = renewals.take() {
+                    call(client, batches).await;
+                }
+            });
         }
         let lost = || Status::unavailable("etcdserver: server stopped");
-        answered.await.unwrap_or_else(|_| Err(lost()))
+        responded.await.unwrap_or_else(|_| Err(lost()))
     }
 
-    /// Calls until nobody waits.
-    async fn call(&self) {
-        while let Some(batch) = self.take() {
-            let ids = batch.iter().map(|waiting| waiting.id).collect();
-            let Some(first) = batch.first() else { continue };
-            let mut client = first.client.clone();
-            let answer = client.lease_renew(LeaseRenewRequest { ids }).await;
-            let ttls = answer.map(|answer| answer.into_inner().ttls);
-            for (at, waiting) in batch.into_iter().enumerate() {
-                let ttl = match &ttls {
-                    Ok(ttls) => ttls
-                        .get(at)
-                        .copied()
-                        .ok_or_else(|| Status::internal("leader's response is missing a lease")),
-                    Err(status) => Err(status.clone()),
-                };
-                // Who no longer waits needs no answer.
-                let _ = waiting.answer.send(ttl);
-            }
-        }
-    }
-
-    /// All that wait for the same leader as the first; the call is over when there are none.
-    fn take(&self) -> Option<Vec<Waiting>> {
+    /// The batches of the next call, with the newest connection. `None` ends the calling task.
+    fn take(&self) -> Option<(Client, Vec<Batch>)> {
         let mut inner = self.inner.lock();
-        inner.waiting.retain(|waiting| !waiting.answer.is_closed());
-        let Some(leader) = inner.waiting.first().map(|waiting| waiting.leader) else {
+        inner.waiting.retain(|batch| !batch.response.is_closed());
+        let Some(client) = inner.waiting.back().map(|batch| batch.client.clone()) else {
             inner.calls -= 1;
             return None;
         };
-        let mut count = 0;
-        let batch = inner.waiting.extract_if(.., |waiting| {
-            let is_taken = waiting.leader == leader && count < LEASES_MAX;
-            count += usize::from(is_taken);
-            is_taken
-        });
-        Some(batch.collect())
+        let mut leases = 0;
+        let fits = |batch: &&Batch| {
+            leases += batch.ids.len();
+            leases <= LEASES_MAX
+        };
+        let count = inner.waiting.iter().take_while(fits).count().max(1);
+        Some((client, inner.waiting.drain(..count).collect()))
+    }
+}
+
+/// Makes one call, and cancels it when nobody waits for it any more.
+async fn call(mut client: Client, mut batches: Vec<Batch>) {
+    let ids = batches.iter().flat_map(|batch| &batch.ids).copied();
+    let request = LeaseRenewRequest { ids: ids.collect() };
+    let count = request.ids.len();
+    let abandoned = join_all(batches.iter_mut().map(|batch| batch.response.closed()));
+    let response = tokio::select! {
+        response = client.lease_renew(request) => response,
+        _ = abandoned => return,
+    };
+    let mut ttls = response.and_then(|response| match response.into_inner().ttls {
+        ttls if ttls.len() == count => Ok(ttls.into_iter()),
+        _ => Err(Status::internal("leader's response is missing a lease")),
+    });
+    for batch in batches {
+        let own = match &mut ttls {
+            Ok(ttls) => Ok(ttls.take(batch.ids.len()).collect()),
+            Err(status) => Err(status.clone()),
+        };
+        // The caller may have gone.
+        let _ = batch.response.send(own);
     }
 }

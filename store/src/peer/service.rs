@@ -21,6 +21,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::greeting::{Greeting, Refusal};
 use super::kind::Kind;
+use super::peers::Shared;
 use super::{Local, Peers, snapshot};
 use crate::clock;
 use crate::threads::Threads;
@@ -75,13 +76,20 @@ impl Service {
         Self { peers }
     }
 
+    pub(super) fn shared(&self) -> &Shared {
+        &self.peers.shared
+    }
+
     fn local(&self) -> Result<Arc<dyn Local>, Status> {
         let local = self.peers.shared.local();
         local.ok_or_else(|| Status::unavailable("etcdserver: server stopped"))
     }
 
     /// Who calls, if it may.
-    fn caller<T>(&self, request: &Request<T>) -> Result<(Greeting, Arc<dyn Local>), Status> {
+    pub(super) fn caller<T>(
+        &self,
+        request: &Request<T>,
+    ) -> Result<(Greeting, Arc<dyn Local>), Status> {
         let own = &self.peers.shared.settings;
         let local = self.local()?;
         let greeting = Greeting::read(request.metadata().as_ref());

@@ -21,8 +21,8 @@ use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
+use super::connect::connect;
 use super::dial::DialError;
-use super::greeting::Greeting;
 use super::kind::Kind;
 use super::link::Link;
 use super::peers::Shared;
@@ -110,23 +110,15 @@ pub(super) async fn send(
 }
 
 async fn transfer(
-    shared: &Shared,
-    link: &Link,
+    shared: &Arc<Shared>,
+    link: &Arc<Link>,
     local: Arc<dyn Local>,
     message: Bytes,
 ) -> Result<(), SendError> {
-    let settings = &shared.settings;
     let urls = link.urls.borrow().clone();
     let mut connection = Err(DialError::NoUrl);
     for url in urls.iter() {
-        let greeting = Greeting::new(settings, shared.own_urls(), link.id, Kind::Append);
-        let dialling = settings.dialer.dial(
-            url,
-            settings.timeouts(),
-            Some(greeting),
-            InlineExecutor::default(),
-        );
-        connection = dialling.await;
+        connection = connect(shared, link, url, Kind::Append, InlineExecutor::default).await;
         if connection.is_ok() {
             break;
         }

@@ -1,5 +1,7 @@
 //! Two and three transports over loopback.
 
+mod links;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -223,7 +225,9 @@ fn settings(cluster_id: u64, member_id: u64) -> Settings {
 impl Node {
     fn start(cluster_id: u64, id: u64, port: u16) -> Self {
         let flags = [format!("--listen-peer-urls=http://127.0.0.1:{port}")];
-        let config = crate::config::parse(&flags, &[]).result.unwrap();
+        let mut config = crate::config::parse(&flags, &[]).result.unwrap();
+        config.raft_read_timeout = settings(cluster_id, id).read_timeout;
+        config.raft_write_timeout = settings(cluster_id, id).write_timeout;
         let bound = serve::bind_peers(&config).unwrap();
         let address = bound[0].local_addr().unwrap();
         let metrics = Arc::new(Metrics::new(false).unwrap());
@@ -233,7 +237,7 @@ impl Node {
         peers.start(member.clone());
         let services = Services {
             routes: peers.routes(),
-            http: axum::Router::new(),
+            http: peers.callback_router(),
             metrics_http: axum::Router::new(),
             metrics: metrics.clone(),
             spans: None,
@@ -663,15 +667,11 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
     *b.member.gate.lock() = Some(gate);
     const COUNT: u64 = 100;
     const LEN: usize = 1024 * 1024;
-    // Until what does not fit into the queue and the windows was dropped, and raft knows.
+    // What does not fit into the queue is dropped, and Raft is notified.
     let failures = r#"etcd_network_peer_sent_failures_total{To="2"}"#;
-    let mut number = 0..COUNT;
-    until("the queue is full", || {
-        let number = number.next().unwrap_or(COUNT - 1);
-        a.peers.send(2, vec![append(number, LEN)]);
-        a.metric(failures) > 30.0
-    })
-    .await;
+    a.peers
+        .send(2, (0..COUNT).map(|number| append(number, LEN)).collect());
+    assert!(a.metric(failures) > 30.0);
     assert!(a.member.record.lock().unreachable.contains(&2));
     assert!(numbers(&b, 3).is_empty());
     a.peers.send(2, vec![heartbeat(1)]);
@@ -728,7 +728,6 @@ async fn a_member_that_takes_nothing_for_too_long_is_dialled_anew() {
     for n in 0..60 {
         a.peers.send(2, vec![append(n, 1024 * 1024)]);
     }
-    // Pings are answered, so only the queue tells.
     a.member.record.lock().unreachable.clear();
     until("it is given up", || {
         !a.member.record.lock().unreachable.is_empty()

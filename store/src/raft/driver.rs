@@ -259,7 +259,7 @@ impl Driver {
                 let cut = needed.min(mark.index + 1);
                 actions.cut = Some((mark, cut));
             }
-            Event::Tick => self.tick(),
+            Event::Tick => self.tick(actions),
             Event::Quiet => self.quiet(),
             Event::Gathered => self.reads.gathered(),
             Event::Campaign => self.campaign(),
@@ -268,7 +268,7 @@ impl Driver {
         }
     }
 
-    fn tick(&mut self) {
+    fn tick(&mut self, actions: &mut Actions) {
         // At each tick: raft draws another whenever it stands, which it may do in every one of them.
         if let Some(ticks) = self.election_timeout {
             self.raw.raft.set_randomized_election_timeout(ticks);
@@ -282,6 +282,7 @@ impl Driver {
             false => self.held_ticks.saturating_sub(1),
         };
         self.proposals.forget_the_gone();
+        self.resend_proposals(actions);
         self.reads.tick();
         self.quorum.reset();
         self.probed.clear();

@@ -1,7 +1,6 @@
 //! The Lease gRPC service: LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive and LeaseLeases.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use proto::etcdserverpb as pb;
 use tonic::{Request, Response, Status, Streaming};
@@ -9,7 +8,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::credentials::Credentials;
 use super::inline_stream::InlineStream;
 use super::leaderless::Guarded;
-use super::{Member, mismatched};
+use super::{Member, keep_alive, mismatched};
 use crate::apply::{Reply, permit};
 use crate::command::Command;
 
@@ -51,22 +50,11 @@ impl pb::lease_server::Lease for Service {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let by = self.0.credentials(&request);
         let member = self.0.clone();
-        let (metadata, _, mut requests) = request.into_parts();
-        let answers = InlineStream::new(|outbox| async move {
-            loop {
-                let answer = match requests.message().await {
-                    Ok(Some(request)) => renew(&member, &by, request.id).await,
-                    Ok(None) => return,
-                    Err(error) => Err(error),
-                };
-                let is_last = answer.is_err();
-                outbox.send(answer).await;
-                if is_last {
-                    return;
-                }
-            }
+        let (metadata, _, requests) = request.into_parts();
+        let responses = InlineStream::new(|outbox| async move {
+            keep_alive::serve(&member, &by, requests, outbox).await;
         });
-        Ok(Response::new(self.0.guard(&metadata, answers)))
+        Ok(Response::new(self.0.guard(&metadata, responses)))
     }
 
     async fn lease_time_to_live(
@@ -128,18 +116,6 @@ impl Member {
             other => mismatched(&other),
         }
     }
-}
-
-/// An unknown lease is told by a TTL of 0, not by an error.
-async fn renew(
-    member: &Member,
-    by: &Credentials,
-    id: i64,
-) -> Result<pb::LeaseKeepAliveResponse, Status> {
-    // Not by way of the state: whoever changes it must not keep a lease from being renewed in time.
-    let header = member.header(member.revision.load(Ordering::Acquire));
-    let ttl = member.renew_by(by, id).await?;
-    Ok(pb::LeaseKeepAliveResponse { header, id, ttl })
 }
 
 fn rand_u64() -> u64 {

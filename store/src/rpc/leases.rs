@@ -1,34 +1,44 @@
 //! Lease renewal and time-to-live queries. Only the leader tracks deadlines, so followers forward these to it.
 
-use std::time::{Duration, Instant};
-
 use proto::etcdserverpb as pb;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::credentials::Credentials;
 use super::{Member, status};
 use crate::apply::permit;
 use crate::lease::RenewError;
 
-/// How long a member waits before it asks again who leads, or asks the leader again.
-const FORWARD_RETRY_INTERVAL: Duration = Duration::from_millis(50);
-
 impl Member {
-    /// As [`Member::renew`], for who may write all that hangs on the lease.
-    pub(super) async fn renew_by(&self, by: &Credentials, id: i64) -> Result<i64, Status> {
-        if self.tokens.is_enabled() {
-            let caller = self.require_user(by).await?;
-            permit::may_write_keys(&self.state.read(), &caller, id)?;
+    /// Cuts `ids` before the first lease with a key that the caller may not write.
+    ///
+    /// # Errors
+    /// Why that lease may not be renewed.
+    pub(super) async fn retain_renewable(
+        &self,
+        by: &Credentials,
+        ids: &mut Vec<i64>,
+    ) -> Result<(), Status> {
+        if !self.tokens.is_enabled() {
+            return Ok(());
         }
-        self.renew(id).await
+        let requested = std::mem::take(ids);
+        let caller = self.require_user(by).await?;
+        let state = self.state.read();
+        for id in requested {
+            permit::may_write_keys(&state, &caller, id)?;
+            ids.push(id);
+        }
+        Ok(())
     }
 
-    /// Gives a lease its whole time again, wherever the leader is. 0 for a lease that does not
-    /// exist.
-    async fn renew(&self, id: i64) -> Result<i64, Status> {
+    /// Renews leases at the leader and returns their TTLs, 0 for a lease that does not exist.
+    pub(super) async fn renew(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
         self.at_the_leader(
-            || self.renew_here(id),
-            |leader| self.others.renew(leader, id),
+            || self.renew_all_here(ids),
+            |leader| self.others.renew_all(leader, ids.to_vec()),
         )
         .await
     }
@@ -50,17 +60,24 @@ impl Member {
     /// # Errors
     /// It does not lead, or is not known to.
     pub async fn renew_here(&self, id: i64) -> Result<i64, Status> {
-        let term = self.lead().await?;
-        match self.leases.renew(id, &self.proposer).await {
-            Ok(ttl) => {
-                // Another leader may have begun to reckon while a checkpoint was taken back.
-                self.still_leads(term)?;
-                Ok(ttl)
-            }
-            Err(RenewError::NotFound) => Ok(0),
-            Err(RenewError::LeaderChanged) => Err(status::not_leader()),
-            Err(RenewError::Propose(error)) => Err(error.into()),
+        Ok(self.renew_all_here(&[id]).await?[0])
+    }
+
+    /// Renews leases with one quorum round, if this member leads.
+    pub(crate) async fn renew_all_here(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
+        if self.raft.link().is_leader() {
+            self.leases.extend(ids);
         }
+        let term = self.lead().await?;
+        let ttls = match self.leases.renew_all(ids, &self.proposer).await {
+            Ok(ttls) => ttls,
+            Err(RenewError::Propose(error)) => return Err(error.into()),
+            Err(RenewError::LeaderChanged) => return Err(status::not_leader()),
+            Err(RenewError::NotFound) => return Err(status::lease_not_found()),
+        };
+        // Another leader may have taken over while checkpoints were cleared.
+        self.still_leads(term)?;
+        Ok(ttls)
     }
 
     /// What a lease has left, if this member leads.
@@ -116,54 +133,5 @@ impl Member {
             true => Ok(()),
             false => Err(status::not_leader()),
         }
-    }
-
-    /// Has the leader do it; for as long as a request may take another one is asked when it is not
-    /// reached or leads no longer.
-    async fn at_the_leader<T, Here, There>(
-        &self,
-        here: impl Fn() -> Here,
-        there: impl Fn(u64) -> There,
-    ) -> Result<T, Status>
-    where
-        Here: Future<Output = Result<T, Status>>,
-        There: Future<Output = Result<T, Status>>,
-    {
-        let deadline = Instant::now() + self.limits.request_timeout;
-        loop {
-            let outcome = match self.raft.link().leader() {
-                0 => Err(status::no_leader()),
-                own if own == self.identity.member_id => here().await,
-                other => match tokio::time::timeout_at(deadline.into(), there(other)).await {
-                    Ok(outcome) => outcome.map_err(of_another),
-                    Err(_) => Err(status::timeout()),
-                },
-            };
-            let Err(error) = outcome else { return outcome };
-            let not_leader = error.message() == status::not_leader().message();
-            let again = error.code() == Code::Unavailable
-                && error.message() != status::timeout().message()
-                && error.message() != status::stopped().message();
-            if !(again || not_leader) {
-                return Err(error);
-            }
-            if Instant::now() + FORWARD_RETRY_INTERVAL >= deadline {
-                return Err(status::timeout());
-            }
-            tokio::time::sleep(FORWARD_RETRY_INTERVAL).await;
-        }
-    }
-}
-
-/// What the failure of a call to the leader means to a member that can ask again. That the
-/// connection broke, under whatever code, or that the leader is stopping, says only that another
-/// will lead soon; clients would take either for a verdict on the lease.
-fn of_another(error: Status) -> Status {
-    let is_stopping = error.message() == status::stopped().message();
-    // All that members themselves tell each other begins so.
-    let is_answer = error.message().starts_with("etcdserver: ");
-    match is_answer && !is_stopping {
-        true => error,
-        false => status::not_leader(),
     }
 }

@@ -1,10 +1,10 @@
 //! Membership change requests from clients and peers: runs the checks that precede the proposal, then waits for the
 //! result.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use proto::etcdserverpb as pb;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::{Member, mismatched, status};
 use crate::apply::Reply;
@@ -13,9 +13,6 @@ use crate::cluster::strict::{self, View};
 use crate::cluster::{self, MemberChange, id};
 use crate::command::{Command, Membership};
 use crate::config::Url;
-
-/// How long a member waits before it asks again who leads, or asks the leader again.
-const FORWARD_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Member {
     /// A new member at these URLs. Answers with its id, and with the members.
@@ -62,42 +59,25 @@ impl Member {
     /// asks the leader again and again until the time is up, every refusal of the leader is passed
     /// on.
     pub(super) async fn promote_member(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
-        let deadline = Instant::now() + self.limits.request_timeout;
-        loop {
-            let leader = self.raft.link().leader();
-            let outcome = match leader {
-                0 => Err(status::no_leader()),
-                own if own == self.identity.member_id => self.promote_here(id).await,
-                other => self.promote_there(other, id, deadline).await,
-            };
-            let Err(error) = outcome else {
-                return outcome;
-            };
-            // No leader, one that is not reached, or one that leads no longer.
-            let not_leader = error.message() == status::not_leader().message();
-            let again = error.code() == Code::Unavailable
-                && error.message() != status::unhealthy().message()
-                && error.message() != status::timeout().message();
-            if !(again || not_leader) {
-                return Err(error);
+        let link = self.raft.link();
+        let term = link.term();
+        let was_learner = self.members.borrow().get(id).is_some_and(|m| m.is_learner);
+        let promoting = self.at_the_leader(
+            || self.promote_here(id),
+            |leader| self.others.promote(leader, id),
+        );
+        match promoting.await {
+            // The attempt at the previous leader went through.
+            Err(error)
+                if was_learner
+                    && link.term() != term
+                    && error.message() == status::member_not_learner().message() =>
+            {
+                self.linearizable().await?;
+                let state = self.state.read();
+                Ok(state.members.iter().map(pb::Member::from).collect())
             }
-            if Instant::now() + FORWARD_RETRY_INTERVAL >= deadline {
-                return Err(status::timeout());
-            }
-            tokio::time::sleep(FORWARD_RETRY_INTERVAL).await;
-        }
-    }
-
-    async fn promote_there(
-        &self,
-        leader: u64,
-        id: u64,
-        deadline: Instant,
-    ) -> Result<Vec<pb::Member>, Status> {
-        let asking = self.others.promote(leader, id);
-        match tokio::time::timeout_at(deadline.into(), asking).await {
-            Ok(outcome) => outcome,
-            Err(_) => Err(status::timeout()),
+            outcome => outcome,
         }
     }
 

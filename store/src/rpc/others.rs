@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, try_join_all};
 use proto::etcdserverpb as pb;
 use tonic::Status;
 
@@ -22,6 +22,11 @@ pub trait Others: Send + Sync {
 
     /// Has the leader renew a lease; the seconds it has then, 0 if there is none.
     fn renew(&self, leader: u64, id: i64) -> BoxFuture<'_, Result<i64, Status>>;
+
+    /// As [`Others::renew`], for several leases.
+    fn renew_all(&self, leader: u64, ids: Vec<i64>) -> BoxFuture<'_, Result<Vec<i64>, Status>> {
+        try_join_all(ids.into_iter().map(|id| self.renew(leader, id))).boxed()
+    }
 
     /// Asks the leader what a lease has left.
     fn time_to_live(
@@ -55,6 +60,10 @@ impl Others for Peers {
 
     fn renew(&self, leader: u64, id: i64) -> BoxFuture<'_, Result<i64, Status>> {
         Peers::renew(self, leader, id).boxed()
+    }
+
+    fn renew_all(&self, leader: u64, ids: Vec<i64>) -> BoxFuture<'_, Result<Vec<i64>, Status>> {
+        Peers::renew_all(self, leader, ids).boxed()
     }
 
     fn time_to_live(

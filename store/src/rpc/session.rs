@@ -132,7 +132,10 @@ impl Member {
             return Ok(self.grant(by, request).await?.id);
         }
         // An unknown lease is found out when a key is to hang on it.
-        let _ = self.renew_by(by, lease).await;
+        let mut ids = vec![lease];
+        if self.retain_renewable(by, &mut ids).await.is_ok() {
+            let _ = self.renew(&ids).await;
+        }
         Ok(lease)
     }
 

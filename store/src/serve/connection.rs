@@ -6,13 +6,18 @@ use super::godebug;
 use super::listen::Traffic;
 use super::measured::{GRPC_STATUS, Measured, Meter, outcome};
 use super::messages::Messages;
+use super::read_ahead::{Buffered, ReadAhead};
 use super::receive_budget::ReceiveBudget;
 use super::reject;
 use super::slow::Slow;
 use super::sniff::{Protocol, SNIFF_TIMEOUT, protocol};
 use super::socket::Socket;
-use super::{ARRIVING_BYTES_MAX, Options, Services, lanes, stopped};
+use super::{
+    ARRIVING_BYTES_MAX, CONNECTION_WINDOW_BYTES, Options, STREAM_WINDOW_BYTES, Services, lanes,
+    stopped,
+};
 use crate::gateway::websocket::{self, Handover};
+use crate::idle_timeout::IdleTimeout;
 use crate::inline_executor::InlineExecutor;
 use crate::metrics::Grpc;
 use crate::peer;
@@ -46,6 +51,8 @@ const GRPC_ACCEPT_ENCODING: &str = "grpc-accept-encoding";
 /// Streams a client may cancel before the server has looked at them. Go clients drop thousands of
 /// calls at once when a context ends, which is no attack.
 const RESET_STREAMS_MAX: usize = 4096;
+/// The largest header list of a request; Go's HTTP server has the same limit. JWTs and tracing baggage can be long.
+const HEADER_BYTES_MAX: u32 = 1024 * 1024;
 /// What is buffered to be sent on one stream.
 const SEND_BUFFER_BYTES: usize = 1024 * 1024;
 
@@ -56,6 +63,16 @@ const LASTING: [&str; 4] = [
     "/v3electionpb.Election/Observe",
     "/grpc.health.v1.Health/Watch",
 ];
+
+/// Calls whose clients send a stream of requests, over gRPC and the JSON gateway.
+const STREAMING_REQUESTS: [&str; 4] = [
+    "/etcdserverpb.Watch/Watch",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/v3/watch",
+    "/v3/lease/keepalive",
+];
+
+type RequestBody = http_body_util::Either<Incoming, Buffered>;
 
 /// What every connection shares.
 pub(super) struct Front {
@@ -105,7 +122,7 @@ impl Front {
     /// Handles one request.
     async fn answer(
         &self,
-        mut request: Request<Incoming>,
+        mut request: Request<RequestBody>,
         traffic: Traffic,
         shown: Option<CommonName>,
         remote: Option<SocketAddr>,
@@ -144,7 +161,7 @@ impl Front {
 
     async fn answer_grpc(
         &self,
-        mut request: Request<Incoming>,
+        mut request: Request<RequestBody>,
         remote: Option<SocketAddr>,
     ) -> Response<Measured> {
         let kind = reject::echoed(request.headers());
@@ -277,7 +294,15 @@ pub(super) async fn serve(
     let (shared, seat) = (front.clone(), lane.clone());
     let handover = matches!(protocol, Protocol::Http1).then(Handover::default);
     let offered = handover.clone();
-    let service = service_fn(move |mut request: Request<Incoming>| {
+    let read_ahead = ReadAhead::default();
+    let is_client_http2 = matches!(protocol, Protocol::Http2) && traffic != Traffic::Peer;
+    let streams = is_client_http2.then(|| read_ahead.clone());
+    let service = service_fn(move |request: Request<Incoming>| {
+        let is_stream = STREAMING_REQUESTS.contains(&request.uri().path());
+        let mut request = request.map(|body| match &streams {
+            Some(read_ahead) if is_stream => RequestBody::Right(read_ahead.body(body)),
+            _ => RequestBody::Left(body),
+        });
         if let Some(handover) = &offered
             && websocket::is_upgrade(request.headers())
         {
@@ -315,21 +340,25 @@ pub(super) async fn serve(
             }
         }
         Protocol::Http2 if traffic == Traffic::Peer => {
+            let (read_timeout, write_timeout) = options.peer_timeouts;
+            let socket = IdleTimeout::new(socket, read_timeout, write_timeout);
             let socket = Lenient::untouched(socket, start);
             let io = TokioIo::new(Coalesce::new(socket, in_flight));
             // Here is little to be sent: another member sends on a connection of its own.
             let executor = InlineExecutor::default();
-            let connection = http2(&options, executor.clone()).serve_connection(io, service);
+            let mut builder = http2::Builder::new(executor.clone());
+            peer::server::configure(&mut builder, read_timeout);
+            let connection = builder.serve_connection(io, service);
             let attended = attend(connection, |open| open.graceful_shutdown(), stop);
             lanes::run(executor.run(attended), lane, &front.services.apart).await;
         }
         Protocol::Http2 => {
-            let socket = Lenient::new(socket, start);
-            let io = TokioIo::new(Coalesce::new(socket, in_flight));
+            let socket = Coalesce::new(Lenient::new(socket, start), in_flight);
+            let io = TokioIo::new(read_ahead.socket(socket));
             let requests = RequestExecutor::default();
             let connection = http2(&options, requests.clone()).serve_connection(io, service);
             let attended = attend(connection, |open| open.graceful_shutdown(), stop);
-            let connection = requests.executor.run(attended);
+            let connection = requests.executor.run(read_ahead.run(attended));
             lanes::run(connection, lane, &front.services.apart).await;
         }
     }
@@ -359,12 +388,13 @@ fn http2<E: Clone>(options: &Options, executor: E) -> http2::Builder<E> {
     builder
         .timer(TokioTimer::new())
         .adaptive_window(false)
-        .initial_stream_window_size(options.windows.0)
-        .initial_connection_window_size(options.windows.1)
-        .max_frame_size(options.frame_bytes)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_header_list_size(HEADER_BYTES_MAX)
         .max_concurrent_streams(options.max_concurrent_streams)
         .max_pending_accept_reset_streams(RESET_STREAMS_MAX)
-        .max_local_error_reset_streams(RESET_STREAMS_MAX)
+        // h2 counts these over the connection's lifetime, and frames for a call that has ended are among them.
+        .max_local_error_reset_streams(None)
         .max_send_buf_size(SEND_BUFFER_BYTES)
         .keep_alive_interval(options.keepalive_interval)
         .keep_alive_timeout(options.keepalive_timeout);

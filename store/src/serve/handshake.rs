@@ -1,5 +1,10 @@
 //! TLS handshake of an accepted connection, and logging of rejected ones.
 
+use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use tokio_util::either::Either;
 
@@ -9,12 +14,17 @@ use super::listen::{Security, Traffic};
 use super::sniff::SNIFF_TIMEOUT;
 use super::socket::{Plain, Socket};
 
+/// A peer redials every second, so its rejection is logged only this often.
+const PEER_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Performs a listener's TLS handshakes and logs rejections.
 pub(super) struct Guard {
     security: Security,
     traffic: Traffic,
     /// Whether a client's certificate must name the address that it calls from.
     checks_address: bool,
+    /// When a peer's rejection was last logged, by its address and the error.
+    warned: Mutex<HashMap<(Option<IpAddr>, String), Instant>>,
 }
 
 impl Guard {
@@ -23,6 +33,7 @@ impl Guard {
             security,
             traffic,
             checks_address,
+            warned: Mutex::default(),
         }
     }
 
@@ -41,8 +52,7 @@ impl Guard {
         match self.shake(server, socket).await {
             Ok(stream) => Some(Either::Right(Box::new(stream))),
             Err(error) => {
-                let remote = remote.map_or_else(String::new, |address| address.to_string());
-                self.log_rejection(&remote, &error);
+                self.log_rejection(remote, &error);
                 None
             }
         }
@@ -58,15 +68,26 @@ impl Guard {
     }
 
     /// Whoever only looks whether the port is open is not worth a line.
-    fn log_rejection(&self, remote: &str, error: &Rejected) {
+    fn log_rejection(&self, remote: Option<SocketAddr>, error: &Rejected) {
         let is_peer = self.traffic == Traffic::Peer;
         let message = match is_peer {
             true => "rejected connection on peer endpoint",
             false => "rejected connection on client endpoint",
         };
-        match error.is_end() {
+        let is_quiet = error.is_end() || (is_peer && self.is_repeated(remote, error));
+        let remote = remote.map_or_else(String::new, |address| address.to_string());
+        match is_quiet {
             true => tracing::debug!("remote-addr" = remote, %error, "{message}"),
             false => tracing::warn!("remote-addr" = remote, %error, "{message}"),
         }
+    }
+
+    fn is_repeated(&self, remote: Option<SocketAddr>, error: &Rejected) -> bool {
+        let mut warned = self.warned.lock();
+        warned.retain(|_, at| at.elapsed() < PEER_WARNING_INTERVAL);
+        let key = (remote.map(|address| address.ip()), error.to_string());
+        let is_repeated = warned.contains_key(&key);
+        warned.entry(key).or_insert_with(Instant::now);
+        is_repeated
     }
 }

@@ -102,6 +102,32 @@ pub struct Bound {
     security: Security,
 }
 
+/// What it takes to open a listener again after it was closed.
+#[derive(Debug)]
+pub(crate) struct Address {
+    /// As it was given.
+    given: String,
+    /// With the port that the kernel chose, and whether it is shared. `None` for a Unix socket.
+    tcp: Option<(SocketAddr, bool)>,
+    traffic: Traffic,
+    security: Security,
+}
+
+impl Address {
+    pub(crate) fn bind(&self) -> Result<Bound, Error> {
+        let listener = match self.tcp {
+            Some((address, reuses_port)) => open_tcp(&address.to_string(), reuses_port)?,
+            None => open_unix(Path::new(&self.given))?,
+        };
+        Ok(Bound {
+            listener,
+            address: self.given.clone(),
+            traffic: self.traffic,
+            security: self.security.clone(),
+        })
+    }
+}
+
 #[derive(Debug)]
 enum Listener {
     Tcp(TcpListener),
@@ -173,6 +199,23 @@ impl Bound {
             Listener::Tcp(listener) => listener.local_addr().ok(),
             Listener::Unix { .. } => None,
         }
+    }
+
+    pub(crate) fn to_address(&self) -> Address {
+        let reuses_port = match &self.listener {
+            Listener::Tcp(listener) => socket2::SockRef::from(listener).reuse_port(),
+            Listener::Unix { .. } => Ok(false),
+        };
+        Address {
+            given: self.address.clone(),
+            tcp: self.local_addr().zip(reuses_port.ok()),
+            traffic: self.traffic,
+            security: self.security.clone(),
+        }
+    }
+
+    pub(crate) fn is_for_metrics(&self) -> bool {
+        self.traffic == Traffic::Metrics
     }
 
     pub(super) fn traffic(&self) -> Traffic {

@@ -15,7 +15,6 @@ use crate::metrics::Call;
 use crate::rpc::status;
 use bytes::{Buf as _, Bytes};
 use http_body::{Body, Frame, SizeHint};
-use hyper::body::Incoming;
 use prometheus::IntCounter;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -26,7 +25,7 @@ use tonic::Status;
 const PREFIX_BYTES: usize = 5;
 
 /// The body of a gRPC request.
-pub(super) struct Messages<B = Incoming> {
+pub(super) struct Messages<B> {
     body: B,
     scan: Scan,
     share: Share,

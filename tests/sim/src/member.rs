@@ -370,6 +370,11 @@ impl Member {
         }
         for (to, message) in actions.messages {
             around.send(self.id, to, message);
+            // The transport reports some losses, and cannot always tell whether a message has arrived.
+            let is_cut = around.network.is_cut(self.id, to);
+            if self.random.chance(if is_cut { 200 } else { 5 }) {
+                self.tell(Event::Unreachable(to), around);
+            }
         }
         for (to, message) in actions.snapshots {
             self.send_snapshot(to, message, around);

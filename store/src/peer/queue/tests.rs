@@ -44,7 +44,6 @@ fn everything_that_waits_is_one_batch() {
     let numbers: Vec<usize> = batch.messages.iter().map(number).collect();
     assert_eq!((numbers, batch.bytes, batch.probe), (vec![1, 2, 3], 24, 9));
     assert_eq!(take(&queue, stream), Some(Batch::default()));
-    assert_eq!(queue.waiting_for(), Duration::ZERO);
 }
 
 #[test]

@@ -6,8 +6,11 @@
 //! proposal that has not appeared never will. It is then proposed again, so a leader failure delays the followers'
 //! clients but does not fail their requests. A proposal that a received snapshot may contain is not retried, because
 //! its outcome is unknown.
+//!
+//! When the connection to the leader breaks, the messages that are not settled are sent again under their numbers, which
+//! the leader ignores if it has seen them.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
@@ -34,6 +37,8 @@ pub(super) struct Proposals {
     foreign: Vec<Entry>,
     /// The last message passed on.
     forwarded: u64,
+    /// Messages to the leader were lost. Nothing is forwarded until they are resent, since the leader would then ignore them.
+    is_resend_due: bool,
     /// Of each start of another member, the last message that was taken in the present term.
     taken: HashMap<(u64, u64), u64>,
     /// The present term.
@@ -46,6 +51,21 @@ struct Pending {
     is_change: bool,
     /// The term in which it was proposed, 0 while it waits.
     term: u64,
+    /// The number of the message that forwarded it in that term.
+    message: Option<u64>,
+}
+
+impl Pending {
+    fn to_entry(&self) -> Entry {
+        let mut entry = Entry {
+            data: self.entry.clone(),
+            ..Default::default()
+        };
+        if self.is_change {
+            entry.set_entry_type(EntryType::EntryConfChangeV2);
+        }
+        entry
+    }
 }
 
 enum Waiting {
@@ -68,6 +88,7 @@ impl Proposals {
             changes: VecDeque::new(),
             foreign: Vec::new(),
             forwarded: 0,
+            is_resend_due: false,
             taken: HashMap::new(),
             term: 0,
         }
@@ -81,6 +102,7 @@ impl Proposals {
             entry: data,
             is_change: false,
             term: 0,
+            message: None,
         };
         self.pending.insert(id, pending);
     }
@@ -98,6 +120,7 @@ impl Proposals {
             entry: convert::change_to_raft(changes, command).data,
             is_change: true,
             term: 0,
+            message: None,
         };
         self.pending.insert(id, pending);
     }
@@ -131,6 +154,7 @@ impl Proposals {
             return;
         }
         self.term = term;
+        self.is_resend_due = false;
         self.taken.clear();
         self.foreign.clear();
         self.changes
@@ -173,6 +197,9 @@ impl Proposals {
 
     /// Messages that pass everything on to `leader`, in handy portions.
     pub(super) fn forward(&mut self, leader: u64) -> Vec<Message> {
+        if self.is_resend_due {
+            return Vec::new();
+        }
         let mut entries = Vec::new();
         while let Some(id) = self.commands.pop_front() {
             entries.extend(self.propose(id));
@@ -187,21 +214,55 @@ impl Proposals {
             bytes += entry.data.len();
             portion.push(entry);
             if bytes >= FORWARD_BYTES {
-                messages.push(self.message(leader, std::mem::take(&mut portion)));
+                messages.push(self.next_message(leader, std::mem::take(&mut portion)));
                 bytes = 0;
             }
         }
         if !portion.is_empty() {
-            messages.push(self.message(leader, portion));
+            messages.push(self.next_message(leader, portion));
         }
         messages
     }
 
-    fn message(&mut self, leader: u64, entries: Vec<Entry>) -> Message {
+    /// Messages to the leader were lost.
+    pub(super) fn lost(&mut self) {
+        self.is_resend_due = true;
+    }
+
+    /// After a loss, this term's messages whose proposals are not settled, in order.
+    pub(super) fn resend(&mut self, leader: u64) -> Vec<Message> {
+        if !std::mem::take(&mut self.is_resend_due) {
+            return Vec::new();
+        }
+        let mut messages = BTreeMap::<u64, BTreeMap<u64, Entry>>::new();
+        for (id, pending) in &self.pending {
+            if let Some(number) = pending.message.filter(|_| pending.term == self.term) {
+                messages
+                    .entry(number)
+                    .or_default()
+                    .insert(*id, pending.to_entry());
+            }
+        }
+        let messages = messages.into_iter();
+        messages
+            .map(|(number, entries)| self.message(leader, number, entries.into_values().collect()))
+            .collect()
+    }
+
+    fn next_message(&mut self, leader: u64, entries: Vec<Entry>) -> Message {
         self.forwarded += 1;
+        for entry in &entries {
+            if let Some(pending) = self.pending.get_mut(&request_of(entry)) {
+                pending.message = Some(self.forwarded);
+            }
+        }
+        self.message(leader, self.forwarded, entries)
+    }
+
+    fn message(&self, leader: u64, number: u64, entries: Vec<Entry>) -> Message {
         let mut context = BytesMut::with_capacity(16);
         context.put_u64_le(self.nonce);
-        context.put_u64_le(self.forwarded);
+        context.put_u64_le(number);
         let mut message = Message {
             msg_type: MessageType::MsgPropose,
             from: self.id,
@@ -218,14 +279,8 @@ impl Proposals {
     fn propose(&mut self, id: u64) -> Option<Entry> {
         let pending = self.pending.get_mut(&id)?;
         pending.term = self.term;
-        let mut entry = Entry {
-            data: pending.entry.clone(),
-            ..Default::default()
-        };
-        if pending.is_change {
-            entry.set_entry_type(EntryType::EntryConfChangeV2);
-        }
-        Some(entry)
+        pending.message = None;
+        Some(pending.to_entry())
     }
 
     /// raft did not take these requests.
@@ -281,6 +336,7 @@ impl Proposals {
     pub(super) fn forget_the_gone(&mut self) {
         self.pending
             .retain(|_, pending| !pending.waiter.is_closed());
+        self.commands.retain(|id| self.pending.contains_key(id));
     }
 }
 

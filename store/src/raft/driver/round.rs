@@ -41,6 +41,16 @@ impl Driver {
         }
     }
 
+    /// Forwards again what may have been lost. Done at ticks, because the connection may still be down.
+    pub(super) fn resend_proposals(&mut self, actions: &mut Actions) {
+        let raft = &self.raw.raft;
+        if raft.state == StateRole::Follower && raft.leader_id != raft::INVALID_ID {
+            self.proposals.enter(raft.term);
+            let messages = self.proposals.resend(raft.leader_id);
+            self.send(messages, actions);
+        }
+    }
+
     fn append(&mut self, entries: Vec<Entry>) {
         let mut message = Message {
             msg_type: MessageType::MsgPropose,
@@ -91,6 +101,11 @@ impl Driver {
     /// Messages to a member were lost. If reads may be waiting for it, the others confirm them.
     pub(super) fn unreachable(&mut self, id: u64) {
         self.raw.report_unreachable(id);
+        let raft = &self.raw.raft;
+        if raft.state != StateRole::Leader && [id, raft::INVALID_ID].contains(&raft.leader_id) {
+            self.proposals.enter(raft.term);
+            self.proposals.lost();
+        }
         if self.quorum.is_ranked(id) {
             self.quorum.reset();
             self.raw.ping();

@@ -155,6 +155,25 @@ fn a_message_that_is_repeated_is_taken_once() {
 }
 
 #[test]
+fn proposals_that_a_broken_connection_lost_are_resent_and_applied_once() {
+    let mut cluster = Cluster::of_three();
+    let mut forward = |id| {
+        let (event, outcome) = proposal(id);
+        let mut actions = cluster.nodes.get_mut(&2).unwrap().handle([event]);
+        (actions.messages.remove(0).1, outcome)
+    };
+    let (delayed, _first) = forward(41);
+    let (_lost, _second) = forward(42);
+    cluster.tell(2, Event::Unreachable(1));
+    let _third = cluster.propose(2, 43);
+    cluster.tick_all();
+    assert_eq!(cluster.settled, [41, 42, 43]);
+    cluster.tell(1, Event::Message(delayed));
+    cluster.tick_all();
+    assert_eq!([41, 42, 43].map(|id| cluster.count(3, id)), [1, 1, 1]);
+}
+
+#[test]
 fn a_leader_hands_over_and_loses_nothing() {
     let mut cluster = Cluster::of_three();
     cluster.tell(1, Event::Transfer(3));

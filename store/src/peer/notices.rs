@@ -1,0 +1,87 @@
+//! The notice stream, which accompanies every peer connection from its server to its client.
+//!
+//! A notice every [`INTERVAL`] keeps the client's [idle timeout](crate::idle_timeout) from firing while its own data
+//! crawls over a slow link. On the control connection, notices also carry the state of the disk and
+//! [callback](super::callback) requests. Release a2a9516 has no such stream; its pongs are the signs of life.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::{self, BoxStream};
+use proto::peer::notices_client::NoticesClient;
+use proto::peer::{DiskState, Notice, NoticesRequest, notices_server};
+use tokio::task::JoinSet;
+use tonic::{Request, Response, Status};
+
+use super::callback;
+use super::dial::Caller;
+use super::kind::Kind;
+use super::link::Link;
+use super::peers::Shared;
+use super::service::Service;
+use crate::config::Url;
+
+/// The longest time between two notices.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Connections that are opened for one peer at a time. It needs three.
+const CALLBACKS_MAX: usize = 16;
+
+#[tonic::async_trait]
+impl notices_server::Notices for Service {
+    type SubscribeStream = BoxStream<'static, Result<Notice, Status>>;
+
+    async fn subscribe(
+        &self,
+        request: Request<NoticesRequest>,
+    ) -> Result<Response<Self::SubscribeStream>, Status> {
+        let (greeting, _) = self.caller(&request)?;
+        let shared = self.shared();
+        let mut disk = shared.disk.subscribe();
+        disk.mark_changed();
+        let requests = match greeting.kind {
+            Kind::Control => shared.callbacks.subscribe(greeting.from),
+            Kind::Append => tokio::sync::mpsc::channel(1).1,
+        };
+        let notices = stream::unfold((disk, requests), async |(mut disk, mut requests)| {
+            let callback = tokio::select! {
+                Some(token) = requests.recv() => token,
+                Ok(()) = disk.changed() => 0,
+                () = tokio::time::sleep(INTERVAL) => 0,
+            };
+            let notice = Notice {
+                disk: (*disk.borrow()).into(),
+                callback,
+            };
+            Some((Ok(notice), (disk, requests)))
+        });
+        Ok(Response::new(notices.boxed()))
+    }
+}
+
+/// Follows the notices of a connection to `url` until it ends. Callback connections end with it.
+pub(super) async fn follow(
+    mut client: NoticesClient<Caller>,
+    shared: Arc<Shared>,
+    link: Arc<Link>,
+    url: Url,
+    kind: Kind,
+) {
+    // The connection's other calls report why it is rejected or lost.
+    let Ok(response) = client.subscribe(NoticesRequest {}).await else {
+        return;
+    };
+    let mut notices = response.into_inner();
+    let mut callbacks = JoinSet::new();
+    while let Ok(Some(notice)) = notices.message().await {
+        if kind != Kind::Control {
+            continue;
+        }
+        link.set_disk(DiskState::try_from(notice.disk).unwrap_or_default());
+        while callbacks.try_join_next().is_some() {}
+        if notice.callback != 0 && callbacks.len() < CALLBACKS_MAX {
+            let (shared, url) = (shared.clone(), url.clone());
+            callbacks.spawn(callback::serve(shared, link.id, url, notice.callback));
+        }
+    }
+}
