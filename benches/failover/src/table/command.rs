@@ -12,7 +12,7 @@ use crate::{Network, progress};
 
 /// The TTL of sessions and locks in seconds: enough for etcd to elect a leader, and shorter than most faults.
 const TTL: u32 = 8;
-const RECOVERY: Duration = Duration::from_secs(30);
+const RECOVERY: Duration = Duration::from_secs(60);
 const SETTLE: Duration = Duration::from_secs(4);
 
 /// The flags of `failover table`.

@@ -20,10 +20,15 @@ pub(super) const JOINER: usize = MEMBERS;
 /// The value that crosses the slow link; etcd accepts 1.5 MiB.
 const LARGE_VALUE_BYTES: usize = 1_400_000;
 /// With a full disk, so many large values are written that the space which a server has reserved runs out.
-const FULL_DISK_VALUES: u32 = 100;
-const FULL_DISK_INTERVAL: Duration = Duration::from_millis(60);
+const FULL_DISK_VALUES: u32 = 130;
+const FULL_DISK_INTERVAL: Duration = Duration::from_millis(40);
+/// How long those writes may take, and how long the disk stays full after them.
+const FULL_DISK_LIMIT: Duration = Duration::from_secs(60);
+const FULL_DISK_HOLD: Duration = Duration::from_secs(4);
 /// What a kubelet and Prometheus request.
 const PROBES: [&str; 4] = ["/livez", "/readyz", "/health", "/metrics"];
+/// Less than the time until the other members start.
+const PROBE_LIMIT: Duration = Duration::from_secs(9);
 
 /// A fault in effect.
 pub(super) struct Injected {
@@ -99,6 +104,16 @@ impl Injected {
         Ok(injected)
     }
 
+    /// Waits until `end`. A full disk is held longer if its large values are still being written.
+    pub(super) async fn hold_until(&mut self, end: Instant) {
+        if self.fault == Fault::FullDisk {
+            // A cluster that takes longer shows that in the probes.
+            drop(timeout(FULL_DISK_LIMIT, self.writes.join_next()).await);
+            sleep(FULL_DISK_HOLD).await;
+        }
+        sleep(end.saturating_duration_since(Instant::now())).await;
+    }
+
     /// Ends the fault as an operator would, and restarts members that are down. Returns what it saw meanwhile.
     pub(super) async fn repair(mut self, testbed: &mut Testbed<'_>) -> anyhow::Result<Vec<Sample>> {
         self.writes.abort_all();
@@ -140,19 +155,18 @@ impl Injected {
         Ok(samples)
     }
 
-    /// Writes incompressible values at a fixed rate.
+    /// Writes incompressible values, one after the other.
     fn write_large_values(&mut self, count: u32) {
         let mut value = vec![0; LARGE_VALUE_BYTES];
         StdRng::seed_from_u64(0).fill_bytes(&mut value);
-        let value = std::sync::Arc::new(value);
-        for i in 0..count {
-            let (mut client, value) = (self.operator.clone(), value.clone());
-            self.writes.spawn(async move {
-                sleep(FULL_DISK_INTERVAL * i).await;
+        let mut client = self.operator.clone();
+        self.writes.spawn(async move {
+            for _ in 0..count {
+                let put = timeout(REQUEST_TIMEOUT, client.put("large", value.clone(), None));
                 // The probes measure what these writes do to others.
-                drop(client.put("large", value.to_vec(), None).await);
-            });
-        }
+                drop(tokio::join!(put, sleep(FULL_DISK_INTERVAL)));
+            }
+        });
     }
 
     /// Requests each probe until it gets any response: without a quorum, an error is the right one.
@@ -163,7 +177,7 @@ impl Injected {
             let (sender, answered) = tokio::sync::oneshot::channel();
             std::thread::spawn(move || {
                 let start = Instant::now();
-                while start.elapsed() < REQUEST_TIMEOUT {
+                while start.elapsed() < PROBE_LIMIT {
                     if harness::get(&address, path).is_ok() {
                         return sender.send(()).unwrap_or(());
                     }
@@ -171,8 +185,7 @@ impl Injected {
                 }
             });
             self.probes.spawn(async move {
-                // The others start after 10 s.
-                let answered = timeout(Duration::from_millis(9_900), answered).await;
+                let answered = timeout(PROBE_LIMIT, answered).await;
                 let missing = !matches!(answered, Ok(Ok(())));
                 Sample::new(Figure::Unanswered, path, None, missing.into())
             });

@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::sleep;
 
 use super::etcdctl::Commands;
 use super::figures::Roles;
@@ -14,7 +14,7 @@ use super::inject::{Injected, JOINER};
 use super::resources::Baseline;
 use super::rust_client::RustClient;
 use super::testbed::{Membership, Testbed};
-use super::{HOSTS, MEMBERS, Outcome, Row, Server, Settings, Target, warnings};
+use super::{Fault, HOSTS, MEMBERS, Outcome, Row, Server, Settings, Target, warnings};
 use crate::Network;
 
 /// How long the loads go on after all members serve again.
@@ -60,7 +60,9 @@ async fn measure(
         healthy: (leader + 2) % MEMBERS,
     };
     fs::write(dir.join("roles"), format!("{roles:?}\n{ids:x?}\n"))?;
-    let prefix = format!("{}/", row.name());
+    // Slow requests are logged with their keys, which therefore must not name the fault.
+    testbed.rows += 1;
+    let prefix = format!("row{}/", testbed.rows);
     let mut go = GoClient::start(testbed, settings, roles, &prefix)?;
     go.ready().await?;
     let rust = RustClient::start(testbed, settings, &prefix).await?;
@@ -69,12 +71,16 @@ async fn measure(
     let now = testbed.await_healthy(settings.recovery).await?;
     ensure!(now.leader == leader, "the leader changed before the fault");
 
-    let (baseline, logs) = (Baseline::take(testbed)?, Logs::from_now(testbed));
+    let (baseline, mut logs) = (Baseline::take(testbed)?, Logs::from_now(testbed));
     go.send("begin").await?;
     outcome.injected = true;
     let end = Instant::now() + row.hold;
-    let injected = Injected::start(testbed, row.fault, roles, &ids).await?;
-    sleep_until(end).await;
+    let mut injected = Injected::start(testbed, row.fault, roles, &ids).await?;
+    if row.fault == Fault::NoQuorum {
+        // Only the new process counts, not what the old ones logged of each other's death.
+        logs = Logs::from_now(testbed);
+    }
+    injected.hold_until(end).await;
     outcome.warning = (0..MEMBERS).find_map(|member| {
         let peers = across_the_fault(member, roles, &ids, injected.joiner);
         warnings::cause(row.fault, &logs.of(testbed, member), &peers)

@@ -26,6 +26,8 @@ pub(super) struct Testbed<'a> {
     pub(super) disks: Vec<Disk>,
     pub(super) tls: Option<Certificates>,
     pub(super) network: &'a Network,
+    /// How many rows have started on it.
+    pub(super) rows: usize,
 }
 
 /// What all members agree on.
@@ -63,6 +65,7 @@ impl<'a> Testbed<'a> {
             disks,
             tls,
             network,
+            rows: 0,
         };
         let members: Vec<usize> = (0..MEMBERS).collect();
         testbed.cluster.bootstrap(&members);

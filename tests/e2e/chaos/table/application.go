@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
@@ -51,9 +50,9 @@ func (l *load) startApplication(home int) error {
 	campaign := func(ctx context.Context) error { return election.Campaign(ctx, "candidate") }
 	go l.contend("Go election", sessions[1], &electionLeader, campaign, election.Resign)
 
-	l.atEnd(func(ctx context.Context) {
+	l.atEnd(func(context.Context) {
 		for _, session := range sessions {
-			if ended(session) || expired(ctx, client, session.Lease()) {
+			if ended(session) || !l.survivors[session.Lease()] {
 				l.count("lost", "Go sessions", home, 1)
 			}
 		}
@@ -107,16 +106,4 @@ func ended(session *concurrency.Session) bool {
 	default:
 		return false
 	}
-}
-
-// expired reports whether the cluster fails to confirm the lease.
-func expired(ctx context.Context, client *clientv3.Client, lease clientv3.LeaseID) bool {
-	var response *clientv3.LeaseTimeToLiveResponse
-	return !until(ctx, func() (answered bool) {
-		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		var err error
-		response, err = client.TimeToLive(attempt, lease)
-		return err == nil
-	}) || response.TTL < 0
 }

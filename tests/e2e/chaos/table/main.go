@@ -15,6 +15,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // config is what the runner decides.
@@ -41,6 +43,8 @@ type load struct {
 	*recorder
 	// running ends at "end", granting at "drain".
 	running, granting context.Context
+	// survivors are the leases that the cluster knows at the end.
+	survivors map[clientv3.LeaseID]bool
 
 	mu     sync.Mutex
 	checks []func(context.Context)
@@ -79,6 +83,9 @@ func run(arguments []string) error {
 		case "end":
 			l.end()
 			end()
+			if err := l.listSurvivors(); err != nil {
+				return fmt.Errorf("failed to list the leases at the end: %w", err)
+			}
 			l.runChecks()
 			return json.NewEncoder(os.Stdout).Encode(l.samples())
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -56,28 +57,36 @@ func (l *load) startStream() error {
 			return err
 		}
 	}
-	// A server that cannot renew them all in time ends this wait by losing them. One that expired since the listing
-	// is not this row's loss.
-	stale := map[clientv3.LeaseID]bool{}
+	// A server that cannot renew them all in time ends this wait by losing them. One that it promptly reports as
+	// unknown has expired since the listing, and is an earlier row's loss.
+	stale, sent := map[clientv3.LeaseID]bool{}, time.Now()
 	for i, channel := range channels {
-		if _, renewed := <-channel; !renewed && existing[leases[i]] && expired(ctx, client, leases[i]) {
+		if _, renewed := <-channel; !renewed && existing[leases[i]] && time.Since(sent) < time.Duration(l.TTL)*time.Second {
 			stale[leases[i]] = true
 		}
 	}
 	client.SetEndpoints(l.Endpoints...)
-	l.atEnd(func(ctx context.Context) {
-		var left map[clientv3.LeaseID]bool
-		until(ctx, func() bool {
-			left, err = listLeases(ctx, client)
-			return err == nil
-		})
+	l.atEnd(func(context.Context) {
 		for i, lease := range leases {
-			if !stale[lease] && (closed(channels[i]) || !left[lease]) {
+			if !stale[lease] && (closed(channels[i]) || !l.survivors[lease]) {
 				l.count("lost", "Go leases on one stream", anyMember, 1)
 			}
 		}
 	})
 	return nil
+}
+
+// listSurvivors uses a new connection to a healthy member, so that a client's troubles do not look like lost leases.
+func (l *load) listSurvivors() error {
+	client, err := l.connect(l.Healthy)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	defer cancel()
+	l.survivors, err = listLeases(ctx, client)
+	return err
 }
 
 // grant sends the requests concurrently, and stores the granted IDs in them.
