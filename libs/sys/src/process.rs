@@ -26,6 +26,20 @@ pub fn unshare(flags: UnshareFlags) -> io::Result<()> {
     Ok(unsafe { rustix::thread::unshare_unsafe(flags) }?)
 }
 
+/// Forks a single-threaded process. Returns the child's PID in the parent, and `None` in the child.
+///
+/// # Errors
+///
+/// If the process has other threads, or the kernel refuses.
+pub fn fork() -> io::Result<Option<rustix::process::Pid>> {
+    // SAFETY: with this flag the call changes nothing. It fails if the process has other threads.
+    check(unsafe { libc::unshare(libc::CLONE_THREAD) }.into())?;
+    // SAFETY: this is the only thread, so the child inherits no lock or half-made change of another one.
+    let pid = unsafe { libc::fork() };
+    check(pid.into())?;
+    Ok(rustix::process::Pid::from_raw(pid))
+}
+
 /// Sends a signal by its number, which may be that of a real-time signal.
 ///
 /// # Errors

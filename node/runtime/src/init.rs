@@ -1,13 +1,15 @@
 //! Container init, the equivalent of `runc init`: sets up a container's first process, or an exec process, from the
 //! inside and then executes the requested program.
 //!
-//! The shim starts it by re-executing this binary, already in the target PID namespace. Its stdin is a socket to the
-//! shim. It is single-threaded and must stay so.
+//! The shim starts it by re-executing this binary. Its stdin is a socket to the shim. It is single-threaded and must
+//! stay so. While it can reach the host's files, it is in no PID namespace that has containers of the pod.
 
 mod devices;
 mod mounts;
 mod null;
 mod path;
+pub(crate) mod pause;
+mod pid_namespace;
 mod process;
 mod root;
 mod user;
@@ -16,8 +18,9 @@ mod volumes;
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-use rustix::process::{DumpableBehavior, WaitOptions};
+use rustix::process::DumpableBehavior;
 
+use self::pid_namespace::Side;
 use self::users::UserNamespace;
 use crate::message::{Answer, Task};
 use crate::spec::Group;
@@ -26,7 +29,7 @@ use crate::wire;
 /// What went wrong, in runc's words where users know them.
 pub(crate) type Failure = String;
 
-/// Executes the shim's task. Returns only on failure, or if the shim sends none.
+/// Executes the shim's task. Returns only on failure, after a fork, or if the shim sends none.
 pub(crate) fn run() -> std::io::Result<()> {
     // Whoever shares a container with this process must not reach the host's files through it.
     rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
@@ -35,7 +38,10 @@ pub(crate) fn run() -> std::io::Result<()> {
         return Ok(());
     };
     let last = descriptors.pop().ok_or(std::io::ErrorKind::InvalidInput)?;
-    let failure = execute(&socket, &task, descriptors, last.as_fd());
+    let Some(((), mut pid_namespace)) = wire::receive::<()>(&socket)? else {
+        return Ok(());
+    };
+    let failure = execute(&socket, &task, descriptors, last, pid_namespace.pop());
     if let Err(text) = failure {
         wire::send(&socket, &Answer::Failed(text), &[])?;
     }
@@ -46,7 +52,8 @@ fn execute(
     socket: &OwnedFd,
     task: &Task,
     mut descriptors: Vec<OwnedFd>,
-    last: BorrowedFd<'_>,
+    last: OwnedFd,
+    pid_namespace: Option<OwnedFd>,
 ) -> Result<(), Failure> {
     let (groups, process) = match task {
         Task::Start(spec) => (&spec.groups, &spec.process),
@@ -65,9 +72,18 @@ fn execute(
     if let Some(profile) = &process.apparmor {
         confine_on_exec(profile)?;
     }
-    match task {
-        Task::Start(spec) => root::enter(spec, last, users.as_ref())?,
-        Task::Enter { .. } => enter(last)?,
+    // This uses the host's `/proc` too.
+    sys::process::set_oom_score_adj(process.oom_score_adj)
+        .map_err(|error| explain("write", "oom_score_adj", error))?;
+    let sources = match task {
+        Task::Start(spec) => Some((spec, root::enter(spec, last, users.as_ref())?)),
+        Task::Enter { .. } => enter(last).map(|()| None)?,
+    };
+    if pid_namespace::join(socket, pid_namespace)? == Side::Outside {
+        return Ok(());
+    }
+    if let Some((spec, sources)) = sources {
+        root::populate(spec, sources, users.as_ref())?;
     }
     process::run(socket, process, descriptors, users)
 }
@@ -77,18 +93,6 @@ fn confine_on_exec(profile: &str) -> Result<(), Failure> {
     let path = "/proc/thread-self/attr/apparmor/exec";
     std::fs::write(path, format!("exec {profile}"))
         .map_err(|error| explain("apply AppArmor profile", profile, error))
-}
-
-/// The first process of a namespace that all containers of a pod share: all it does is to reap.
-pub(crate) fn pause() -> std::io::Result<()> {
-    rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
-    let children = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
-    signal_hook::flag::register(signal_hook::consts::SIGCHLD, children)?;
-    let mut signals = signal_hook::iterator::Signals::new([signal_hook::consts::SIGCHLD])?;
-    for _ in signals.forever() {
-        while let Ok(Some(_)) = rustix::process::wait(WaitOptions::NOHANG) {}
-    }
-    Ok(())
 }
 
 /// Joins control groups. A process of one thread that moves itself by `tasks` spares the kernel
@@ -109,10 +113,10 @@ fn join(groups: &[Group]) -> Result<(), Failure> {
 }
 
 /// Enters the mounts and control groups of a process. The other namespaces are the shim's own.
-fn enter(process: BorrowedFd<'_>) -> Result<(), Failure> {
+fn enter(process: OwnedFd) -> Result<(), Failure> {
     use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
     let kinds = ThreadNameSpaceType::MOUNT | ThreadNameSpaceType::CONTROL_GROUP;
-    move_into_thread_name_spaces(process, kinds)
+    move_into_thread_name_spaces(process.as_fd(), kinds)
         .map_err(|error| explain("enter", "the container's namespaces", error.into()))
 }
 

@@ -128,6 +128,7 @@ pub(crate) struct Kill;
 
 /// A shim to a process that it has just started in a new namespace; beside it come the standard
 /// streams, unless it gets a terminal, then the pod's user namespace if it has one, and one more descriptor.
+/// An empty message follows, with the PID namespace beside it if the process is to join an existing one.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Task {
     /// Become the first process of a container. The last descriptor is the host's namespace of mounts.
@@ -143,6 +144,8 @@ pub(crate) enum Task {
 /// The init process's response. If nothing follows [`Answer::Ready`], the program is running.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
+    /// The process with this PID continues in the PID namespace, once the shim has sent an empty message.
+    Forked(i32),
     /// All is prepared; beside it comes the master of the terminal, if there is one.
     Ready(Identity),
     Failed(String),

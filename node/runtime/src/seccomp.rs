@@ -79,6 +79,24 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
     }
 }
 
+/// A filter that fails all but these calls of the machine's own ABI, whose names are separated by white space.
+///
+/// # Errors
+///
+/// If the architecture is not supported.
+pub(crate) fn allow_only(names: &str) -> Result<Program, String> {
+    let profile = Profile {
+        default_action: "SCMP_ACT_ERRNO".to_owned(),
+        syscalls: vec![Rule {
+            names: names.split_whitespace().map(str::to_owned).collect(),
+            action: "SCMP_ACT_ALLOW".to_owned(),
+            ..Rule::default()
+        }],
+        ..Profile::default()
+    };
+    compile(&profile, Architecture::of_host()?)
+}
+
 /// The profile by the field of today, or that of before 1.19.
 fn wanted(security: &LinuxContainerSecurityContext) -> (ProfileType, &str) {
     let strip = |path: &'_ str| path.len() - path.trim_start_matches("localhost/").len();

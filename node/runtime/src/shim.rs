@@ -28,7 +28,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Some("pod") => pod::run(),
         Some("namespaces") => namespaces::run_helper(),
         Some("init") => crate::init::run(),
-        Some("pause") => crate::init::pause(),
+        Some("pause") => crate::init::pause::run(),
         _ => Err(std::io::Error::other(
             "internal command, not meant to be run directly",
         )),

@@ -1,9 +1,15 @@
-//! Creates mount points and directories in the container's root, after `pivot_root`.
+//! Creates and opens paths in the container's root, after `pivot_root`.
+//!
+//! Init has all capabilities, so it must not follow a magic link such as `/proc/1/root` or `/proc/self/fd/3`, which
+//! leads out of the root.
 
 use std::fs;
 use std::io;
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Component, Path, PathBuf};
+
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 
 /// The kernel's limit on symlinks in one lookup.
 const LINKS_MAX: u32 = 40;
@@ -24,6 +30,28 @@ pub(super) fn create(path: &Path, is_directory: bool) -> io::Result<PathBuf> {
         options.open(&resolved)?;
     }
     Ok(resolved)
+}
+
+/// Opens a path that has no magic link in it.
+pub(super) fn open(path: &str, flags: OFlags) -> io::Result<OwnedFd> {
+    let (flags, resolve) = (flags | OFlags::CLOEXEC, ResolveFlags::NO_MAGICLINKS);
+    Ok(rustix::fs::openat2(
+        CWD,
+        path,
+        flags,
+        Mode::empty(),
+        resolve,
+    )?)
+}
+
+/// Reads a regular file whose path has no magic link in it.
+pub(super) fn read(path: &str) -> io::Result<String> {
+    let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::NOCTTY;
+    let file = fs::File::from(open(path, flags)?);
+    if !file.metadata()?.is_file() {
+        return Err(io::ErrorKind::InvalidInput.into());
+    }
+    io::read_to_string(file)
 }
 
 /// Appends `path` to `resolved`, following symlinks by their text. Missing components are kept.

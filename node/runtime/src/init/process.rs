@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use rustix::fs::{Gid, Uid};
+use rustix::fs::{Gid, OFlags, Uid};
 use rustix::pty::OpenptFlags;
 use rustix::thread::{CapabilitySet, CapabilitySets};
 
@@ -25,8 +25,9 @@ pub(super) fn run(
     mut streams: Vec<OwnedFd>,
     users: Option<UserNamespace>,
 ) -> Result<(), Failure> {
-    let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-    let who = user::resolve(&process.user, &read("/etc/passwd"), &read("/etc/group"))?;
+    let read = |file: &str| path::read(file).unwrap_or_default();
+    let who = user::resolve(&process.user, &read("/etc/passwd"), &read("/etc/group"))
+        .map_err(|error| error.to_string())?;
     // A session of its own: signals of the shim's terminal are not for it.
     let _ = rustix::process::setsid();
     let mut master = Vec::new();
@@ -41,19 +42,24 @@ pub(super) fn run(
         .map_or(Ok(who.uid), |users| host_uid(&who, users.map))?;
     standard(&streams, owner)?;
     drop(streams);
-    sys::process::set_oom_score_adj(process.oom_score_adj)
-        .map_err(|error| explain("write", "oom_score_adj", error))?;
     users.map_or(Ok(()), UserNamespace::enter)?;
     // Only some directories can be entered before, and others only after becoming the user.
-    let _ = path::create(Path::new(&process.directory), true);
-    let entered = rustix::process::chdir(process.directory.as_str());
+    let directory = process.directory.as_str();
+    let _ = path::create(Path::new(directory), true);
+    let entered = path::open(directory, OFlags::PATH | OFlags::DIRECTORY)
+        .and_then(|opened| Ok(rustix::process::fchdir(opened)?));
     become_user(&who, process)?;
     if entered.is_err() {
-        rustix::process::chdir(process.directory.as_str()).map_err(|error| {
+        rustix::process::chdir(directory).map_err(|error| {
             let why = crate::text::os(&error.into());
-            let directory = &process.directory;
             format!("chdir to cwd ({directory:?}) set in config.json failed: {why}")
         })?;
+    }
+    // The kernel has no absolute path for a directory that is not below the root.
+    if !rustix::process::getcwd(Vec::new()).is_ok_and(|cwd| cwd.as_bytes().starts_with(b"/")) {
+        return Err(format!(
+            "working directory {directory:?} is outside the container's root"
+        ));
     }
     let mut environment = process.environment.clone();
     if !environment.iter().any(|entry| entry.starts_with("HOME=")) {
@@ -133,7 +139,8 @@ fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
     take().map_err(|error| explain("redirect", "the standard streams", error))
 }
 
-fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
+/// Takes the IDs of `who`, and keeps only the capabilities that `process` grants.
+pub(super) fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
     let become_them = || -> rustix::io::Result<()> {
         if process.no_new_privileges {
             rustix::thread::set_no_new_privs(true)?;

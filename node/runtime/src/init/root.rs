@@ -19,19 +19,27 @@ use super::users::UserNamespace;
 use super::{Failure, devices, explain, mounts, volumes};
 use crate::spec::{Propagation, Source, Spec};
 
-/// Makes it and moves in. `host` is the host's namespace of mounts.
+/// The detached mounts that a container gets from the host.
+pub(super) struct Sources {
+    /// Each with the index of its mount in the spec.
+    trees: Vec<(usize, OwnedFd)>,
+    groups: Vec<(String, OwnedFd)>,
+    volumes: Vec<OwnedFd>,
+}
+
+/// Mounts the root and pivots into it. `host` is the host's mount namespace.
 pub(super) fn enter(
     spec: &Spec,
-    host: BorrowedFd<'_>,
+    host: OwnedFd,
     users: Option<&UserNamespace>,
-) -> Result<(), Failure> {
+) -> Result<Sources, Failure> {
     let is_shm = |path: &Path| Some(path) == spec.shm.as_deref();
     let mut trees = pick(spec, |path, _| is_shm(path))?;
     // The shim's namespace is a copy from when the pod started. Where the host's mounts are private,
     // it lacks every later one, so the container's namespace is copied from the host's.
     let shim = File::open("/proc/self/ns/mnt")
         .map_err(|error| explain("open", "the mount namespace", error))?;
-    switch(host)?;
+    switch(host.as_fd())?;
     // Only a tree that is cloned in the host's namespace propagates back to it.
     trees.extend(pick(spec, |_, propagation| {
         propagation == Propagation::Bidirectional
@@ -79,10 +87,23 @@ pub(super) fn enter(
         return Err("failed to mount a writable root file system: the disk may be full".to_owned());
     }
     pivot(&root)?;
+    Ok(Sources {
+        trees,
+        groups,
+        volumes,
+    })
+}
+
+/// Makes the mounts and devices in the root. The process must be in the container's PID namespace, for `/proc`.
+pub(super) fn populate(
+    spec: &Spec,
+    sources: Sources,
+    users: Option<&UserNamespace>,
+) -> Result<(), Failure> {
     rustix::process::umask(Mode::empty());
     users.map_or(Ok(()), UserNamespace::act_as_root)?;
-    volumes::mount(spec, volumes)?;
-    mounts::make(spec, trees, groups)?;
+    volumes::mount(spec, sources.volumes)?;
+    mounts::make(spec, sources.trees, sources.groups)?;
     devices::make(spec)?;
     mounts::hide(spec)?;
     if spec.read_only {
@@ -179,7 +200,8 @@ fn overlay(
         .map_err(|error| explain("mount", target.display(), error.into()))
 }
 
-fn pivot(root: &Path) -> Result<(), Failure> {
+/// Makes a mount point the root, and detaches all other mounts.
+pub(super) fn pivot(root: &Path) -> Result<(), Failure> {
     let failed = |error: rustix::io::Errno| explain("enter", root.display(), error.into());
     let old = File::open("/").map_err(|error| explain("open", "/", error))?;
     rustix::process::chdir(root).map_err(failed)?;

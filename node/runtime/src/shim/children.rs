@@ -50,20 +50,15 @@ impl Children {
         })
     }
 
-    /// Starts this binary in one of its hidden roles.
+    /// Starts this binary in one of its hidden roles, in the host's PID namespace or as process 1 of a new one.
     pub(super) fn spawn(
         &self,
         role: &str,
         input: OwnedFd,
-        into: PidTarget<'_>,
+        has_own_namespace: bool,
     ) -> io::Result<Child> {
-        let enter = |namespace: BorrowedFd<'_>| {
-            move_into_link_name_space(namespace, Some(LinkNameSpaceType::ProcessID))
-        };
-        match into {
-            PidTarget::Host => {}
-            PidTarget::New => sys::process::unshare(UnshareFlags::NEWPID)?,
-            PidTarget::Existing(namespace) => enter(namespace)?,
+        if has_own_namespace {
+            sys::process::unshare(UnshareFlags::NEWPID)?;
         }
         let child = Command::new(&self.program)
             .args([ROLE, role])
@@ -71,11 +66,15 @@ impl Children {
             .stdin(Stdio::from(input))
             .stdout(Stdio::null())
             .spawn();
-        enter(self.own.as_fd())?;
-        let pid = child?.id().cast_signed();
+        move_into_link_name_space(self.own.as_fd(), Some(LinkNameSpaceType::ProcessID))?;
+        Ok(self.track(child?.id().cast_signed()))
+    }
+
+    /// Waits for a child that has not been reaped, or for a grandchild whose parent will exit without reaping it.
+    pub(super) fn track(&self, pid: i32) -> Child {
         let (sender, ended) = oneshot::channel();
         self.waiting.borrow_mut().insert(pid, sender);
-        Ok(Child { pid, ended })
+        Child { pid, ended }
     }
 
     /// Takes note of all that have ended; orphans of containers are among them.

@@ -176,10 +176,24 @@ pub(super) async fn launch(
     into: PidTarget<'_>,
 ) -> io::Result<(Child, Result<(Identity, Option<OwnedFd>), String>)> {
     let (channel, theirs) = Channel::pair()?;
-    let child = shim.children.spawn("init", theirs, into)?;
+    let is_first = matches!(into, PidTarget::New);
+    let mut child = shim.children.spawn("init", theirs, is_first)?;
     channel.send(task, beside).await?;
-    let launched = match channel.receive().await? {
-        None => Err("container init process exited unexpectedly".to_owned()),
+    match into {
+        PidTarget::Existing(namespace) => channel.send(&(), &[namespace]).await?,
+        PidTarget::Host | PidTarget::New => channel.send(&(), &[]).await?,
+    }
+    let mut answer = channel.receive().await?;
+    // Only the first message comes from a process that no container can tamper with.
+    if let Some((Answer::Forked(pid), _)) = answer {
+        child = shim.children.track(pid);
+        channel.send(&(), &[]).await?;
+        answer = channel.receive().await?;
+    }
+    let launched = match answer {
+        None | Some((Answer::Forked(_), _)) => {
+            Err("container init process exited unexpectedly".to_owned())
+        }
         Some((Answer::Failed(text), _)) => Err(text),
         Some((Answer::Ready(user), mut beside)) => match channel.receive().await? {
             Some((Answer::Failed(text), _)) => Err(text),

@@ -15,7 +15,7 @@ use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, broadcast};
 
-use super::children::{Child, Children, PidTarget};
+use super::children::{Child, Children};
 use super::container::RunningContainer;
 use super::{namespaces, requests};
 use crate::message::{Done, Pod, Unrecorded};
@@ -133,7 +133,7 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
     let program = sealed(&pod.state).unwrap_or_else(|_| "/proc/self/exe".into());
     let children = Children::new(program)?;
     let pause = if pod.shared_pid {
-        Some(children.spawn("pause", File::open("/dev/null")?.into(), PidTarget::New)?)
+        Some(start_pause(&children).await?)
     } else {
         None
     };
@@ -148,6 +148,15 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
         stop: Notify::new(),
         stopping: Cell::new(false),
     })
+}
+
+/// Starts process 1 of the shared PID namespace, and waits until containers may see it.
+async fn start_pause(children: &Children) -> io::Result<Child> {
+    let (channel, theirs) = Channel::pair()?;
+    let pause = children.spawn("pause", theirs, true)?;
+    let answer = channel.receive::<Done>().await?;
+    let (confined, _) = answer.ok_or(io::ErrorKind::UnexpectedEof)?;
+    confined.map(|()| pause).map_err(io::Error::other)
 }
 
 async fn loopback() -> io::Result<()> {

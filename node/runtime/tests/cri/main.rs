@@ -8,6 +8,7 @@ mod node;
 
 mod devices;
 mod full_disk;
+mod host_files;
 mod inheritance;
 mod life;
 mod limits;
