@@ -1,17 +1,35 @@
 //! The data directory lock: an exclusive `flock` on a PID file, held by the process that runs the cluster.
 
+mod holder;
+
+use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{Read as _, Seek as _, Write as _};
-use std::path::Path;
+use std::io::{Seek as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use rustix::process::Pid;
+
+use self::holder::Holder;
 
 pub(crate) const NAME: &str = "pintle.lock";
+
+/// How long a process that has just taken the lock may need to write its PID.
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the holder may take to exit after SIGTERM.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The lock on a data directory; released on drop.
 #[derive(Debug)]
 pub(crate) struct Lock(#[expect(dead_code, reason = "the lock goes with the file")] File);
+
+/// Why the lock of a data directory cannot be taken over.
+#[derive(Debug)]
+enum TakeOverError {
+    UnknownHolder(PathBuf),
+    StillRunning(PathBuf, u32),
+}
 
 impl Lock {
     /// Acquires the lock without blocking.
@@ -19,17 +37,11 @@ impl Lock {
     /// # Errors
     /// Another process holds it, or the file cannot be written.
     pub(crate) fn take(data_dir: &Path) -> anyhow::Result<Self> {
-        let mut file = open(data_dir)?;
-        match file.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                let who =
-                    holder(&mut file).map_or_else(String::new, |pid| format!(" (process {pid})"));
-                bail!("{} is in use by another pintle{who}", data_dir.display());
-            }
-            Err(TryLockError::Error(error)) => {
-                return Err(error).context("failed to lock the data directory");
-            }
+        let file = open(data_dir)?;
+        if !try_lock(&file)? {
+            let who = Self::holder(data_dir).map(|pid| format!(" (process {pid})"));
+            let who = who.unwrap_or_default();
+            bail!("{} is in use by another pintle{who}", data_dir.display());
         }
         Self::write_pid(file)
     }
@@ -37,20 +49,26 @@ impl Lock {
     /// Sends SIGTERM to the lock's holder, if any, and acquires the lock when that has exited.
     ///
     /// # Errors
-    /// The holder is unknown or cannot be signalled.
+    /// The holder is not a Pintle that this process can see and signal, or does not exit in time.
     pub(crate) fn take_over(data_dir: &Path) -> anyhow::Result<Self> {
-        let mut file = open(data_dir)?;
-        if let Err(TryLockError::WouldBlock) = file.try_lock() {
-            let Some(pid) = holder(&mut file) else {
-                bail!(
-                    "{} is in use, but its lock file holds no PID",
-                    data_dir.display()
-                );
-            };
-            rustix::process::kill_process(pid, rustix::process::Signal::TERM)
-                .with_context(|| format!("failed to stop process {pid}"))?;
-            file.lock()
-                .context("failed to wait for the data directory lock")?;
+        let file = open(data_dir)?;
+        let mut deadline = Instant::now() + IDENTIFY_TIMEOUT;
+        let mut signalled = None;
+        while !try_lock(&file)? {
+            if signalled.is_none()
+                && let Some(holder) = Holder::find(&data_dir.join(NAME))
+            {
+                let stopping = holder.terminate();
+                stopping.with_context(|| format!("failed to stop process {}", holder.pid))?;
+                (signalled, deadline) = (Some(holder.pid), Instant::now() + EXIT_TIMEOUT);
+            }
+            if Instant::now() >= deadline {
+                bail!(match signalled {
+                    Some(pid) => TakeOverError::StillRunning(data_dir.to_owned(), pid),
+                    None => TakeOverError::UnknownHolder(data_dir.to_owned()),
+                });
+            }
+            std::thread::sleep(POLL_INTERVAL);
         }
         Self::write_pid(file)
     }
@@ -58,11 +76,7 @@ impl Lock {
     /// The process that holds the lock, as far as this one may see. It does not touch the lock, so a start at the
     /// same moment succeeds.
     pub(crate) fn holder(data_dir: &Path) -> Option<u32> {
-        let path = std::fs::canonicalize(data_dir.join(NAME)).ok()?;
-        let pid: u32 = std::fs::read_to_string(&path).ok()?.trim().parse().ok()?;
-        let mut descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
-        let is_open = descriptors.any(|entry| entry.path().read_link().is_ok_and(|to| to == path));
-        is_open.then_some(pid)
+        Holder::find(&data_dir.join(NAME)).map(|holder| holder.pid)
     }
 
     /// Writes this process's PID into the locked file.
@@ -74,6 +88,27 @@ impl Lock {
     }
 }
 
+impl fmt::Display for TakeOverError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::UnknownHolder(data_dir) => write!(
+                formatter,
+                "{} is in use by a process that is not a pintle visible from here: it may run in another container, \
+                 on another machine or as another user; stop it there",
+                data_dir.display()
+            ),
+            Self::StillRunning(data_dir, pid) => write!(
+                formatter,
+                "{} is still in use {} s after SIGTERM to process {pid}: try again, or kill that process",
+                data_dir.display(),
+                EXIT_TIMEOUT.as_secs()
+            ),
+        }
+    }
+}
+
+impl std::error::Error for TakeOverError {}
+
 fn open(data_dir: &Path) -> anyhow::Result<File> {
     let path = data_dir.join(NAME);
     let mut options = OpenOptions::new();
@@ -83,9 +118,11 @@ fn open(data_dir: &Path) -> anyhow::Result<File> {
         .with_context(|| format!("failed to open {}", path.display()))
 }
 
-fn holder(file: &mut File) -> Option<Pid> {
-    let mut text = String::new();
-    file.rewind().ok()?;
-    file.read_to_string(&mut text).ok()?;
-    Pid::from_raw(text.trim().parse().ok()?)
+/// Whether the lock was free, and is now held.
+fn try_lock(file: &File) -> anyhow::Result<bool> {
+    match file.try_lock() {
+        Ok(()) => Ok(true),
+        Err(TryLockError::WouldBlock) => Ok(false),
+        Err(TryLockError::Error(error)) => Err(error).context("failed to lock the data directory"),
+    }
 }

@@ -5,6 +5,7 @@
 
 mod aggregation;
 mod cluster;
+mod down;
 mod endpoints;
 mod envtest;
 mod fuzz;
