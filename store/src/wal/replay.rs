@@ -125,7 +125,9 @@ fn check_behind_end(before: &Segment, found: &Segment) -> Result<(), Error> {
         (Some(_), _) => "an incomplete frame is not the last one of the log",
         (None, true) if found.is_empty() && found.end.torn.is_none() => {
             let reason = "more than one blank segment follows the end of the log";
-            return Err(Error::corrupt(&found.path, 0, reason));
+            // A real spare has its full size, so the shorter file is the truncated or foreign one.
+            let shorter = std::cmp::min_by_key(before, found, |segment| segment.size);
+            return Err(Error::corrupt(&shorter.path, 0, reason));
         }
         (None, _) => "a blank segment is not the last one of the log",
     };
