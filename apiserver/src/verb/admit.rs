@@ -5,7 +5,7 @@
 
 mod connect;
 mod dynamic;
-mod lookup;
+pub(super) mod lookup;
 
 use std::pin::Pin;
 

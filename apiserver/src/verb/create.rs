@@ -129,7 +129,7 @@ async fn create_named(
     let outcome = async {
         strategy::before_create(Some(cache), ctx, &mut object)?;
         admission.check(&object, None).await?;
-        unenforced::warn(ctx, &object);
+        unenforced::warn(cache, ctx, &object);
         admission.charge(&object, None).await?;
         let endpoint = &ctx.endpoint;
         let rest = endpoint.rest(object::namespace(&object), object::name(&object));

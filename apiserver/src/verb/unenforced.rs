@@ -2,6 +2,7 @@
 //!
 //! Rejecting them would break kubeadm and most charts. Remove a row when its feature is implemented.
 
+mod ingress;
 #[cfg(test)]
 mod tests;
 
@@ -9,6 +10,8 @@ use api::validate::tree::map;
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};
+use super::admit::lookup::CacheLookup;
+use crate::cache::Cache;
 use crate::kind::pod;
 use crate::request_context::RequestContext;
 
@@ -72,13 +75,18 @@ fn has_bandwidth_annotation(annotations: &Value) -> bool {
 }
 
 /// Warns of what is not enforced in an object that is about to be written.
-pub(super) fn warn(ctx: &RequestContext, object: &Value) {
+pub(super) fn warn(cache: &Cache, ctx: &RequestContext, object: &Value) {
     let endpoint = &ctx.endpoint;
     let is_spec = matches!(&*ctx.info.subresource, "" | "ephemeralcontainers");
     let is_enforced = ctx.shared.enforces_network_policy && &*endpoint.kind == "NetworkPolicy";
     if is_spec && !is_enforced && endpoint.custom.is_none() {
         for warning in warnings(&endpoint.group, &endpoint.kind, object) {
             ctx.warn(warning);
+        }
+        if (&*endpoint.group, &*endpoint.kind) == ("networking.k8s.io", "Ingress") {
+            for warning in ingress::warnings(object, &CacheLookup(cache)) {
+                ctx.warn(warning);
+            }
         }
     }
 }

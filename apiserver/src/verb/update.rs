@@ -87,7 +87,7 @@ pub fn update_with_managed_fields(
     admission.admit(&mut new, Some(&old.object))?;
     strategy::prepare_update(ctx, &mut new, &old)?;
     admission.validate(Some(&new), Some(&old.object))?;
-    Ok(conclude(ctx, found, new, &mut None))
+    Ok(conclude(cache, ctx, found, new, &mut None))
 }
 
 /// Edits the addressed object, or creates it if the edit and the kind allow that.
@@ -183,7 +183,7 @@ async fn write(
                 "scale" => Box::pin(scale::admit(cache, ctx, admission, found, edit)).await?,
                 _ => admit(cache, ctx, admission, found, edit, &mut reserved).await?,
             };
-            Ok(conclude(ctx, found, new, &mut released))
+            Ok(conclude(cache, ctx, found, new, &mut released))
         }
         .await;
         let outcome = attempts.commit(change).await;
@@ -229,6 +229,7 @@ async fn admit(
 
 /// Returns the change for a valid update. One that removes the last finalizer deletes, and is left in `released`.
 fn conclude(
+    cache: &Cache,
     ctx: &RequestContext,
     found: &Found,
     new: Value,
@@ -239,6 +240,6 @@ fn conclude(
         *released = Some(new);
         return Change::Delete;
     }
-    unenforced::warn(ctx, &new);
+    unenforced::warn(cache, ctx, &new);
     Change::between(&found.object, new)
 }

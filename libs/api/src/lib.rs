@@ -13,6 +13,7 @@ mod deprecated;
 pub mod discovery;
 
 mod go;
+pub mod ingress;
 pub mod openapi;
 pub mod patch;
 pub mod pod_resources;

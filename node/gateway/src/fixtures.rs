@@ -72,6 +72,29 @@ impl Objects {
             .insert(key("ingress"), Arc::new(ingress::parse(object(spec))));
     }
 
+    /// An Ingress with one rule. `url` is a host and a path; it has the certificate `tls` if `has_tls`.
+    pub(crate) fn annotated_ingress(
+        &mut self,
+        (url, path_type): (&str, &str),
+        service: &str,
+        annotations: &Value,
+        has_tls: bool,
+    ) {
+        let (host, path) = url.split_at(url.find('/').unwrap());
+        let backend = json!({"service": {"name": service, "port": {"number": 80}}});
+        let paths = json!([{"path": path, "pathType": path_type, "backend": backend}]);
+        let tls = has_tls.then(|| json!([{"secretName": "tls"}]));
+        let ingress = json!({
+            "metadata": {"namespace": "ns", "annotations": annotations},
+            "spec": {"tls": tls, "rules": [{"host": host, "http": {"paths": paths}}]},
+        });
+        let ingress = ingress::parse(serde_json::from_value(ingress).unwrap());
+        let name = format!("{:02}", self.snapshot.ingresses.len());
+        self.snapshot
+            .ingresses
+            .insert(key(&name), Arc::new(ingress));
+    }
+
     /// In the namespace `other`.
     pub(crate) fn grant(&mut self, spec: Value) {
         let key = Key {

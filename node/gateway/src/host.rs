@@ -6,6 +6,15 @@ use std::collections::HashMap;
 #[derive(Debug)]
 pub(crate) struct HostMap<T>(HashMap<Box<str>, T>);
 
+/// How a pattern matches a host.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HostMatch {
+    /// The number of labels that its wildcard stands for.
+    pub(crate) labels: usize,
+    /// The greater is more specific.
+    pub(crate) rank: usize,
+}
+
 impl<T> Default for HostMap<T> {
     fn default() -> Self {
         Self(HashMap::new())
@@ -22,8 +31,8 @@ impl<T> HostMap<T> {
             .or_default()
     }
 
-    /// The values that match a lower-case host, most specific first, with the number of labels that a wildcard stands for.
-    pub(crate) fn matching<'a>(&'a self, host: &str) -> impl Iterator<Item = (usize, &'a T)> {
+    /// The values that match a lower-case host, most specific first.
+    pub(crate) fn matching<'a>(&'a self, host: &str) -> impl Iterator<Item = (HostMatch, &'a T)> {
         let suffixes = host
             .match_indices('.')
             .filter(|it| it.0 > 0)
@@ -33,7 +42,10 @@ impl<T> HostMap<T> {
             .into_iter()
             .chain((1..).zip(suffixes))
             .chain([(0, "")]);
-        keys.filter_map(|(labels, key)| Some((labels, self.0.get(key)?)))
+        keys.filter_map(|(labels, key)| {
+            let rank = key.len();
+            Some((HostMatch { labels, rank }, self.0.get(key)?))
+        })
     }
 
     pub(crate) fn best(&self, host: &str) -> Option<&T> {

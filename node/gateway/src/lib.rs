@@ -13,6 +13,7 @@ mod certificate;
 mod filter;
 #[cfg(test)]
 mod fixtures;
+mod guard;
 mod host;
 mod install;
 mod objects;
@@ -27,6 +28,7 @@ use std::sync::Arc;
 
 use addons::annotations::NodeAnnotations;
 use addons::informer::RETRY_INTERVAL;
+use api::ingress::CONTROLLER;
 use async_trait::async_trait;
 use kube::Client;
 use reconcile::{Controller, Error, run::until};
@@ -38,8 +40,6 @@ pub use install::{INGRESS_CLASS, install_gateway_api};
 use proxy::Proxy;
 use source::Source;
 
-/// The controller name in IngressClasses and GatewayClasses.
-const CONTROLLER: &str = "pintle.io/gateway";
 const GROUP: &str = "gateway.networking.k8s.io";
 /// The Node annotation with a [`PortReport`].
 const ANNOTATION: &str = "pintle.io/gateway-ports";

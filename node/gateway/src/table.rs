@@ -3,16 +3,20 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use http::StatusCode;
 use http::request::Parts;
 
 use crate::backend::Backend;
 use crate::certificate::Certificate;
+use crate::guard::{self, Found, Guard};
 use crate::host::HostMap;
 use crate::rule::{Match, PathMatch, Rule};
 
 #[derive(Default)]
 pub(crate) struct Table {
     pub(crate) ports: BTreeMap<u16, Port>,
+    /// By port, for all its listeners. A guard does not open its port.
+    pub(crate) guards: BTreeMap<u16, HostMap<Vec<Arc<Guard>>>>,
 }
 
 #[derive(Default)]
@@ -31,6 +35,18 @@ pub(crate) struct Action {
     pub(crate) rule: Arc<Rule>,
     /// In the order of the rule's; `None` for an invalid reference.
     pub(crate) backends: Box<[Option<Arc<Backend>>]>,
+    /// Its requests get a 403.
+    pub(crate) is_refused: bool,
+}
+
+impl Action {
+    pub(crate) fn refusing(rule: Arc<Rule>) -> Self {
+        Self {
+            backends: rule.backends.iter().map(|_| None).collect(),
+            rule,
+            is_refused: true,
+        }
+    }
 }
 
 /// One match of a rule.
@@ -53,6 +69,39 @@ impl Entry {
 }
 
 impl Table {
+    /// The action for a request to a listener of `port`, and the length of the prefix that it has matched.
+    pub(crate) fn route<'a>(
+        &self,
+        port: u16,
+        listener: &'a Listener,
+        host: &str,
+        request: &Parts,
+    ) -> Result<(&'a Arc<Action>, usize), StatusCode> {
+        let (entry, host_rank) = find(listener, host, request).ok_or(StatusCode::NOT_FOUND)?;
+        let found = Found {
+            rule: &entry.action.rule,
+            path: &entry.condition().path,
+            host_rank,
+        };
+        let path = request.uri.path();
+        let is_guarded = self.guards.get(&port).is_some_and(|guards| {
+            guards.matching(host).any(|(pattern, guards)| {
+                let path = guard::canonical(path);
+                guards
+                    .iter()
+                    .any(|it| it.refuses(pattern.rank, &path, &found))
+            })
+        });
+        if entry.action.is_refused || is_guarded {
+            return Err(StatusCode::FORBIDDEN);
+        }
+        let matched = match found.path {
+            PathMatch::Prefix(prefix) => prefix.len(),
+            _ => path.len(),
+        };
+        Ok((&entry.action, matched))
+    }
+
     /// Sorts the entries, which were added oldest first.
     pub(crate) fn finish(&mut self) {
         let listeners = self
@@ -70,16 +119,12 @@ impl Table {
     }
 }
 
-/// The action for a request, and the length of the prefix that it has matched.
-pub(crate) fn find<'a>(
-    listener: &'a Listener,
-    host: &str,
-    request: &Parts,
-) -> Option<(&'a Arc<Action>, usize)> {
+/// The entry for a request, and the rank of its host pattern.
+fn find<'a>(listener: &'a Listener, host: &str, request: &Parts) -> Option<(&'a Entry, usize)> {
     let path = request.uri.path();
-    let entry = listener.matching(host).find_map(|(labels, entries)| {
+    listener.matching(host).find_map(|(pattern, entries)| {
         let shorter = path.rmatch_indices('/').map(|it| (2, &path[..it.0]));
-        [(0, path), (1, ""), (2, path)]
+        let entry = [(0, path), (1, ""), (2, path)]
             .into_iter()
             .chain(shorter)
             .find_map(|key| {
@@ -88,14 +133,10 @@ pub(crate) fn find<'a>(
                     .iter()
                     .take_while(|it| it.condition().path.key() == key);
                 same.find(|it| {
-                    (labels <= 1 || !it.action.rule.is_single_label)
+                    (pattern.labels <= 1 || !it.action.rule.is_single_label)
                         && it.condition().accepts(request)
                 })
-            })
-    })?;
-    let matched = match &entry.condition().path {
-        PathMatch::Prefix(prefix) => prefix.len(),
-        _ => path.len(),
-    };
-    Some((&entry.action, matched))
+            })?;
+        Some((entry, pattern.rank))
+    })
 }

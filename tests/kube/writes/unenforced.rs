@@ -53,3 +53,51 @@ fn every_write_of_an_unenforced_kind_warns() {
     let warning = "Warning: NetworkPolicy is not enforced by Pintle: the built-in pod network allows all traffic without the network-policy add-on";
     assert!(printed.ends_with(warning), "{printed}");
 }
+
+#[test]
+fn an_ingress_that_the_gateway_refuses_warns_and_one_of_another_class_does_not() {
+    let cluster = Cluster::start_quiet();
+    let kubectl = |line: &str| cluster.kubectl(&line.split(' ').collect::<Vec<_>>());
+    let classes = cluster.folder().join("classes.json");
+    let class = |name: &str, controller: &str| {
+        serde_json::json!({
+            "apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",
+            "metadata": {"name": name}, "spec": {"controller": controller},
+        })
+    };
+    let (own, other) = (
+        class("own", "pintle.io/gateway"),
+        class("other", "example.com/other"),
+    );
+    std::fs::write(&classes, format!("{own}{other}")).unwrap();
+    kubectl(&format!("create -f {}", classes.display()));
+    let key = "nginx.ingress.kubernetes.io/auth-type";
+    let create = |name: &str, flags: &str| {
+        kubectl(&format!("create ingress {name} --rule=a/*=web:80 {flags}"))
+    };
+    let warning = format!(
+        "Warning: annotation {key} is not enforced by Pintle: it asks for authentication, so this Ingress is not served"
+    );
+    let warns = |printed: String| {
+        assert!(
+            printed.starts_with("ingress.networking.k8s.io/"),
+            "{printed}"
+        );
+        printed.contains(&warning)
+    };
+    let password = format!("--annotation={key}=basic");
+    assert!(warns(create("own", &format!("--class=own {password}"))));
+    assert!(!warns(create(
+        "other",
+        &format!("--class=other {password}")
+    )));
+    assert!(!warns(create("no-class", &password)));
+    kubectl("annotate ingressclass own ingressclass.kubernetes.io/is-default-class=true");
+    assert!(warns(kubectl("label ingress no-class a=b")));
+    let off = create(
+        "off",
+        "--annotation=nginx.ingress.kubernetes.io/ssl-redirect=false",
+    );
+    assert_eq!(off, "ingress.networking.k8s.io/off created");
+    assert!(warns(kubectl(&format!("annotate ingress off {key}=basic"))));
+}

@@ -8,7 +8,7 @@ use crate::admission::Lookup;
 use crate::cache::{Cache, Entry};
 use crate::storage::keys;
 
-pub(super) struct CacheLookup<'a>(pub(super) &'a Cache);
+pub(in crate::verb) struct CacheLookup<'a>(pub(in crate::verb) &'a Cache);
 
 impl CacheLookup<'_> {
     fn entry(

@@ -29,6 +29,7 @@ impl Builder<'_> {
         Arc::new(Action {
             backends: backends.collect(),
             rule: rule.clone(),
+            is_refused: false,
         })
     }
 

@@ -3,21 +3,18 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::fixtures::{Objects, backend, certificate, listener, rule};
-use crate::table;
 
 /// The name of the Service that a request for `url` goes to, or its status code.
 fn lookup(table: &Table, request: http::request::Builder) -> String {
     let request = request.body(()).unwrap().into_parts().0;
     let host = request.uri.host().unwrap();
-    let port = &table.ports[&request.uri.port_u16().unwrap_or(80)];
-    match port
-        .listeners
-        .best(host)
-        .and_then(|it| table::find(it, host, &request))
-    {
-        None => "404".to_owned(),
-        Some((action, _)) if action.backends[0].is_none() => "500".to_owned(),
-        Some((action, _)) => action.rule.backends[0]
+    let port = request.uri.port_u16().unwrap_or(80);
+    let listener = table.ports[&port].listeners.best(host);
+    let listener = listener.ok_or(http::StatusCode::NOT_FOUND);
+    match listener.and_then(|it| table.route(port, it, host, &request)) {
+        Err(status) => status.as_str().to_owned(),
+        Ok((action, _)) if action.backends[0].is_none() => "500".to_owned(),
+        Ok((action, _)) => action.rule.backends[0]
             .service
             .as_ref()
             .unwrap()
@@ -169,4 +166,95 @@ fn an_ingress_opens_443_only_with_a_certificate() {
         objects.build().1.ingresses[0].problems[0].reason,
         "ProtocolConflict"
     );
+}
+
+fn password() -> Value {
+    json!({"nginx.ingress.kubernetes.io/auth-type": "basic"})
+}
+
+#[test]
+fn an_ingress_that_asks_for_a_protection_is_refused() {
+    let mut objects = with_services(&["web", "other"]);
+    objects.secret("tls", &certificate("a.example"));
+    let https_only = json!({"haproxy.org/ssl-redirect": "true"});
+    let off = json!({"haproxy.org/ssl-redirect": "false"});
+    objects.annotated_ingress(("password/", "Prefix"), "web", &password(), true);
+    objects.annotated_ingress(("https/", "Prefix"), "web", &https_only, true);
+    objects.annotated_ingress(("off/", "Prefix"), "web", &off, true);
+    objects.annotated_ingress(("/", "Prefix"), "other", &json!({}), true);
+    let (table, outcome) = objects.build();
+    let found = ["password", "https", "off", "any"]
+        .map(|host| [80, 443].map(|port| get(&table, &format!("http://{host}:{port}/"))));
+    let expected = [
+        ["403", "403"],
+        ["403", "web"],
+        ["web", "web"],
+        ["other", "other"],
+    ];
+    assert_eq!(found, expected);
+    let reported = outcome.ingresses[..3].iter();
+    let reported: Vec<_> = reported
+        .map(|it| (&it.ports[..], it.problems[0].reason))
+        .collect();
+    let expected: [(&[u16], _); 3] = [
+        (&[], "ProtectionNotEnforced"),
+        (&[443], "ProtectionNotEnforced"),
+        (&[80, 443], "AnnotationsIgnored"),
+    ];
+    assert_eq!(reported, expected);
+}
+
+#[test]
+fn a_refused_request_reaches_its_service_by_no_other_route() {
+    let mut objects = with_services(&["web", "other"]);
+    objects.secret("tls", &certificate("a.example"));
+    objects.gateway(json!([listener(80, "*.listener")]));
+    objects.route("all", &[], json!([rule("/", "web")]));
+    for open in ["/", "same/", "site/", "site/admin/hook"] {
+        objects.annotated_ingress((open, "Prefix"), "web", &json!({}), true);
+    }
+    objects.annotated_ingress(("site/admin-docs", "Prefix"), "other", &json!({}), false);
+    for protected in [
+        ("same/", "Prefix"),
+        ("whole/", "Prefix"),
+        ("a.listener/", "Prefix"),
+        ("site/admin", "Prefix"),
+        ("site/metrics", "Exact"),
+        ("site/.git", "ImplementationSpecific"),
+        ("site/api(/|$)(.*)", "ImplementationSpecific"),
+        ("site/files/.*", "Prefix"),
+    ] {
+        objects.annotated_ingress(protected, "web", &password(), false);
+    }
+    let (table, _) = objects.build();
+    for url in [
+        "same/",
+        "whole/a",
+        "whole:443/a",
+        "a.listener/",
+        "site/admin/users",
+        "site//admin",
+        "site/%61dmin",
+        "site/ADMIN",
+        "site/admin;a/users",
+        "site/admin%2fusers",
+        "site/admin/hook/..%2fusers",
+        "site/metric%73",
+        "site/.gitconfig",
+        "site/api/v1",
+        "site/files/a",
+    ] {
+        assert_eq!(get(&table, &format!("http://{url}")), "403", "{url}");
+    }
+    for (url, service) in [
+        ("any/admin", "web"),
+        ("b.listener/", "web"),
+        ("site/", "web"),
+        ("site/administrator", "web"),
+        ("site/admin/hook/a", "web"),
+        ("site/metrics/a", "web"),
+        ("site/admin-docs", "other"),
+    ] {
+        assert_eq!(get(&table, &format!("http://{url}")), service, "{url}");
+    }
 }

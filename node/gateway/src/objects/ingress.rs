@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::ingress::{Protection, is_controller_annotation, protections};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::networking::v1 as networking;
 use kube::{Resource as _, ResourceExt as _};
@@ -9,14 +10,8 @@ use reconcile::informer::Key;
 use serde_json::json;
 
 use super::Object;
+use crate::guard::Guard;
 use crate::rule::{BackendRef, Match, PathMatch, Rule, ServicePort};
-
-/// The prefixes of other controllers' annotations, some of which restrict access.
-const FOREIGN_ANNOTATIONS: [&str; 3] = [
-    "nginx.ingress.kubernetes.io/",
-    "traefik.ingress.kubernetes.io/",
-    "ingress.kubernetes.io/",
-];
 
 #[derive(Debug)]
 pub(crate) struct Ingress {
@@ -28,6 +23,10 @@ pub(crate) struct Ingress {
     /// Host patterns and the names of Secrets.
     pub(crate) tls: Vec<(Vec<String>, String)>,
     pub(crate) ignored_annotations: Vec<String>,
+    /// The annotations that ask for a protection.
+    pub(crate) protections: Vec<(String, Protection)>,
+    /// With their host patterns. There are none without a protection.
+    pub(crate) guards: Vec<(String, Arc<Guard>)>,
 }
 
 pub(crate) fn parse(ingress: networking::Ingress) -> Object<Ingress> {
@@ -35,8 +34,14 @@ pub(crate) fn parse(ingress: networking::Ingress) -> Object<Ingress> {
         ingress.object_ref(&()),
         ingress.namespace().unwrap_or_default(),
     );
+    let annotations = ingress.annotations().iter();
+    let asked = protections(annotations.map(|(key, value)| (key.as_str(), value.as_str())));
+    let asked = asked.into_iter().map(|(key, it)| (key.to_owned(), it));
+    let protections: Vec<_> = asked.collect();
     let mut ignored_annotations: Vec<String> = ingress.annotations().keys().cloned().collect();
-    ignored_annotations.retain(|key| FOREIGN_ANNOTATIONS.iter().any(|it| key.starts_with(it)));
+    ignored_annotations.retain(|key| {
+        is_controller_annotation(key) && protections.binary_search_by(|it| it.0.cmp(key)).is_err()
+    });
     let annotated = ingress
         .annotations()
         .get("kubernetes.io/ingress.class")
@@ -55,7 +60,13 @@ pub(crate) fn parse(ingress: networking::Ingress) -> Object<Ingress> {
             ..Rule::default()
         })
     };
-    let (mut rules, mut hosts) = (Vec::new(), vec![String::new()]);
+    let (mut rules, mut guards, mut hosts) = (Vec::new(), Vec::new(), vec![String::new()]);
+    let mut add = |host: String, rule: Arc<Rule>, is_pattern: bool| {
+        if !protections.is_empty() {
+            guards.extend(Guard::new(&rule, is_pattern).map(|it| (host.clone(), Arc::new(it))));
+        }
+        rules.push((host, rule));
+    };
     for by_host in spec.rules.into_iter().flatten() {
         let host = by_host.host.unwrap_or_default();
         for entry in by_host.http.into_iter().flat_map(|it| it.paths) {
@@ -64,13 +75,16 @@ pub(crate) fn parse(ingress: networking::Ingress) -> Object<Ingress> {
                 "Exact" => PathMatch::Exact(path.into()),
                 _ => PathMatch::prefix(&path),
             };
-            rules.push((host.clone(), rule(path, &entry.backend, false)));
+            let is_pattern = entry.path_type == "ImplementationSpecific";
+            add(host.clone(), rule(path, &entry.backend, false), is_pattern);
         }
         hosts.push(host);
     }
     if let Some(backend) = &spec.default_backend {
         let fallback = rule(PathMatch::default(), backend, true);
-        rules.extend(hosts.into_iter().map(|host| (host, fallback.clone())));
+        for host in hosts {
+            add(host, fallback.clone(), false);
+        }
     }
     let tls = spec.tls.into_iter().flatten().map(|tls| {
         let hosts = tls.hosts.filter(|it| !it.is_empty());
@@ -85,6 +99,8 @@ pub(crate) fn parse(ingress: networking::Ingress) -> Object<Ingress> {
         rules,
         tls: tls.collect(),
         ignored_annotations,
+        protections,
+        guards,
     };
     Object::new(ingress.metadata, &json!(ingress.status), parsed)
 }

@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::message;
 use super::pool::Pool;
 use crate::backend::Backend;
-use crate::table::{self, Action};
+use crate::table::Action;
 
 /// One for each attempt. A deleted pod's address does not respond at all, so the first is short.
 const CONNECT_TIMEOUTS: [Duration; 3] = [
@@ -132,7 +132,7 @@ fn route(
     {
         return Err(StatusCode::MISDIRECTED_REQUEST);
     }
-    let (action, matched) = table::find(listener, host, request).ok_or(StatusCode::NOT_FOUND)?;
+    let (action, matched) = table.route(connection.site.port, listener, host, request)?;
     Ok((action.clone(), matched))
 }
 

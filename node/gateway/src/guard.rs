@@ -1,0 +1,123 @@
+//! Guards, which keep the requests of a refused Ingress from reaching its Service by another route.
+//!
+//! A refused rule's own entry in the table catches only the requests that spell its path as it does, on its own port
+//! and listener. A guard also catches those that the backend, or the controller that the Ingress was written for, would
+//! read as that path. It errs towards refusing, and so applies only to routes to the same Service.
+
+use percent_encoding::percent_decode_str;
+use reconcile::informer::Key;
+
+use crate::rule::{PathMatch, Rule};
+
+/// The characters that make a path a regular expression or a glob. A dot alone does not.
+const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '\\', '$', '^', '|', '*', '+', '?', '{'];
+
+/// The requests of one rule of an Ingress.
+#[derive(Debug)]
+pub(crate) struct Guard {
+    service: Option<Key>,
+    /// In canonical form.
+    path: String,
+    extent: Extent,
+    rank: PathRank,
+}
+
+/// Which paths that begin with a guard's path it covers.
+#[derive(Debug)]
+enum Extent {
+    Exact,
+    Segments,
+    All,
+}
+
+/// Whether a rule is no fallback, whether it is exact, and the length of its path. The greater is more specific.
+type PathRank = (bool, bool, usize);
+
+/// The route that the table has found for a request.
+pub(crate) struct Found<'a> {
+    pub(crate) rule: &'a Rule,
+    pub(crate) path: &'a PathMatch,
+    /// The length of its host pattern. The greater is more specific.
+    pub(crate) host_rank: usize,
+}
+
+impl Guard {
+    /// `rule` is an Ingress's, with one match and one backend. `is_pattern` is for the path type
+    /// `ImplementationSpecific`, which other controllers match as a string prefix or a regular expression.
+    pub(crate) fn new(rule: &Rule, is_pattern: bool) -> Option<Self> {
+        let condition = &rule.matches.first()?.path;
+        let text = condition.key().1;
+        let (literal, extent) = match (literal_prefix(text), condition) {
+            (_, PathMatch::Exact(_)) => (text, Extent::Exact),
+            (Some(literal), _) if literal.ends_with('/') => (literal, Extent::Segments),
+            (Some(literal), _) => (literal, Extent::All),
+            (None, _) if is_pattern => (text, Extent::All),
+            (None, _) => (text, Extent::Segments),
+        };
+        Some(Self {
+            service: rule.backends.first()?.service.clone(),
+            path: canonical(literal),
+            extent,
+            rank: rank(rule, condition),
+        })
+    }
+
+    /// Whether a request for this guard's host is refused. `path` is canonical.
+    pub(crate) fn refuses(&self, host_rank: usize, path: &str, found: &Found<'_>) -> bool {
+        let is_covered = path
+            .strip_prefix(&self.path)
+            .is_some_and(|rest| match self.extent {
+                Extent::Exact => rest.is_empty(),
+                Extent::Segments => rest.is_empty() || rest.starts_with('/'),
+                Extent::All => true,
+            });
+        // A more specific route is a deliberate exception, such as an open `/webhook` below a protected `/`.
+        let is_exception = || {
+            let is_narrower = rank(found.rule, found.path) > self.rank
+                && path.starts_with(&canonical(found.path.key().1));
+            found.host_rank > host_rank || (found.host_rank == host_rank && is_narrower)
+        };
+        let mut backends = found.rule.backends.iter();
+        is_covered && backends.any(|it| it.service == self.service) && !is_exception()
+    }
+}
+
+/// A path as the most lenient backend reads it: decoded, in lower case, and without empty segments, dot segments and
+/// path parameters.
+pub(crate) fn canonical(path: &str) -> String {
+    let decoded = percent_decode_str(path).decode_utf8_lossy().to_lowercase();
+    let mut segments = Vec::new();
+    for segment in decoded.split(['/', '\\']) {
+        match segment.split(';').next().unwrap_or_default() {
+            "" | "." => {}
+            ".." => drop(segments.pop()),
+            name => segments.push(name),
+        }
+    }
+    segments.into_iter().flat_map(|name| ["/", name]).collect()
+}
+
+fn rank(rule: &Rule, path: &PathMatch) -> PathRank {
+    let is_exact = matches!(path, PathMatch::Exact(_));
+    (!rule.is_fallback, is_exact, path.key().1.len())
+}
+
+/// What every match of a regular expression begins with; `None` if the path is not one.
+fn literal_prefix(path: &str) -> Option<&str> {
+    let (literal, rest) = path.split_at(path.find(PATTERN_CHARACTERS)?);
+    let mut depth = 0_isize;
+    let has_alternatives = rest.chars().any(|character| {
+        depth += isize::from(character == '(') - isize::from(character == ')');
+        character == '|' && depth <= 0
+    });
+    let mut literal = literal.chars();
+    if rest.starts_with(['*', '+', '?', '{']) {
+        // A quantifier applies to the character before it.
+        literal.next_back();
+    }
+    Some(if has_alternatives {
+        ""
+    } else {
+        literal.as_str()
+    })
+}
