@@ -1,6 +1,7 @@
 //! `ETCDCTL_*` environment variables. Each sets the flag of the same name; setting both is a fatal error, and a
 //! variable that matches no flag logs a warning.
 
+use std::ffi::OsStr;
 use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 
@@ -10,6 +11,8 @@ use crate::log::Level;
 use crate::session::Session;
 
 const PREFIX: &str = "ETCDCTL_";
+/// Selects the API version.
+pub(crate) const API: &str = "ETCDCTL_API";
 
 /// The variable of a flag.
 pub(crate) fn variable(flag: &str) -> String {
@@ -47,7 +50,9 @@ pub(crate) fn apply(session: &mut Session<'_>, flags: &mut Parsed) -> Done {
             name.as_str(),
             "ETCDCTL_WATCH_KEY" | "ETCDCTL_WATCH_RANGE_END"
         );
-        if name.starts_with(PREFIX) && !(of_watch && session.is_watch && !value.is_empty()) {
+        if name == API {
+            warn_of_unknown_api(session, value)?;
+        } else if name.starts_with(PREFIX) && !(of_watch && session.is_watch && !value.is_empty()) {
             let both = format!("{name}={}", lossy(value.as_bytes()));
             session.io.log(
                 Level::Warn,
@@ -70,6 +75,17 @@ pub(crate) fn apply(session: &mut Session<'_>, flags: &mut Parsed) -> Done {
         }
     }
     Ok(())
+}
+
+/// `2` never gets here, and an empty variable counts as unset.
+fn warn_of_unknown_api(session: &mut Session<'_>, value: &OsStr) -> Done {
+    if value.is_empty() || value == "3" {
+        return Ok(());
+    }
+    let message = "unsupported API version: ETCDCTL_API must be 2 or 3; using 3";
+    let variable = format!("{API}={}", lossy(value.as_bytes()));
+    let fields = [("environment-variable", variable.into())];
+    Ok(session.io.log(Level::Warn, "", message, &fields)?)
 }
 
 fn conflict(session: &mut Session<'_>, name: &str) -> Done {

@@ -88,8 +88,8 @@ impl<N: Into<OsString>, V: Into<OsString>> FromIterator<(N, V)> for Env {
 /// [`exit`]'s or a child's. Must not be called from within an async runtime.
 pub fn run(args: impl IntoIterator<Item = OsString>, env: &Env, io: &mut Io) -> u8 {
     let argv: Vec<Vec<u8>> = args.into_iter().map(OsString::into_vec).collect();
-    let outcome = if env.get("ETCDCTL_API").is_some_and(|v| v == "2") {
-        v2::execute(&argv, &env.without("ETCDCTL_API"), io)
+    let outcome = if env.get(environment::API).is_some_and(|v| v == "2") {
+        v2::execute(&argv, &env.without(environment::API), io)
     } else {
         let mut session = Session {
             argv: argv.clone(),

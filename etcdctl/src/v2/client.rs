@@ -119,6 +119,9 @@ impl Client {
             let url = self.endpoints[at].clone();
             let outcome = self.ask(&url, action, deadline, stderr).await;
             let why = match outcome {
+                Ok(answer) if answer.is_unrouted() => {
+                    return Err(Error::NotServed(url.to_string()));
+                }
                 Ok(answer) => match server_error(&url, answer.status) {
                     None => {
                         self.pinned = at;

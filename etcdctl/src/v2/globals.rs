@@ -121,6 +121,10 @@ pub(super) fn endpoints(
         found = given.split(',').map(str::to_owned).collect();
     }
     let complete = |endpoint: &String| {
+        let port = endpoint.strip_prefix(':');
+        if port.is_some_and(|port| port.parse::<u16>().is_ok()) {
+            return Url::parse(&format!("http://{endpoint}"));
+        }
         let mut url = Url::parse(endpoint)?;
         if url.scheme.is_empty() {
             "http".clone_into(&mut url.scheme);

@@ -174,6 +174,11 @@ impl HttpResponse {
         json::read(&self.body)
     }
 
+    /// Whether this is a member's default 404; those of the v2 API have a JSON body.
+    pub(super) fn is_unrouted(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND && self.body.starts_with(b"404 page not found")
+    }
+
     /// Nothing to say against it if its status is one of these.
     pub(super) fn expect(&self, wanted: &[StatusCode]) -> Result<(), Error> {
         match wanted.contains(&self.status) {

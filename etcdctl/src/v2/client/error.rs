@@ -35,6 +35,8 @@ pub(crate) enum Error {
     NoEndpoints,
     /// There is no answer yet: a watch that the server gave up.
     Empty,
+    /// This endpoint has no routes of the v2 API.
+    NotServed(String),
     /// Any other error.
     Other(String),
 }
@@ -57,7 +59,11 @@ impl Error {
         match self {
             Self::Cluster(errors) => errors.iter().all(Self::is_of_connection),
             Self::Connection(_) | Self::Deadline => true,
-            Self::Refused(_) | Self::NoEndpoints | Self::Empty | Self::Other(_) => false,
+            Self::Refused(_)
+            | Self::NoEndpoints
+            | Self::Empty
+            | Self::NotServed(_)
+            | Self::Other(_) => false,
         }
     }
 }
@@ -81,6 +87,11 @@ impl fmt::Display for Error {
             Self::Connection(text) | Self::Other(text) => out.write_str(text),
             Self::Deadline => out.write_str("context deadline exceeded"),
             Self::NoEndpoints => out.write_str("client: no endpoints available"),
+            Self::NotServed(endpoint) => write!(
+                out,
+                "client: response is invalid json. {endpoint} does not serve the v2 API: \
+                 start the member with --enable-v2, or unset ETCDCTL_API to use the v3 API"
+            ),
             Self::Empty => out.write_str("client: response body is empty"),
         }
     }

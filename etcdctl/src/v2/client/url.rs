@@ -28,16 +28,19 @@ impl Url {
         parse(text).map_err(|why| format!("parse {}: {why}", quote(text.as_bytes())))
     }
 
-    /// The host without its port and brackets.
+    /// The host without its port and brackets. An empty one means this machine.
     pub(crate) fn hostname(&self) -> &str {
-        let (host, _) = split_port(&self.host);
-        host.trim_start_matches('[').trim_end_matches(']')
+        match split_port(&self.host) {
+            ("", _) => "localhost",
+            (host, _) => host.trim_start_matches('[').trim_end_matches(']'),
+        }
     }
 
     /// Where to connect to: a host without a port is asked at this one.
     pub(crate) fn address(&self, port: &str) -> String {
         match split_port(&self.host) {
             (host, None | Some("")) => format!("{host}:{port}"),
+            ("", Some(port)) => format!("localhost:{port}"),
             _ => self.host.clone(),
         }
     }
