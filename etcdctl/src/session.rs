@@ -136,21 +136,6 @@ impl Context<'_> {
         self.call(method, request, None).map_err(refused)
     }
 
-    /// [`Context::request_without_timeout`] of another cluster.
-    pub(crate) fn request_on<Q, R>(
-        &mut self,
-        client: &mut Client,
-        method: &Method<Q, R>,
-        request: Q,
-    ) -> Result<R, Failure>
-    where
-        Q: prost::Message + Clone + 'static,
-        R: prost::Message + Default + 'static,
-    {
-        let call = client.unary(method, request, None, &mut *self.io.stderr);
-        self.runtime.block_on(call).map_err(refused)
-    }
-
     /// Prints a response in the selected output format.
     pub(crate) fn print(&mut self, how: impl FnOnce(&dyn Printer, &mut dyn Write) -> Done) -> Done {
         how(&*self.printer, &mut self.io.stdout)

@@ -9,6 +9,7 @@
 //!   comparing.
 //! - [`second`]: the second API, `second.txt`, against etcdctl 3.4 and on its servers.
 //! - [`cluster`]: both clients, one after the other, at one cluster of three members.
+//! - [`failover`], [`settings`]: our client alone, as a [`process`], where it does more than the real one.
 //!
 //! `PINTLE_TEST_ETCD` names another server for both sides. A case that differs shows both outputs.
 
@@ -18,13 +19,16 @@
 )]
 
 mod cluster;
+mod failover;
 mod help;
 mod lock;
 mod mask;
 mod mirror;
+mod process;
 mod script;
 mod second;
 mod second_pair;
+mod settings;
 mod side;
 mod watch;
 

@@ -1,94 +1,110 @@
-//! Lease keep-alive: renews a lease every third of its TTL, reconnecting as needed until the lease expires.
+//! Lease keep-alive: renews a lease every third of its TTL, and tracks by the local clock when it may have expired.
+//!
+//! The TTL counts from when a renewal was sent, so the local deadline is never later than the server's.
 
+use std::io;
 use std::time::Duration;
 
 use proto::etcdserverpb as pb;
-use tokio::sync::mpsc;
+use thiserror::Error;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use tonic::Status;
 
-use super::{Client, method};
+use super::failover::{Call, Policy, Retry};
+use super::transport::{Bidi, Transport};
+use super::{Client, method, status};
 
-/// Pause before a broken stream is opened again.
-const RECONNECT_DELAY: Duration = Duration::from_millis(500);
+/// The least time that a member gets to answer a renewal.
+const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(400);
 
-struct Open {
-    requests: mpsc::Sender<pb::LeaseKeepAliveRequest>,
-    replies: Streaming<pb::LeaseKeepAliveResponse>,
+/// Why a lease is no longer kept alive.
+#[derive(Debug, Error)]
+pub(crate) enum LeaseLost {
+    #[error("lease {0:016x} expired or was revoked")]
+    NotFound(i64),
+    #[error("lease {0:016x} expired: no member renewed it within its TTL")]
+    Unanswered(i64),
+    #[error("failed to renew lease {:016x}: {}", .0, status::text(.1))]
+    Rejected(i64, Status),
 }
 
 /// A lease that is kept alive while [`KeepAlive::next`] is awaited.
 pub(crate) struct KeepAlive {
     client: Client,
-    id: i64,
+    renewal: Renewal,
+    /// When the lease last started its TTL, at the earliest.
+    renewed: Instant,
+    ttl: Duration,
     /// When the next renewal is due.
     due: Instant,
-    /// When the lease counts as lost.
-    deadline: Instant,
-    open: Option<Open>,
 }
 
 impl KeepAlive {
-    /// Starts renewing lease `id`. It counts as lost if no response arrives within `timeout`.
-    pub(crate) fn new(client: Client, id: i64, timeout: Duration) -> Self {
-        let now = Instant::now();
+    /// Starts renewing lease `id`, which is taken to live for `ttl` from `renewed`.
+    pub(crate) fn new(client: Client, id: i64, renewed: Instant, ttl: Duration) -> Self {
         Self {
             client,
-            id,
-            due: now,
-            deadline: now + timeout,
-            open: None,
+            renewal: Renewal { id, stream: None },
+            renewed,
+            ttl,
+            due: renewed,
         }
     }
 
-    /// Returns the next renewal, or `None` once the lease has expired or been revoked.
-    pub(crate) async fn next(&mut self) -> Result<Option<pb::LeaseKeepAliveResponse>, Status> {
-        loop {
-            sleep_until(self.due).await;
-            let Ok(outcome) = timeout_at(self.deadline, self.exchange()).await else {
-                return Ok(None);
-            };
-            let now = Instant::now();
-            match outcome {
-                Ok(reply) => {
-                    let ttl = Duration::from_secs(u64::try_from(reply.ttl).unwrap_or(0));
-                    self.due = now + ttl / 3;
-                    self.deadline = now + ttl;
-                    return Ok(Some(reply).filter(|_| !ttl.is_zero()));
-                }
-                Err(why) if why.code() == Code::Unavailable => {
-                    self.open = None;
-                    self.due = self.deadline.min(now + RECONNECT_DELAY);
-                    if now >= self.deadline {
-                        return Ok(None);
-                    }
-                }
-                Err(why) => return Err(why),
+    /// Returns the next renewal. The lease counts as lost `margin` before its TTL ends.
+    pub(crate) async fn next(
+        &mut self,
+        margin: Duration,
+    ) -> Result<pb::LeaseKeepAliveResponse, LeaseLost> {
+        sleep_until(self.due).await;
+        let deadline = self.renewed + self.ttl.saturating_sub(margin);
+        let unanswered = LeaseLost::Unanswered(self.renewal.id);
+        let renewed = timeout_at(deadline, self.renew()).await;
+        renewed.unwrap_or(Err(unanswered))
+    }
+
+    /// Renews the lease now, waiting for a member without limit.
+    pub(crate) async fn renew(&mut self) -> Result<pb::LeaseKeepAliveResponse, LeaseLost> {
+        let policy = Policy {
+            retry: Retry::Forever,
+            attempt_timeout: Some((self.ttl / 5).max(ATTEMPT_TIMEOUT_MIN)),
+            ..Policy::of(&method::LEASE_KEEP_ALIVE, None)
+        };
+        let (id, mut unlogged) = (self.renewal.id, io::sink());
+        let renewed = self.client.run(&mut self.renewal, policy, &mut unlogged);
+        let (sent, reply) = renewed.await.map_err(|why| LeaseLost::Rejected(id, why))?;
+        if reply.ttl <= 0 {
+            return Err(LeaseLost::NotFound(id));
+        }
+        self.renewed = sent;
+        self.ttl = Duration::from_secs(reply.ttl.unsigned_abs());
+        self.due = sent + self.ttl / 3;
+        Ok(reply)
+    }
+}
+
+/// One renewal at a time, on a stream that stays open.
+struct Renewal {
+    id: i64,
+    stream: Option<Bidi<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>>,
+}
+
+impl Call for Renewal {
+    /// When the renewal was sent, and its response.
+    type Output = (Instant, pb::LeaseKeepAliveResponse);
+
+    async fn attempt(&mut self, transport: Transport) -> Result<Self::Output, Status> {
+        let (sent, request) = (Instant::now(), pb::LeaseKeepAliveRequest { id: self.id });
+        // An abandoned attempt drops the stream, so a late response is never taken for that of a later renewal.
+        let mut stream = match self.stream.take() {
+            Some(stream) => {
+                stream.send(request);
+                stream
             }
-        }
-    }
-
-    /// Returns once the lease has ended or can no longer be renewed.
-    pub(crate) async fn lost(mut self) {
-        while let Ok(Some(_)) = self.next().await {}
-    }
-
-    async fn exchange(&mut self) -> Result<pb::LeaseKeepAliveResponse, Status> {
-        let closed = || Status::unavailable("the server closed the stream");
-        let request = pb::LeaseKeepAliveRequest { id: self.id };
-        if self.open.is_none() {
-            // One request is under way at a time; the first goes out with the stream itself.
-            let (requests, receiver) = mpsc::channel(1);
-            requests.try_send(request).map_err(|_| closed())?;
-            let stream = ReceiverStream::new(receiver);
-            let method = &method::LEASE_KEEP_ALIVE;
-            let replies = self.client.bidi(method, stream, true).await?;
-            self.open = Some(Open { requests, replies });
-        } else if let Some(open) = &self.open {
-            open.requests.send(request).await.map_err(|_| closed())?;
-        }
-        let open = self.open.as_mut().ok_or_else(closed)?;
-        open.replies.message().await?.ok_or_else(closed)
+            None => transport.bidi(&method::LEASE_KEEP_ALIVE, request).await?,
+        };
+        let reply = stream.receive().await?;
+        self.stream = Some(stream);
+        Ok((sent, reply))
     }
 }

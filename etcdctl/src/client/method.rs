@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use proto::{etcdserverpb as pb, v3electionpb as election, v3lockpb as lock};
+use proto::etcdserverpb as pb;
 
 /// One RPC, with its request `Q` and reply `R`.
 pub(crate) struct Method<Q, R> {
@@ -43,7 +43,7 @@ macro_rules! methods {
 
 methods! {
     RANGE: repeatable "/etcdserverpb.KV/Range", pb::RangeRequest => RangeResponse;
-    RANGE_STREAM: once "/etcdserverpb.KV/RangeStream", pb::RangeRequest => RangeStreamResponse;
+    RANGE_STREAM: repeatable "/etcdserverpb.KV/RangeStream", pb::RangeRequest => RangeStreamResponse;
     PUT: once "/etcdserverpb.KV/Put", pb::PutRequest => PutResponse;
     DELETE_RANGE: once "/etcdserverpb.KV/DeleteRange", pb::DeleteRangeRequest => DeleteRangeResponse;
     TXN: once "/etcdserverpb.KV/Txn", pb::TxnRequest => TxnResponse;
@@ -83,9 +83,4 @@ methods! {
     ROLE_DELETE: once "/etcdserverpb.Auth/RoleDelete", pb::AuthRoleDeleteRequest => AuthRoleDeleteResponse;
     ROLE_GRANT_PERMISSION: once "/etcdserverpb.Auth/RoleGrantPermission", pb::AuthRoleGrantPermissionRequest => AuthRoleGrantPermissionResponse;
     ROLE_REVOKE_PERMISSION: once "/etcdserverpb.Auth/RoleRevokePermission", pb::AuthRoleRevokePermissionRequest => AuthRoleRevokePermissionResponse;
-    LOCK: once "/v3lockpb.Lock/Lock", lock::LockRequest => LockResponse;
-    UNLOCK: once "/v3lockpb.Lock/Unlock", lock::UnlockRequest => UnlockResponse;
-    CAMPAIGN: once "/v3electionpb.Election/Campaign", election::CampaignRequest => CampaignResponse;
-    OBSERVE: once "/v3electionpb.Election/Observe", election::LeaderRequest => LeaderResponse;
-    RESIGN: once "/v3electionpb.Election/Resign", election::ResignRequest => ResignResponse;
 }

@@ -2,7 +2,13 @@
 
 use std::error::Error;
 
-use tonic::{Code, Status};
+use tonic::{Code, ConnectError, Status};
+
+pub(super) const LEARNER: &str = "etcdserver: rpc not supported for learner";
+pub(super) const NO_LEADER: &str = "etcdserver: no leader";
+pub(super) const USER_EMPTY: &str = "etcdserver: user name is empty";
+pub(super) const INVALID_TOKEN: &str = "etcdserver: invalid auth token";
+pub(super) const OLD_AUTH_REVISION: &str = "etcdserver: revision of auth store is old";
 
 /// Texts of etcd itself are printed bare, everything else with its gRPC code. etcd's client goes by
 /// a table of texts: all that start like this, ...
@@ -76,8 +82,48 @@ pub(crate) fn never_connected(why: &str) -> Status {
     ))
 }
 
+/// An attempt was abandoned because its member did not respond.
+pub(super) fn silent() -> Status {
+    Status::unavailable("the member does not respond")
+}
+
+/// Whether another member, or the same one later, may answer differently.
+pub(super) fn is_transient(why: &Status) -> bool {
+    match why.code() {
+        _ if why.source().is_some() => true,
+        Code::Unavailable | Code::Internal | Code::Cancelled | Code::DeadlineExceeded => true,
+        // Errors of Raft and of calls between members have no code, and neither have some failed logins.
+        Code::Unknown => !why.message().starts_with("auth: "),
+        _ => matches!(
+            why.message(),
+            "etcdserver: too many requests" | "etcdserver: not leader"
+        ),
+    }
+}
+
+/// Whether the connection was found closed before the request was sent.
+pub(super) fn is_unsent(why: &Status) -> bool {
+    let mut causes = std::iter::successors(why.source(), |&cause| cause.source());
+    causes.any(|cause| cause.is::<ConnectError>())
+}
+
+/// Recovers the status from a watch's `cancel_reason`, if a new login or another member may help.
+pub(super) fn of_cancel_reason(reason: &str) -> Option<Status> {
+    let message = reason
+        .split_once(" desc = ")
+        .map_or(reason, |(_, text)| text);
+    match message {
+        INVALID_TOKEN => Some(Status::unauthenticated(message)),
+        USER_EMPTY | OLD_AUTH_REVISION => Some(Status::invalid_argument(message)),
+        _ if reason.starts_with("rpc error: code = Unavailable") => {
+            Some(Status::unavailable(message))
+        }
+        _ => None,
+    }
+}
+
 /// The connection broke before an answer.
-pub(crate) fn lost(why: &(dyn Error + 'static)) -> Status {
+fn lost(why: &(dyn Error + 'static)) -> Status {
     let mut cause: &(dyn Error + 'static) = why;
     while let Some(next) = cause.source() {
         cause = next;

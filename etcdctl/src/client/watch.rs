@@ -1,146 +1,128 @@
-//! A resumable watch: after a lost connection it continues from the last event it delivered.
+//! A resumable watch: after a failover it continues from the revision after the last one it delivered.
 
-use std::time::Duration;
+use std::io;
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::watch_request::RequestUnion;
-use tokio::sync::mpsc;
-use tokio::time::sleep;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use thiserror::Error;
+use tonic::Status;
 
+use super::failover::{Call, PROBE_INTERVAL_MAX, Policy, Retry};
+use super::transport::{Bidi, Transport};
 use super::{Client, method, status};
-
-/// The maximum of queued requests on one stream: the create request and a few progress requests. A full queue drops
-/// progress requests, which would be redundant.
-const REQUESTS_MAX: usize = 8;
-/// Pause before a broken stream is opened again.
-const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// What a watch gives out.
 pub(crate) enum Event {
     /// Events, progress, or the server's word that the watch is over.
     Response(pb::WatchResponse),
-    /// The watch could not be made, or cannot go on: the reason.
-    Closed(String),
+    /// The watch could not be made, or cannot go on.
+    Closed(Closed),
 }
 
-struct Open {
-    requests: mpsc::Sender<pb::WatchRequest>,
-    responses: Streaming<pb::WatchResponse>,
+/// Why a watch cannot go on.
+#[derive(Debug, Error)]
+pub(crate) enum Closed {
+    /// The server's `cancel_reason` for a create request.
+    #[error("{0}")]
+    Rejected(String),
+    #[error("{}", status::text(.0))]
+    Failed(#[from] Status),
 }
 
-impl Open {
-    fn request_progress(&self) {
-        let request = RequestUnion::ProgressRequest(pb::WatchProgressRequest {});
-        // See REQUESTS_MAX.
-        let _ = self.requests.try_send(wrap(request));
-    }
-}
-
-/// A watch that resumes after a lost connection.
+/// A watch that survives failovers.
 pub(crate) struct Watch {
     client: Client,
-    create: pb::WatchCreateRequest,
-    open: Option<Open>,
-    /// Asked while there was no stream: to be passed on.
-    progress_asked: bool,
+    state: State,
 }
 
 impl Watch {
     /// A watch that starts with its first [`Watch::next`].
     pub(crate) fn new(client: Client, create: pb::WatchCreateRequest) -> Self {
-        Self {
-            client,
+        let state = State {
             create,
-            open: None,
-            progress_asked: false,
-        }
+            stream: None,
+            wants_progress: false,
+            rejection: None,
+        };
+        Self { client, state }
     }
 
     /// Asks the server how far the watch is; answered by a response without events.
     pub(crate) fn request_progress(&mut self) {
-        match &self.open {
-            Some(open) => open.request_progress(),
-            None => self.progress_asked = true,
+        self.state.wants_progress = true;
+        if let Some(stream) = &self.state.stream {
+            stream.send(progress_request());
         }
     }
 
     /// The next thing to give out. Cancel safe: dropped, it loses nothing.
     pub(crate) async fn next(&mut self) -> Event {
-        loop {
-            let outcome = match &mut self.open {
-                Some(open) => open.responses.message().await,
-                None => match self.start().await {
-                    Ok(()) => continue,
-                    Err(why) => Err(why),
-                },
-            };
-            let ended = || Status::unavailable("the server closed the stream");
-            match outcome.and_then(|response| response.ok_or_else(ended)) {
-                Ok(response) if response.canceled && response.created => {
-                    return Event::Closed(response.cancel_reason);
-                }
-                Ok(response) if response.canceled => return Event::Response(response),
-                Ok(response) => {
-                    self.advance(&response);
-                    if !response.created {
-                        return Event::Response(response);
-                    }
-                }
-                Err(why) if is_over(&why) => return Event::Closed(status::text(&why)),
-                Err(_) => {
-                    self.open = None;
-                    self.client.live = None;
-                    sleep(RECONNECT_DELAY).await;
-                }
-            }
-        }
-    }
-
-    async fn start(&mut self) -> Result<(), Status> {
-        let (requests, receiver) = mpsc::channel(REQUESTS_MAX);
-        let create = wrap(RequestUnion::CreateRequest(self.create.clone()));
-        let queued = requests.try_send(create);
-        queued.map_err(|_| Status::internal("a new channel is not full"))?;
-        let stream = ReceiverStream::new(receiver);
-        let responses = self.client.bidi(&method::WATCH, stream, true).await?;
-        let open = Open {
-            requests,
-            responses,
+        let policy = Policy {
+            retry: Retry::Forever,
+            probe_after: PROBE_INTERVAL_MAX,
+            ..Policy::of(&method::WATCH, None)
         };
-        if std::mem::take(&mut self.progress_asked) {
-            open.request_progress();
-        }
-        self.open = Some(open);
-        Ok(())
+        let unlogged = &mut io::sink();
+        let next = self.client.run(&mut self.state, policy, unlogged).await;
+        next.unwrap_or_else(|why| {
+            Event::Closed(match self.state.rejection.take() {
+                Some(reason) if reason.ends_with(why.message()) => Closed::Rejected(reason),
+                _ => Closed::Failed(why),
+            })
+        })
     }
+}
 
-    /// Notes where a new stream would have to start.
-    fn advance(&mut self, response: &pb::WatchResponse) {
-        let current = response.header.as_ref().map_or(0, |h| h.revision);
-        let last = response.events.last().and_then(|e| e.kv.as_ref());
-        match last {
-            Some(kv) => self.create.start_revision = kv.mod_revision + 1,
-            None if response.created && self.create.start_revision != 0 => {}
-            None if response.created || response.events.is_empty() => {
-                self.create.start_revision = self.create.start_revision.max(current + 1);
+struct State {
+    /// The request that resumes the watch.
+    create: pb::WatchCreateRequest,
+    stream: Option<Bidi<pb::WatchRequest, pb::WatchResponse>>,
+    /// A progress request is unanswered, and is repeated on a new stream.
+    wants_progress: bool,
+    /// The last `cancel_reason` that was passed on as a status, to be reported verbatim if it is final.
+    rejection: Option<String>,
+}
+
+impl Call for State {
+    type Output = Event;
+
+    async fn attempt(&mut self, transport: Transport) -> Result<Event, Status> {
+        let stream = match &mut self.stream {
+            Some(stream) => stream,
+            None => {
+                let create = wrap(RequestUnion::CreateRequest(self.create.clone()));
+                let stream = transport.bidi(&method::WATCH, create).await?;
+                if self.wants_progress {
+                    stream.send(progress_request());
+                }
+                self.stream.insert(stream)
             }
-            None => {}
+        };
+        loop {
+            let response = stream.receive().await?;
+            if response.canceled {
+                return match status::of_cancel_reason(&response.cancel_reason) {
+                    Some(why) => {
+                        self.rejection = Some(response.cancel_reason);
+                        Err(why)
+                    }
+                    None if response.created => {
+                        Ok(Event::Closed(Closed::Rejected(response.cancel_reason)))
+                    }
+                    None => Ok(Event::Response(response)),
+                };
+            }
+            advance(&mut self.create, &response);
+            if !response.created {
+                self.wants_progress &= !is_progress(&response);
+                return Ok(Event::Response(response));
+            }
         }
     }
-}
 
-fn wrap(union: RequestUnion) -> pb::WatchRequest {
-    pb::WatchRequest {
-        request_union: Some(union),
+    fn reset(&mut self) {
+        self.stream = None;
     }
-}
-
-/// Unavailable and Internal pass; anything else would come again.
-fn is_over(why: &Status) -> bool {
-    let lost = status::settle(why.clone(), usize::MAX).1;
-    !lost && !matches!(why.code(), Code::Unavailable | Code::Internal)
 }
 
 /// Why the server ended a watch.
@@ -161,4 +143,24 @@ pub(crate) fn is_progress(response: &pb::WatchResponse) -> bool {
         && !response.created
         && response.compact_revision == 0
         && response.header.as_ref().is_some_and(|h| h.revision != 0)
+}
+
+/// Notes where a new stream would have to start.
+fn advance(create: &mut pb::WatchCreateRequest, response: &pb::WatchResponse) {
+    let current = response.header.as_ref().map_or(0, |h| h.revision);
+    match response.events.last().and_then(|e| e.kv.as_ref()) {
+        Some(kv) => create.start_revision = kv.mod_revision + 1,
+        None if response.created && create.start_revision != 0 => {}
+        None => create.start_revision = create.start_revision.max(current + 1),
+    }
+}
+
+fn progress_request() -> pb::WatchRequest {
+    wrap(RequestUnion::ProgressRequest(pb::WatchProgressRequest {}))
+}
+
+fn wrap(union: RequestUnion) -> pb::WatchRequest {
+    pb::WatchRequest {
+        request_union: Some(union),
+    }
 }

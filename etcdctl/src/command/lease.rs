@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use gocompat::strconv;
 use proto::etcdserverpb as pb;
+use tokio::time::Instant;
 use tonic::Status;
 
 use super::{group, sub, sub_with};
 use crate::cli::{Command, Group};
-use crate::client::keep_alive::KeepAlive;
+use crate::client::keep_alive::{KeepAlive, LeaseLost};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
-use crate::session::{Context, Session};
+use crate::session::Session;
 
 pub(super) const COMMAND: Command = group(
     "lease",
@@ -49,6 +50,9 @@ pub(super) const COMMAND: Command = group(
         ),
     ],
 );
+
+/// Without any response, `keep-alive` gives up after `--dial-timeout` and this.
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn grant(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [ttl] = flags.args.as_slice() else {
@@ -107,48 +111,34 @@ fn keep_alive(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         return Err(Failure::args(text));
     };
     let id = lease_id(id)?;
-    if flags.switch("once") {
-        return keep_alive_once(&mut session.connect(&mut flags)?, id);
-    }
+    let is_once = flags.switch("once");
     let mut context = session.connect(&mut flags)?;
-    let patience = context.globals.dial_timeout + FIRST_ANSWER;
-    let mut lease = KeepAlive::new(context.client.clone(), id, patience);
+    let timeout = context.globals.dial_timeout + FIRST_RESPONSE_TIMEOUT;
+    let mut lease = KeepAlive::new(context.client.clone(), id, Instant::now(), timeout);
     loop {
-        let renewal = context.runtime.block_on(lease.next());
-        let Some(reply) = renewal.map_err(|why| unreachable(&why))? else {
-            break;
+        let renewal = match is_once {
+            true => context.runtime.block_on(lease.renew()),
+            false => context.runtime.block_on(lease.next(Duration::ZERO)),
+        };
+        let reply = match renewal {
+            Ok(reply) => reply,
+            Err(LeaseLost::Rejected(_, why)) => return Err(unreachable(&why)),
+            Err(_) if is_once => {
+                let text = "etcdserver: requested lease not found";
+                return Err(Failure::new(exit::BAD_CONNECTION, text));
+            }
+            Err(_) => break,
         };
         context.print(|printer, out| printer.lease_keep_alive(out, &reply))?;
         context.io.stdout.flush()?;
+        if is_once {
+            return Ok(());
+        }
     }
     if context.printer.is_simple() {
         writeln!(context.io.stdout, "lease {id:016x} expired or revoked.")?;
     }
     Ok(())
-}
-
-/// Without any answer the lease counts as lost after the time to dial and this.
-pub(super) const FIRST_ANSWER: Duration = Duration::from_secs(1);
-
-fn keep_alive_once(context: &mut Context<'_>, id: i64) -> Done {
-    let client = &mut context.client;
-    let exchange = async {
-        let requests = tokio_stream::once(pb::LeaseKeepAliveRequest { id });
-        let mut replies = client
-            .bidi(&method::LEASE_KEEP_ALIVE, requests, false)
-            .await?;
-        let closed = || Status::unavailable("the server closed the stream");
-        replies.message().await?.ok_or_else(closed)
-    };
-    let reply = context
-        .runtime
-        .block_on(exchange)
-        .map_err(|why| unreachable(&why))?;
-    if reply.ttl <= 0 {
-        let text = "etcdserver: requested lease not found";
-        return Err(Failure::new(exit::BAD_CONNECTION, text));
-    }
-    context.print(|printer, out| printer.lease_keep_alive(out, &reply))
 }
 
 fn lease_id(text: &[u8]) -> Result<i64, Failure> {

@@ -1,25 +1,21 @@
 //! The `lock` command: holds a distributed lock until a signal arrives or a child command exits.
 //!
 //! The lock is a key `<name>/<lease>` attached to a lease that this process keeps alive: if the process dies, the lock
-//! is released `--ttl` seconds later.
+//! is released `--ttl` seconds later. If the lock is lost, the command is terminated with its descendants.
 
 use std::ffi::OsStr;
-use std::io::Write;
+use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt;
+use std::pin::pin;
 use std::process::ExitStatus;
-use std::time::Duration;
 
 use bytes::Bytes;
-use proto::etcdserverpb as pb;
-use proto::v3lockpb as lock;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tonic::Status;
+use tokio::time::timeout;
 
 use super::child;
-use super::lease::FIRST_ANSWER;
+use super::holder::{Holder, Role};
+use super::process_tree::ProcessTree;
 use crate::cli::{Action, Command, Group};
-use crate::client::keep_alive::KeepAlive;
-use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
 use crate::session::{Context, Session};
@@ -55,31 +51,46 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let (name, command) = (Bytes::from(name.clone()), command.to_vec());
     let ttl = flags.int("ttl");
     let mut context = session.connect(&mut flags)?;
-    let mut lease = Lease::grant(&mut context, ttl)?;
-    let request = lock::LockRequest {
-        name,
-        lease: lease.id,
-    };
-    let held = lease.during(&mut context, &method::LOCK, request)?;
-    let revision = held.header.as_ref().map_or(0, |h| h.revision);
+    let mut holder = Holder::acquire(&mut context, Role::Lock, name, Bytes::new(), ttl)?;
     if command.is_empty() {
-        show(&mut context, &held.key, "lock lost on init")?;
-        let kept = lease.until_signal(&context);
-        if !kept {
-            return Err(Failure::new(exit::ERROR, "session expired"));
-        }
-        return unlock(&mut context, held.key);
+        return holder.hold_until_signal(&mut context);
     }
-    let key = OsStr::from_bytes(&held.key).to_owned();
+    let outcome = run_job(&mut context, &mut holder, &command);
+    // A failed release is logged, and the lease expires by itself: the exit code is the job's.
+    let _ = holder.release(&mut context);
+    outcome
+}
+
+/// Runs `command` until it exits or the lock is lost.
+fn run_job(context: &mut Context<'_>, holder: &mut Holder, command: &[Vec<u8>]) -> Done {
     let variables = [
-        ("ETCD_LOCK_KEY", key),
-        ("ETCD_LOCK_REV", revision.to_string().into()),
+        ("ETCD_LOCK_KEY", OsStr::from_bytes(holder.key()).to_owned()),
+        ("ETCD_LOCK_REV", holder.revision().to_string().into()),
     ];
-    let outcome = child::run(&mut context, &command, &variables);
-    let unlocked = unlock(&mut context, held.key);
-    let ended = outcome?.map_err(|why| Failure::new(exit::ERROR, why))?;
-    exit_code(ended)?;
-    unlocked
+    let (env, io) = (context.env, &mut *context.io);
+    io.stdout.flush()?;
+    context.runtime.block_on(async {
+        let job = child::start(env, io.child_output, command, &variables);
+        let job = job.map_err(|why| Failure::new(exit::ERROR, why))?;
+        let processes = ProcessTree::of(&job);
+        let mut finished = pin!(job.wait_with_output());
+        let (output, loss) = tokio::select! {
+            biased;
+            loss = holder.lost() => {
+                let failure = holder.report(io, &loss);
+                processes.terminate(holder.grace).await;
+                // A process that may not be signalled must not keep this one from exiting.
+                let Ok(output) = timeout(holder.grace, finished).await else {
+                    return Err(failure);
+                };
+                (output?, Some(failure))
+            }
+            output = &mut finished => (output?, None),
+        };
+        io.stdout.write_all(&output.stdout)?;
+        io.stderr.write_all(&output.stderr)?;
+        loss.map_or_else(|| exit_code(output.status), Err)
+    })
 }
 
 /// A command that fails gives its own exit code.
@@ -89,99 +100,4 @@ fn exit_code(ended: ExitStatus) -> Done {
     };
     let code = ended.code().and_then(|code| u8::try_from(code).ok());
     Err(Failure::new(code.unwrap_or(u8::MAX), why))
-}
-
-fn unlock(context: &mut Context<'_>, key: Bytes) -> Done {
-    let request = lock::UnlockRequest { key };
-    context.ask(&method::UNLOCK, request)?;
-    Ok(())
-}
-
-/// Prints the acquired key. `lost` is the error to return if it no longer exists.
-pub(super) fn show(context: &mut Context<'_>, key: &Bytes, lost: &str) -> Done {
-    let request = pb::RangeRequest {
-        key: key.clone(),
-        ..Default::default()
-    };
-    let reply = context.ask(&method::RANGE, request)?;
-    if reply.kvs.is_empty() && !lost.is_empty() {
-        return Err(Failure::new(exit::ERROR, lost));
-    }
-    context.print(|printer, out| printer.get(out, &reply))?;
-    Ok(context.io.stdout.flush()?)
-}
-
-/// A lease of this process, kept alive while something is awaited, and the signals that end the
-/// wait.
-pub(super) struct Lease {
-    pub(super) id: i64,
-    /// Runs beside everything else until the lease is lost.
-    lost: tokio::task::JoinHandle<()>,
-    interrupt: Signal,
-    terminate: Signal,
-}
-
-impl Lease {
-    /// A new lease of `ttl` seconds.
-    pub(super) fn grant(context: &mut Context<'_>, ttl: i64) -> Result<Self, Failure> {
-        let request = pb::LeaseGrantRequest { ttl, id: 0 };
-        let id = context.ask(&method::LEASE_GRANT, request)?.id;
-        let _guard = context.runtime.enter();
-        let patience = Duration::from_secs(u64::try_from(ttl).unwrap_or(0)) + FIRST_ANSWER;
-        let lease = KeepAlive::new(context.client.clone(), id, patience);
-        Ok(Self {
-            id,
-            lost: context.runtime.spawn(lease.lost()),
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-        })
-    }
-
-    /// A call that may wait long, given up on a signal.
-    pub(super) fn during<Q, R>(
-        &mut self,
-        context: &mut Context<'_>,
-        method: &method::Method<Q, R>,
-        request: Q,
-    ) -> Result<R, Failure>
-    where
-        Q: prost::Message + Clone + 'static,
-        R: prost::Message + Default + 'static,
-    {
-        let client = &mut context.client;
-        let stderr = &mut *context.io.stderr;
-        let outcome = context.runtime.block_on(async {
-            tokio::select! {
-                reply = client.unary(method, request, None, stderr) => reply,
-                _ = self.interrupt.recv() => Err(Status::cancelled("")),
-                _ = self.terminate.recv() => Err(Status::cancelled("")),
-            }
-        });
-        outcome.map_err(|why| {
-            let canceled = why.code() == tonic::Code::Cancelled && why.message().is_empty();
-            let text = if canceled {
-                "context canceled".to_owned()
-            } else {
-                status::text(&why)
-            };
-            Failure::new(exit::ERROR, text)
-        })
-    }
-
-    /// Waits for a signal (true) or for the loss of the lease (false).
-    pub(super) fn until_signal(&mut self, context: &Context<'_>) -> bool {
-        context.runtime.block_on(async {
-            tokio::select! {
-                _ = self.interrupt.recv() => true,
-                _ = self.terminate.recv() => true,
-                _ = &mut self.lost => false,
-            }
-        })
-    }
-}
-
-impl Drop for Lease {
-    fn drop(&mut self) {
-        self.lost.abort();
-    }
 }

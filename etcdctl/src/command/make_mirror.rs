@@ -13,6 +13,7 @@ use proto::etcdserverpb::request_op::Request;
 use proto::mvccpb::event::EventType;
 use tokio::time::{Instant, sleep_until};
 
+use self::destination::Destination;
 use super::arguments;
 use super::get::span;
 use crate::cli::{Action, Command, Group};
@@ -22,7 +23,9 @@ use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::globals;
 use crate::progress;
-use crate::session::{Context, Session};
+use crate::session::{Context, Session, refused};
+
+mod destination;
 
 pub(super) const COMMAND: Command = Command {
     name: "make-mirror",
@@ -106,7 +109,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let [destination] = arguments(&flags, "make-mirror takes one destination argument")?;
     let text = |name| lossy(flags.text(name));
-    let endpoints = vec![lossy(&destination)];
+    let destination = lossy(&destination);
+    let endpoints = destination.split(',').map(|e| e.trim().to_owned());
+    let endpoints: Vec<String> = endpoints.collect();
     let files = ["dest-cert", "dest-key", "dest-cacert"].map(|name| flags.text(name));
     let tls = globals::tls(
         files,
@@ -142,7 +147,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         ));
     }
     let mut mirror = Mirror {
-        there,
+        there: Destination::new(there),
         ops_max: usize::try_from(ops_max).unwrap_or(usize::MAX),
         copied: 0,
         shown: progress::of_keys("mirrored".to_owned()),
@@ -162,7 +167,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
 }
 
 struct Mirror {
-    there: Client,
+    there: Destination,
     prefix: Vec<u8>,
     /// What the prefix becomes.
     renamed: Vec<u8>,
@@ -180,7 +185,7 @@ impl Mirror {
             key: Bytes::from_static(b"foo"),
             ..Default::default()
         };
-        let reply = context.request_without_timeout(&method::RANGE, request)?;
+        let reply = read(context, request)?;
         let revision = reply.header.map_or(0, |header| header.revision);
         let (mut key, range_end) = span(&self.prefix, None, true, false);
         loop {
@@ -191,7 +196,7 @@ impl Mirror {
                 revision,
                 ..Default::default()
             };
-            let reply = context.request_without_timeout(&method::RANGE, request)?;
+            let reply = read(context, request)?;
             let last = reply.kvs.last().map(|kv| [&kv.key, &b"\0"[..]].concat());
             for kv in reply.kvs {
                 let request = pb::PutRequest {
@@ -199,7 +204,7 @@ impl Mirror {
                     value: kv.value,
                     ..Default::default()
                 };
-                context.request_on(&mut self.there, &method::PUT, request)?;
+                self.commit(context, vec![Request::RequestPut(request)])?;
                 self.count(context)?;
             }
             match last {
@@ -233,7 +238,9 @@ impl Mirror {
                     continue;
                 }
                 // As in etcdctl, a watch that ends is no error, unless history is gone.
-                Some(Event::Closed(_)) => return Ok(()),
+                Some(Event::Closed(why)) => {
+                    return Ok(writeln!(context.io.stderr, "watch was canceled ({why})")?);
+                }
                 Some(Event::Response(response)) => response,
             };
             if response.compact_revision != 0 {
@@ -279,15 +286,8 @@ impl Mirror {
     }
 
     fn commit(&mut self, context: &mut Context<'_>, changes: Vec<Request>) -> Done {
-        let wrapped = changes.into_iter().map(|request| pb::RequestOp {
-            request: Some(request),
-        });
-        let request = pb::TxnRequest {
-            success: wrapped.collect(),
-            ..Default::default()
-        };
-        context.request_on(&mut self.there, &method::TXN, request)?;
-        Ok(())
+        let written = self.there.write(changes, &mut *context.io.stderr);
+        context.runtime.block_on(written).map_err(refused)
     }
 
     fn renamed(&self, key: &[u8]) -> Bytes {
@@ -309,4 +309,14 @@ impl Mirror {
         writeln!(context.io.stdout, "{}", self.copied)?;
         Ok(context.io.stdout.flush()?)
     }
+}
+
+/// Reads from the source, through any failover.
+fn read(
+    context: &mut Context<'_>,
+    request: pb::RangeRequest,
+) -> Result<pb::RangeResponse, Failure> {
+    let (client, stderr) = (&mut context.client, &mut *context.io.stderr);
+    let reply = client.until_answered(&method::RANGE, request, stderr);
+    context.runtime.block_on(reply).map_err(refused)
 }
