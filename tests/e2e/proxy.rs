@@ -5,10 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use harness::{Cluster, ClusterOptions, Server, eventually, peers};
+use harness::{Cluster, ClusterOptions, Held, Server, eventually, peers};
+use proto::etcdserverpb as pb;
+use proto::etcdserverpb::lease_client::LeaseClient;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use crate::ALONE;
-use crate::client::LIMIT;
+use crate::client::{LIMIT, healthy};
 use crate::command::etcdctl;
 
 /// What runs in front of servers, and ends with this.
@@ -315,4 +319,128 @@ fn renewals_are_shared_and_proxies_know_each_other() {
     assert!(left.contains("granted with TTL(2s), remaining("), "{left}");
     let health = harness::get(&proxies[0].address, "/proxy/health").unwrap();
     assert_eq!(health, (200, r#"{"health":"true","reason":""}"#.into()));
+}
+
+#[test]
+fn the_last_of_a_repeated_flag_counts_and_lists_add_up() {
+    let _alone = ALONE.blocking_lock();
+    let dir = tempfile::tempdir().unwrap();
+    let etcd = harness::binary("etcd").unwrap();
+    let server = Server::start(&etcd, &[]).unwrap();
+    let port = server.endpoint().replace("127.0.0.1", "");
+    let unused = format!("127.0.0.1:{}", harness::free_port().unwrap());
+    let endpoints = ["--endpoints", &port, "--endpoints", &unused];
+    let flags = [&endpoints[..], &["--retry-delay=1s", "--retry-delay=2s"]].concat();
+    let gateway = Front::start(&etcd, dir.path(), "gateway", "ready to proxy", &flags);
+    let repeated = [
+        "--namespace=a/",
+        "--namespace=b/",
+        "--auto-tls",
+        "--auto-tls=false",
+    ];
+    let flags = [&endpoints[..], &repeated].concat();
+    let proxy = Front::start(
+        &etcd,
+        dir.path(),
+        "grpc-proxy",
+        "started gRPC proxy",
+        &flags,
+    );
+    assert!(proxy.told(&["put", "k", "v"]).0, "{}", proxy.log());
+    assert_eq!(gateway.told(&["get", "b/k"]).1, "b/k\nv\n");
+}
+
+#[test]
+fn the_scheme_of_an_endpoint_decides_about_tls() {
+    let _alone = ALONE.blocking_lock();
+    let dir = tempfile::tempdir().unwrap();
+    let etcd = harness::binary("etcd").unwrap();
+    let server = Server::start(&etcd, &[]).unwrap();
+    let tls = ["--insecure-skip-tls-verify"];
+    let plain = Front::proxy(&etcd, dir.path(), &server.client_url(), &tls);
+    assert!(plain.told(&["put", "k", "v"]).0, "{}", plain.log());
+    assert_eq!(harness::get(&plain.address, "/metrics").unwrap().0, 200);
+
+    let secure = Front::proxy(&etcd, dir.path(), &server.endpoint(), &["--auto-tls"]);
+    let unused = harness::free_port().unwrap();
+    let endpoints = format!("http://127.0.0.1:{unused},https://{}", secure.address);
+    let mixed = Front::proxy(&etcd, dir.path(), &endpoints, &tls);
+    assert_eq!(mixed.told(&["get", "k"]).1, "k\nv\n", "{}", mixed.log());
+}
+
+/// Sends `count` renewals of different leases on a new stream, and awaits a response to each.
+async fn renew_many(proxy: &Front, count: i64) {
+    let url = format!("http://{}", proxy.address);
+    let mut client = LeaseClient::connect(url).await.unwrap();
+    let (requests, receiver) = mpsc::unbounded_channel();
+    for id in 1..=count {
+        requests.send(pb::LeaseKeepAliveRequest { id }).unwrap();
+    }
+    let answered = async {
+        let opened = client.lease_keep_alive(UnboundedReceiverStream::new(receiver));
+        let mut responses = opened.await.unwrap().into_inner();
+        let mut ids = Vec::new();
+        for _ in 0..count {
+            ids.push(responses.message().await.unwrap().unwrap().id);
+        }
+        ids
+    };
+    let mut ids = tokio::time::timeout(LIMIT, answered).await.unwrap();
+    ids.sort_unstable();
+    assert!(ids.into_iter().eq(1..=count));
+}
+
+#[tokio::test]
+async fn a_burst_of_renewals_is_answered_in_front_of_etcd() {
+    let _alone = ALONE.lock().await;
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(peers::etcd().unwrap(), &[]).unwrap();
+    let etcd = harness::binary("etcd").unwrap();
+    let proxy = Front::proxy(&etcd, dir.path(), &server.endpoint(), &[]);
+    renew_many(&proxy, 8_000).await;
+}
+
+#[tokio::test]
+async fn renewals_move_on_from_a_hung_or_isolated_member() {
+    let _alone = ALONE.lock().await;
+    let dir = tempfile::tempdir().unwrap();
+    let etcd = harness::binary("etcd").unwrap();
+    let mut cluster = Cluster::start(ClusterOptions::new(&etcd, 3)).unwrap();
+    let endpoints: Vec<String> = (0..3).map(|member| cluster.endpoint(member)).collect();
+    let proxy = Front::proxy(&etcd, dir.path(), &endpoints.join(","), &[]);
+    renew_many(&proxy, 10).await;
+    for member in 0..3 {
+        cluster.pause(member).unwrap();
+        renew_many(&proxy, 10).await;
+        cluster.resume(member).unwrap();
+        healthy(&cluster, &[0, 1, 2]).await;
+    }
+    for member in 0..3 {
+        cluster.links().isolate(member);
+        renew_many(&proxy, 10).await;
+        cluster.links().heal(Held::Delivered);
+        healthy(&cluster, &[0, 1, 2]).await;
+    }
+}
+
+#[test]
+fn streams_that_require_a_leader_are_served_with_authentication() {
+    let _alone = ALONE.blocking_lock();
+    let dir = tempfile::tempdir().unwrap();
+    let etcd = harness::binary("etcd").unwrap();
+    let server = Server::start(&etcd, &["--bcrypt-cost=4"]).unwrap();
+    for line in [
+        "put k v",
+        "user add root:pw",
+        "user grant-role root root",
+        "auth enable",
+    ] {
+        let words: Vec<&str> = line.split(' ').collect();
+        assert!(etcdctl(&[&["--endpoints", &server.endpoint()], &words[..]].concat()).0);
+    }
+    let proxy = Front::proxy(&etcd, dir.path(), &server.endpoint(), &[]);
+    // The command fails at the first event, which ends the watch.
+    let watch = ["--user=root:pw", "watch", "k", "--rev=1", "--", "false"];
+    let is_served = || proxy.told(&watch).1.starts_with("PUT\nk\nv\n");
+    assert!(eventually(LIMIT, is_served), "{}", proxy.log());
 }

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{ArgAction, CommandFactory as _, Parser, Subcommand};
 use store::config::{LogConfig, LogLevel};
 use store::logging::{self, Json};
 use unenforced::{Rule, no_effect};
@@ -23,7 +23,8 @@ const RULES: [Rule; 3] = [
 
 /// Proxies that run in front of an etcd cluster
 #[derive(Parser)]
-#[command(name = "etcd", disable_version_flag = true)]
+// As in etcd, the last of a repeated flag counts, and lists add up.
+#[command(name = "etcd", disable_version_flag = true, args_override_self = true)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -56,7 +57,7 @@ enum Start {
 
 /// Runs the command line; what it says is wrong ends with exit code 1, as by Go's library.
 pub(crate) fn run(arguments: &[String]) -> ExitCode {
-    let (cli, mut warnings) = match unenforced::parse::<Cli>(arguments, &RULES) {
+    let (cli, mut warnings) = match unenforced::parse::<Cli>(normalized(arguments), &RULES) {
         Ok(parsed) => parsed,
         Err(error) if error.use_stderr() => return fail(error.render()),
         Err(help) => {
@@ -116,6 +117,31 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => fail(why),
     }
+}
+
+/// Rewrites what Go's flag parser takes and clap does not: a switch with a value, which overrides earlier ones.
+fn normalized(arguments: &[String]) -> Vec<String> {
+    let command = Cli::command();
+    let flags = command
+        .get_subcommands()
+        .flat_map(clap::Command::get_arguments);
+    let switches = flags.filter(|flag| matches!(flag.get_action(), ArgAction::SetTrue));
+    let switches = switches.filter_map(|flag| Some(format!("--{}", flag.get_long()?)));
+    let switches: Vec<String> = switches.collect();
+    let mut normalized = Vec::new();
+    for argument in arguments {
+        let switch = argument.split_once('=');
+        match switch.filter(|(name, _)| switches.iter().any(|switch| switch == name)) {
+            Some((name, "1" | "t" | "T" | "true" | "True" | "TRUE")) => {
+                normalized.push(name.to_owned());
+            }
+            Some((name, "0" | "f" | "F" | "false" | "False" | "FALSE")) => {
+                normalized.retain(|earlier| earlier != name);
+            }
+            _ => normalized.push(argument.clone()),
+        }
+    }
+    normalized
 }
 
 fn fail(why: impl Display) -> ExitCode {

@@ -45,7 +45,7 @@ use self::kv::Kv;
 use self::leader::Leader;
 use self::namespace::Namespace;
 use self::register::Proxies;
-use self::upstream::{DialOptions, Upstream};
+use self::upstream::{DialOptions, Upstream, scheme_uses_tls};
 use crate::discovered;
 
 /// Pings that practically never come: keepalive is disabled.
@@ -72,13 +72,12 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     );
     listeners.extend(metrics_listener(&flags, listen_tls.as_ref())?);
     let metrics = Arc::new(Metrics::new(false).map_err(|why| why.to_string())?);
-    let (upstream, tls) = members(&flags).await?;
+    let upstream = members(&flags).await?;
     let proxies = register(&flags, &upstream);
     let itself = itself(&flags, listen_tls.as_ref())?;
     let state = http::HttpState {
         upstream: Arc::clone(&upstream),
         itself,
-        tls,
         metrics: Arc::clone(&metrics),
     };
     let paths = http::router(state);
@@ -164,8 +163,8 @@ fn metrics_listener(
     bound.map(Some).map_err(|why| why.to_string())
 }
 
-/// The members, and how TLS is spoken with them.
-async fn members(flags: &Flags) -> Result<(Arc<Upstream>, Option<tls::Client>), String> {
+/// The client of the members.
+async fn members(flags: &Flags) -> Result<Arc<Upstream>, String> {
     let found = discovered::members(&flags.members, &flags.cacert).await?;
     let endpoints: Vec<String> = match found.is_empty() {
         true => flags.members.endpoints.clone(),
@@ -182,12 +181,9 @@ async fn members(flags: &Flags) -> Result<(Arc<Upstream>, Option<tls::Client>), 
             return Err(format!("cert has non empty Common Name ({name}): {cert}"));
         }
     }
-    let is_secure =
-        |endpoint: &String| endpoint.starts_with("https:") || endpoint.starts_with("unixs:");
-    let settings = match endpoints.first().is_some_and(is_secure) {
-        true => Some(settings.unwrap_or_default()),
-        false => settings,
-    };
+    let is_secure = |endpoint: &String| scheme_uses_tls(endpoint) == Some(true);
+    let defaults_to_tls = settings.is_some() || endpoints.first().is_some_and(is_secure);
+    let settings = settings.or_else(|| endpoints.iter().any(is_secure).then(Default::default));
     let trust = match flags.insecure_skip_tls_verify {
         true => tls::Trust::Anybody,
         false => tls::Trust::Checked,
@@ -200,7 +196,8 @@ async fn members(flags: &Flags) -> Result<(Arc<Upstream>, Option<tls::Client>), 
     let tls = settings.map(|settings| tls::Client::new(&settings, trust));
     let tls = tls.transpose().map_err(|why| why.to_string())?;
     let options = DialOptions {
-        tls: tls.clone(),
+        tls,
+        defaults_to_tls,
         pings: pings(flags),
     };
     let upstream = Arc::new(Upstream::new(
@@ -212,7 +209,7 @@ async fn members(flags: &Flags) -> Result<(Arc<Upstream>, Option<tls::Client>), 
         let pause = flags.endpoints_auto_sync_interval;
         tokio::spawn(upstream::sync(Arc::clone(&upstream), pause));
     }
-    Ok((upstream, tls))
+    Ok(upstream)
 }
 
 fn pings(flags: &Flags) -> Pings {
@@ -254,6 +251,7 @@ fn itself(
     let tls = settings.map(|settings| tls::Client::new(settings, tls::Trust::Checked));
     let options = DialOptions {
         tls: tls.transpose().map_err(|why| why.to_string())?,
+        defaults_to_tls: true,
         pings: pings(flags),
     };
     let endpoints = [flags.advertise_client_url.clone()];

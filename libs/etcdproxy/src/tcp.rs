@@ -86,7 +86,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     }
 }
 
-/// A member as it was given: a URL or `host:port`.
+/// A member as it was given: a URL or `host:port`. An empty host means this machine.
 fn server(endpoint: &str) -> Result<Server, String> {
     let address = match endpoint.split_once("://") {
         Some((_, rest)) => rest.split('/').next().unwrap_or_default(),
@@ -99,7 +99,7 @@ fn server(endpoint: &str) -> Result<Server, String> {
     };
     Ok(Server {
         scheme: "http",
-        host: host.to_owned(),
+        host: if host.is_empty() { "localhost" } else { host }.to_owned(),
         port,
         priority: 0,
         weight: 0,

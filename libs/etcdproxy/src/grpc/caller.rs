@@ -38,11 +38,11 @@ impl Caller {
         Self { metadata }
     }
 
-    /// An anonymous caller that requires a leader.
-    pub(super) fn with_leader() -> Self {
-        let mut metadata = MetadataMap::new();
-        metadata.insert("hasleader", MetadataValue::from_static("true"));
-        Self { metadata }
+    /// The same, but refused by a member without a leader.
+    pub(super) fn with_leader(mut self) -> Self {
+        let required = MetadataValue::from_static("true");
+        self.metadata.insert("hasleader", required);
+        self
     }
 
     /// Whether a leader has to be there.

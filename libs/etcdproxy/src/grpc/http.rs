@@ -42,8 +42,6 @@ pub(super) struct HttpState {
     pub(super) upstream: Arc<Upstream>,
     /// A client of the proxy itself; none if it advertises no address.
     pub(super) itself: Option<Arc<Upstream>>,
-    /// TLS with members, for their metrics.
-    pub(super) tls: Option<tls::Client>,
     pub(super) metrics: Arc<Metrics>,
 }
 
@@ -145,8 +143,8 @@ async fn members_metrics(State(state): State<HttpState>) -> Response {
     let Some(endpoint) = endpoints.choose(&mut rand::rng()) else {
         return plain(StatusCode::INTERNAL_SERVER_ERROR, "Internal server error");
     };
-    let target = dial::Target::parse(endpoint);
-    let fetched = dial::http::get(&target, state.tls.as_ref(), "/metrics");
+    let (target, tls) = state.upstream.options.resolve(endpoint);
+    let fetched = dial::http::get(&target, tls.as_ref(), "/metrics");
     match timeout(METRICS_TIMEOUT, fetched).await {
         Ok(Ok(body)) => {
             let headers = [(CONTENT_TYPE, "text/plain; version=0.0.4")];

@@ -1,7 +1,7 @@
 //! Leader loss detection, which ends streams that require a leader.
 //!
 //! The proxy keeps a require-leader watch open on a revision that is never reached. A member without a leader cancels
-//! it. Losing the connection says nothing about the leader, so the watch then moves to another member.
+//! it. That member may be the only one that is cut off, so the leader counts as lost only if no other takes the watch.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,6 +22,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How long members may know of no leader before it counts: an election is no loss. A member itself
 /// waits for three election time-outs before it ends a watch that is open.
 const GRACE: Duration = Duration::from_secs(3);
+/// How long the other members are asked after one has reported that it has no leader.
+const CONFIRMATION: Duration = Duration::from_secs(1);
 
 /// Tracks whether the cluster has a leader. A leader counts as lost until a member reports one.
 pub(super) struct Leader {
@@ -51,19 +53,16 @@ impl Leader {
     pub(super) fn new(upstream: Arc<Upstream>) -> Self {
         let (sender, has_one) = watch::channel(false);
         tokio::spawn(async move {
-            let mut unknown_since = None;
+            let mut lost_at = None;
             loop {
-                let is_lost = match follow(&upstream, &sender).await {
-                    End::Lost => {
-                        unknown_since = None;
-                        false
-                    }
-                    End::NoLeader => true,
-                    End::NotOpened => {
-                        unknown_since.get_or_insert_with(Instant::now).elapsed() >= GRACE
-                    }
+                let end = follow(&upstream, &sender).await;
+                let now = Instant::now();
+                lost_at = match end {
+                    End::Lost => None,
+                    End::NoLeader => Some(now + CONFIRMATION),
+                    End::NotOpened => lost_at.or(Some(now + GRACE)),
                 };
-                if is_lost {
+                if lost_at.is_some_and(|at| at <= now) {
                     sender.send_replace(false);
                 }
                 tokio::time::sleep(RETRY_INTERVAL).await;
@@ -95,13 +94,14 @@ async fn follow(upstream: &Upstream, has_one: &watch::Sender<bool>) -> End {
         start_revision: NEVER,
         ..Default::default()
     };
-    let opened = upstream.watch(&Caller::with_leader(), create).await;
+    let caller = Caller::default().with_leader();
+    let opened = upstream.watch(&caller, create).await;
     let Ok(mut watching) = opened else {
         return End::NotOpened;
     };
     while let Some(response) = watching.responses.next().await {
         match response {
-            Ok(response) if response.canceled => return End::NoLeader,
+            // With authentication the watch is rejected, but its stream stays open while there is a leader.
             Ok(_) => {
                 has_one.send_replace(true);
             }

@@ -11,11 +11,11 @@ use tonic::{Request, Response, Status, Streaming};
 use super::caller::{Caller, no_leader};
 use super::kv::Kv;
 use super::leader::Leader;
-use super::renewals::Renewals;
+use super::renewals::{Renewals, Reply};
 use super::upstream::Repeat;
 
-/// The number of responses buffered for a client.
-const WAITING_MAX: usize = 1024;
+/// Renewals of one client stream that are unanswered, or whose responses are unread.
+const WAITING_MAX: usize = 4096;
 
 /// Lease as a service.
 pub(super) struct Service {
@@ -70,7 +70,7 @@ impl pb::lease_server::Lease for Service {
         }
         let mut requests = request.into_inner();
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
-        let (renewals, caller) = (Arc::clone(&self.renewals), caller.lasting());
+        let (renewals, caller) = (Arc::clone(&self.renewals), caller.lasting().with_leader());
         tokio::spawn(async move {
             let no_leader_left = async {
                 match lost {
@@ -79,8 +79,10 @@ impl pb::lease_server::Lease for Service {
                 }
             };
             let renewed = async {
-                while let Some(Ok(request)) = requests.next().await {
-                    renewals.renew(&caller, request.id, sender.clone()).await;
+                while let Some(Ok(request)) = requests.next().await
+                    && let Some(reply) = Reply::reserve(&sender).await
+                {
+                    renewals.renew(&caller, request.id, reply).await;
                 }
             };
             let is_lost = tokio::select! {
@@ -90,7 +92,7 @@ impl pb::lease_server::Lease for Service {
             };
             if is_lost {
                 // A client that has gone has no use for it.
-                let _ = sender.try_send(Err(no_leader()));
+                let _ = sender.send(Err(no_leader())).await;
             }
         });
         Ok(Response::new(ReceiverStream::new(receiver)))

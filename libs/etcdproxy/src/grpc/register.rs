@@ -108,18 +108,21 @@ async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Res
     );
     let (sender, receiver) = mpsc::channel(1);
     let path = "/etcdserverpb.Lease/LeaseKeepAlive";
-    let requests = ReceiverStream::new(receiver);
-    let opened = upstream.stream::<_, pb::LeaseKeepAliveResponse>(&anonymous, path, requests);
-    let (_seat, mut answers) = opened.await?;
+    // The first renewal goes out with the stream: etcd sends no headers before its first response.
+    let renewal = pb::LeaseKeepAliveRequest { id: lease };
+    let requests = tokio_stream::once(renewal).chain(ReceiverStream::new(receiver));
+    let connection = upstream.connection().await?;
+    let opened =
+        upstream.stream::<_, pb::LeaseKeepAliveResponse>(&connection, &anonymous, path, requests);
+    let mut answers = opened.await?;
     let third = Duration::from_secs(u64::try_from(ttl).unwrap_or(1)) / 3;
     loop {
-        let renewal = pb::LeaseKeepAliveRequest { id: lease };
-        if sender.send(renewal).await.is_err() {
-            return Ok(());
-        }
         match answers.next().await {
             Some(Ok(answer)) if answer.ttl > 0 => tokio::time::sleep(third).await,
             _ => return Ok(()),
+        }
+        if sender.send(renewal).await.is_err() {
+            return Ok(());
         }
     }
 }

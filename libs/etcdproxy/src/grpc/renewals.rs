@@ -1,29 +1,52 @@
 //! Coalescing of lease keep-alives: clients with the same credentials share one stream to a member, and each lease has
-//! at most one renewal in flight.
+//! at most one renewal in flight. Renewals of different leases do not wait for each other. When the member fails, has no
+//! leader or stops responding, the unanswered ones are sent to the next member.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt as _, TryFutureExt as _};
 use parking_lot::Mutex;
 use proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
-use tokio_stream::StreamExt as _;
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 
 use super::caller::Caller;
 use super::upstream::{MemberConnection, Upstream, settle};
 
-/// Renewals that may wait to be sent.
+/// Renewals that may wait to be picked up by their stream.
 const WAITING_MAX: usize = 1024;
+/// Unanswered renewals on a stream. h2 closes a connection on which about 9,000 small frames are unread.
+const IN_FLIGHT_MAX: usize = 4096;
+/// How long a member may leave all renewals unanswered. The timeout doubles up to its maximum until one is answered.
+const STALL_TIMEOUT: Duration = Duration::from_millis(750);
+const STALL_TIMEOUT_MAX: Duration = Duration::from_secs(6);
 /// How long an unused stream stays open.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay before a lost stream is reopened.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The channel that receives a keep-alive response.
-pub(super) type Reply = mpsc::Sender<Result<pb::LeaseKeepAliveResponse, Status>>;
+type Outcome = Result<pb::LeaseKeepAliveResponse, Status>;
+
+/// Room for one response on a client's stream, so that none is dropped.
+pub(super) struct Reply {
+    client: mpsc::Sender<Outcome>,
+    permit: mpsc::OwnedPermit<Outcome>,
+}
+
+impl Reply {
+    /// Waits for room; `None` if the client has gone.
+    pub(super) async fn reserve(client: &mpsc::Sender<Outcome>) -> Option<Self> {
+        Some(Self {
+            client: client.clone(),
+            permit: client.clone().reserve_owned().await.ok()?,
+        })
+    }
+}
 
 /// A lease to be renewed, and for whom.
 type Renewal = (i64, Reply);
@@ -71,6 +94,7 @@ impl Renewals {
                 upstream: Arc::clone(&renewals.upstream),
                 caller,
                 asked: HashMap::new(),
+                stall_timeout: STALL_TIMEOUT,
             }
             .run(receiver)
             .await;
@@ -89,95 +113,104 @@ struct Session {
     caller: Caller,
     /// Who waits for which lease.
     asked: HashMap<i64, Vec<Reply>>,
-}
-
-/// How a stream came to its end.
-enum End {
-    Idle,
-    Lost(Status),
+    stall_timeout: Duration,
 }
 
 impl Session {
     async fn run(mut self, mut renewals: mpsc::Receiver<Renewal>) {
-        loop {
-            let path = "/etcdserverpb.Lease/LeaseKeepAlive";
-            let (sender, receiver) = mpsc::channel(WAITING_MAX);
-            let requests = ReceiverStream::new(receiver);
-            let opened = self.upstream.stream(&self.caller, path, requests).await;
-            let end = match opened {
-                Ok((connection, responses)) => {
-                    self.serve(&mut renewals, connection, responses, sender)
-                        .await
-                }
-                Err(why) => End::Lost(why),
+        let failure = loop {
+            let served = match self.upstream.connection().await {
+                Ok(connection) => self.serve(&mut renewals, &connection).await,
+                Err(why) => Err(why),
             };
-            match end {
-                End::Idle => return,
-                End::Lost(why) if is_passing(&why) => tokio::time::sleep(RETRY_INTERVAL).await,
-                End::Lost(why) => {
-                    self.fail(&why);
-                    renewals.close();
-                    while let Some((_, reply)) = renewals.recv().await {
-                        // A client that has gone waits for nothing.
-                        let _ = reply.try_send(Err(why.clone()));
-                    }
-                    return;
-                }
+            match served {
+                Ok(()) => break Status::unavailable("keep-alive stream closed as idle"),
+                Err(why) if is_passing(&why) => sleep(RETRY_INTERVAL).await,
+                Err(why) => break why,
             }
-            // Nobody waits for ever: whoever left takes its renewals along.
             self.asked.retain(|_, replies| {
-                replies.retain(|reply| !reply.is_closed());
+                replies.retain(|reply| !reply.client.is_closed());
                 !replies.is_empty()
             });
+        };
+        renewals.close();
+        while let Some((_, reply)) = renewals.recv().await {
+            reply.permit.send(Err(failure.clone()));
+        }
+        for reply in self.asked.into_values().flatten() {
+            reply.permit.send(Err(failure.clone()));
         }
     }
 
-    /// Forwards keep-alives and their responses until the stream is lost or idle.
+    /// Forwards keep-alives and their responses until the stream fails or is idle.
     async fn serve(
         &mut self,
         renewals: &mut mpsc::Receiver<Renewal>,
-        connection: MemberConnection,
-        mut responses: Streaming<pb::LeaseKeepAliveResponse>,
-        requests: mpsc::Sender<pb::LeaseKeepAliveRequest>,
-    ) -> End {
-        for lease in self.asked.keys() {
-            // The stream's end tells if it cannot be sent.
-            let _ = requests
-                .send(pb::LeaseKeepAliveRequest { id: *lease })
-                .await;
-        }
+        connection: &MemberConnection,
+    ) -> Result<(), Status> {
+        let path = "/etcdserverpb.Lease/LeaseKeepAlive";
+        let (requests, receiver) = mpsc::channel(IN_FLIGHT_MAX);
+        // Requests flow while the stream opens: etcd sends no headers before its first response.
+        let receiver = ReceiverStream::new(receiver);
+        let opened = self
+            .upstream
+            .stream(connection, &self.caller, path, receiver);
+        let mut responses = pin!(opened.try_flatten_stream());
+        let mut unsent: VecDeque<i64> = self.asked.keys().copied().collect();
+        let mut last_progress = Instant::now();
         loop {
+            while self.asked.len() < unsent.len() + IN_FLIGHT_MAX
+                && let Some(id) = unsent.pop_front()
+            {
+                // There is room, so this fails only if the stream has ended, which `responses` shows.
+                let _ = requests.try_send(pb::LeaseKeepAliveRequest { id });
+            }
+            let is_idle = self.asked.is_empty();
+            let timeout = if is_idle {
+                IDLE_TIMEOUT
+            } else {
+                self.stall_timeout
+            };
             tokio::select! {
-                renewal = renewals.recv() => {
-                    let Some((lease, reply)) = renewal else { return End::Idle };
-                    let waiting = self.asked.entry(lease).or_default();
-                    waiting.push(reply);
-                    if waiting.len() == 1 {
-                        let _ = requests.send(pb::LeaseKeepAliveRequest { id: lease }).await;
+                biased;
+                response = responses.next() => {
+                    let closed = || Err(Status::unavailable("keep-alive stream closed by member"));
+                    let response: Outcome = response.unwrap_or_else(closed);
+                    let response = response.map_err(|why| settle(connection, why))?;
+                    (last_progress, self.stall_timeout) = (Instant::now(), STALL_TIMEOUT);
+                    for reply in self.asked.remove(&response.id).unwrap_or_default() {
+                        reply.permit.send(Ok(response));
                     }
                 }
-                answer = responses.next() => match answer {
-                    Some(Ok(answer)) => {
-                        for reply in self.asked.remove(&answer.id).unwrap_or_default() {
-                            let _ = reply.try_send(Ok(answer));
-                        }
+                () = sleep_until(last_progress + timeout) => {
+                    if is_idle {
+                        return Ok(());
                     }
-                    Some(Err(why)) => return End::Lost(settle(&connection, why)),
-                    None => return End::Lost(Status::unavailable("keep-alive stream closed by member")),
-                },
-                () = tokio::time::sleep(IDLE_TIMEOUT), if self.asked.is_empty() => return End::Idle,
+                    self.stall_timeout = (timeout * 2).min(STALL_TIMEOUT_MAX);
+                    // A hung member stays out of the rotation, because it does not accept a new connection.
+                    connection.lost();
+                    return Err(Status::unavailable("member does not answer keep-alives"));
+                }
+                renewal = renewals.recv() => {
+                    let Some((lease, reply)) = renewal else { return Ok(()) };
+                    if is_idle {
+                        last_progress = Instant::now();
+                    }
+                    let waiting = self.asked.entry(lease).or_default();
+                    if waiting.is_empty() {
+                        unsent.push_back(lease);
+                    }
+                    waiting.push(reply);
+                }
             }
-        }
-    }
-
-    fn fail(&mut self, why: &Status) {
-        for reply in self.asked.drain().flat_map(|(_, replies)| replies) {
-            let _ = reply.try_send(Err(why.clone()));
         }
     }
 }
 
 /// Whether it is worth trying again.
 fn is_passing(why: &Status) -> bool {
-    matches!(why.code(), Code::Unavailable | Code::Internal)
+    matches!(
+        why.code(),
+        Code::Unavailable | Code::Internal | Code::Cancelled
+    )
 }

@@ -21,7 +21,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::client::Grpc;
 use tonic::{Code, Response, Status, Streaming};
 
-pub(super) use self::member::{DialOptions, MemberConnection};
+pub(super) use self::member::{DialOptions, MemberConnection, scheme_uses_tls};
 pub(super) use self::sync::sync;
 use super::caller::Caller;
 
@@ -43,7 +43,7 @@ pub(super) enum Repeat {
 
 /// A load-balancing client of the cluster.
 pub(super) struct Upstream {
-    options: DialOptions,
+    pub(super) options: DialOptions,
     members: RwLock<Vec<Arc<member::Member>>>,
     turn: AtomicUsize,
     changed: watch::Sender<u64>,
@@ -193,22 +193,22 @@ impl Upstream {
         }
     }
 
-    /// Opens a stream in both directions. What the member says ends it, and so does its loss.
+    /// Opens a stream in both directions at a member. What the member says ends it, and so does its loss.
     ///
     /// # Errors
     /// As [`Self::unary`].
     pub(super) async fn stream<Q, R>(
         &self,
+        connection: &MemberConnection,
         caller: &Caller,
         path: &'static str,
         requests: impl tokio_stream::Stream<Item = Q> + Send + 'static,
-    ) -> Result<(MemberConnection, Streaming<R>), Status>
+    ) -> Result<Streaming<R>, Status>
     where
         Q: Message + 'static,
         R: Message + Default + 'static,
     {
-        let connection = self.connection().await?;
-        let mut grpc = self.grpc(&connection);
+        let mut grpc = self.grpc(connection);
         if grpc.ready().await.is_err() {
             connection.lost();
             return Err(Status::unavailable("connection to member lost"));
@@ -219,8 +219,8 @@ impl Upstream {
             .streaming(request, PathAndQuery::from_static(path), codec)
             .await;
         match opened {
-            Ok(reply) => Ok((connection, reply.into_inner())),
-            Err(why) => Err(settle(&connection, why)),
+            Ok(reply) => Ok(reply.into_inner()),
+            Err(why) => Err(settle(connection, why)),
         }
     }
 
@@ -240,8 +240,9 @@ impl Upstream {
         // There is room for one, and it is the first.
         let _ = requests.try_send(request);
         let path = "/etcdserverpb.Watch/Watch";
-        let opened = self.stream(caller, path, ReceiverStream::new(receiver));
-        let (connection, responses) = opened.await?;
+        let connection = self.connection().await?;
+        let opened = self.stream(&connection, caller, path, ReceiverStream::new(receiver));
+        let responses = opened.await?;
         Ok(Watching {
             connection,
             responses,

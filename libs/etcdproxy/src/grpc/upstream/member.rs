@@ -16,10 +16,35 @@ const MAX_BACKOFF: Duration = Duration::from_secs(3);
 /// How members are connected to.
 #[derive(Debug, Clone)]
 pub(crate) struct DialOptions {
-    /// TLS, if it is spoken.
+    /// The TLS client, if any endpoint may need one.
     pub(crate) tls: Option<tls::Client>,
+    /// Whether TLS is used for an endpoint whose scheme leaves it open.
+    pub(crate) defaults_to_tls: bool,
     /// Keepalive pings, which detect a dead connection.
     pub(crate) pings: Pings,
+}
+
+impl DialOptions {
+    /// Where an endpoint is dialled, and with which TLS client. An empty host means this machine.
+    pub(crate) fn resolve(&self, endpoint: &str) -> (Target, Option<tls::Client>) {
+        let target = match Target::parse(endpoint) {
+            Target::Tcp(address) if address.rfind(':') == Some(0) => {
+                Target::Tcp(format!("localhost{address}"))
+            }
+            target => target,
+        };
+        let uses_tls = scheme_uses_tls(endpoint).unwrap_or(self.defaults_to_tls);
+        (target, self.tls.clone().filter(|_| uses_tls))
+    }
+}
+
+/// What an endpoint's scheme says about TLS, if anything.
+pub(crate) fn scheme_uses_tls(endpoint: &str) -> Option<bool> {
+    match endpoint.split_once(':')? {
+        ("https" | "unixs", _) => Some(true),
+        ("http", rest) if rest.starts_with("//") => Some(false),
+        _ => None,
+    }
 }
 
 /// An endpoint, and the task that keeps it connected.
@@ -59,8 +84,8 @@ impl Member {
     /// Connects to `endpoint` and keeps it so; `changed` is notified of each connection and each failure.
     pub(super) fn new(endpoint: &str, options: &DialOptions, changed: watch::Sender<u64>) -> Self {
         let state = Arc::new(State::default());
-        let target = Target::parse(endpoint);
-        let kept = keep(Arc::clone(&state), target, options.clone(), changed);
+        let (target, tls) = options.resolve(endpoint);
+        let kept = keep(Arc::clone(&state), target, tls, options.pings, changed);
         Self {
             endpoint: endpoint.to_owned(),
             state,
@@ -92,12 +117,13 @@ impl Drop for Member {
 async fn keep(
     state: Arc<State>,
     target: Target,
-    options: DialOptions,
+    tls: Option<tls::Client>,
+    pings: Pings,
     changed: watch::Sender<u64>,
 ) {
     let mut backoff = INITIAL_BACKOFF;
     loop {
-        match Connection::open(&target, options.tls.as_ref(), options.pings).await {
+        match Connection::open(&target, tls.as_ref(), pings).await {
             Ok(connection) => {
                 backoff = INITIAL_BACKOFF;
                 *state.why.lock() = None;

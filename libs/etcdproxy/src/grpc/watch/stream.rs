@@ -112,6 +112,8 @@ impl Watches {
     async fn serve(&mut self, mut requests: Streaming<pb::WatchRequest>) -> Option<Status> {
         use pb::watch_request::RequestUnion;
         while let Some(Ok(request)) = requests.next().await {
+            // Responses to a burst of requests must not fill the queue, which would end the stream.
+            drop(self.sender.responses.reserve_many(WAITING_MAX / 2).await);
             match request.request_union {
                 Some(RequestUnion::CreateRequest(create)) => {
                     if let Err(why) = self.create(create).await {
