@@ -65,7 +65,7 @@ methods! {
     DEFRAGMENT: once "/etcdserverpb.Maintenance/Defragment", pb::DefragmentRequest => DefragmentResponse;
     MOVE_LEADER: repeatable "/etcdserverpb.Maintenance/MoveLeader", pb::MoveLeaderRequest => MoveLeaderResponse;
     SNAPSHOT: once "/etcdserverpb.Maintenance/Snapshot", pb::SnapshotRequest => SnapshotResponse;
-    AUTHENTICATE: once "/etcdserverpb.Auth/Authenticate", pb::AuthenticateRequest => AuthenticateResponse;
+    AUTHENTICATE: repeatable "/etcdserverpb.Auth/Authenticate", pb::AuthenticateRequest => AuthenticateResponse;
     DOWNGRADE: once "/etcdserverpb.Maintenance/Downgrade", pb::DowngradeRequest => DowngradeResponse;
     AUTH_ENABLE: once "/etcdserverpb.Auth/AuthEnable", pb::AuthEnableRequest => AuthEnableResponse;
     AUTH_DISABLE: once "/etcdserverpb.Auth/AuthDisable", pb::AuthDisableRequest => AuthDisableResponse;
