@@ -4,6 +4,8 @@
 
 pub(crate) mod features;
 pub(crate) mod propagation;
+#[cfg(test)]
+mod tests;
 mod user_namespace;
 
 use k8s_openapi::api::core::v1::Pod;
@@ -182,15 +184,20 @@ pub fn check_user(pod: &Pod, member: &Member<'_>, image: &ImageUser) -> Result<(
     );
     let message = match (own.run_as_user.or(context.run_as_user), image.uid) {
         (Some(0), _) => format!("container's runAsUser breaks non-root policy {place}"),
+        // A runtime may truncate such a number to 0, or take it as "leave unchanged".
+        (Some(uid), _) | (None, Some(uid)) if !(0..=i64::from(i32::MAX)).contains(&uid) => format!(
+            "container has runAsNonRoot and an invalid user ID ({uid}), which must be between 1 and {} {place}",
+            i32::MAX
+        ),
         (Some(_), _) => return Ok(()),
-        (None, Some(0)) => {
-            format!("container has runAsNonRoot and image will run as root {place}")
-        }
         (None, None) if !image.name.is_empty() => format!(
             "container has runAsNonRoot and image has non-numeric user ({}), cannot verify user is non-root {place}",
             image.name
         ),
-        _ => return Ok(()),
+        (None, Some(0) | None) => {
+            format!("container has runAsNonRoot and image will run as root {place}")
+        }
+        (None, Some(_)) => return Ok(()),
     };
     Err(Failure::new("CreateContainerConfigError", message))
 }

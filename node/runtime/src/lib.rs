@@ -16,6 +16,7 @@
 mod apparmor;
 mod cgroup;
 mod clear;
+mod id;
 pub mod image;
 mod init;
 mod message;

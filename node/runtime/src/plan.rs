@@ -16,8 +16,8 @@ use proto::cri::{
     SupplementalGroupsPolicy,
 };
 
-use crate::image;
 use crate::spec::{Device, Process, Spec, User};
+use crate::{id, image};
 
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -194,13 +194,18 @@ fn user(security: &LinuxContainerSecurityContext, image: &str) -> Result<User, S
         (Some(name), None) => name,
         (Some(name), Some(group)) => format!("{name}:{group}"),
     };
+    id::check_user(&name).map_err(|error| error.to_string())?;
+    // A kubelet passes on the image's user without its group.
+    if image.split(':').next() == Some(name.as_str()) {
+        id::check_user(image).map_err(|error| error.to_string())?;
+    }
     let supplemental = security.supplemental_groups.iter();
-    let supplemental = supplemental.map(|gid| u32::try_from(*gid));
+    let supplemental = supplemental.map(|gid| id::Kind::Group.check(*gid));
     Ok(User {
         name,
         supplemental: supplemental
             .collect::<Result<_, _>>()
-            .map_err(|_| "a supplemental group is out of range".to_owned())?,
+            .map_err(|error| error.to_string())?,
         merge: security.supplemental_groups_policy() == SupplementalGroupsPolicy::Merge,
     })
 }

@@ -198,3 +198,35 @@ fn a_group_needs_a_user() {
     context.run_as_user = id(7);
     assert_eq!(plan(&context).unwrap(), "7:5");
 }
+
+#[test]
+fn ids_out_of_range_are_refused() {
+    let id = |value: Option<i64>| value.map(|value| Int64Value { value });
+    let plan = |user, group, supplemental, image_user: &str| {
+        let context = LinuxContainerSecurityContext {
+            run_as_user: id(user),
+            run_as_group: id(group),
+            supplemental_groups: vec![supplemental],
+            ..LinuxContainerSecurityContext::default()
+        };
+        let image = Config {
+            user: image_user.to_owned(),
+            ..Config::default()
+        };
+        plan(&security(context), image).map(|spec| spec.process.user.name)
+    };
+    for bad in [-1, 1 << 31, (1 << 32) - 1, 1 << 32] {
+        for (refused, kind) in [
+            (plan(Some(bad), None, 1, ""), "UID"),
+            (plan(None, None, 1, &bad.to_string()), "UID"),
+            (plan(Some(7), Some(bad), 1, ""), "GID"),
+            (plan(Some(7), None, bad, ""), "GID"),
+            (plan(Some(7), None, 1, &format!("7:{bad}")), "GID"),
+        ] {
+            let expected = format!("invalid {kind} {bad}: must be between 0 and 2147483647");
+            assert_eq!(refused, Err(expected));
+        }
+        let overridden = plan(Some(7), Some(8), 1, &format!("{bad}:{bad}"));
+        assert_eq!(overridden.unwrap(), "7:8");
+    }
+}

@@ -42,8 +42,34 @@ fn groups_of_the_image_count_only_if_they_shall() {
 fn unknown_names_are_errors() {
     let text = resolve(&user("nobody", &[], true), PASSWD, GROUP).unwrap_err();
     assert_eq!(
-        text,
+        text.to_string(),
         "unable to find user nobody: no matching entries in passwd file"
     );
     assert!(resolve(&user("web:x", &[], true), PASSWD, GROUP).is_err());
+}
+
+#[test]
+fn ids_out_of_range_are_errors_wherever_they_come_from() {
+    let passwd = "-1:x:0:0::/:\n4294967296:x:0:0::/:\nuid:x:4294967295:1::/:\ngid:x:5:4294967296::/:\n\
+                  member:x:6:6::/:\nlast:x:2147483647:2147483647::/:\n";
+    let group = "wide:x:2147483648:member\n";
+    for (name, supplemental, invalid) in [
+        ("4294967295", 1, "UID 4294967295"),
+        ("2147483648", 1, "UID 2147483648"),
+        ("4294967296", 1, "UID 4294967296"),
+        ("-1", 1, "UID -1"),
+        ("99999999999999999999", 1, "UID 99999999999999999999"),
+        ("uid", 1, "UID 4294967295"),
+        ("7:4294967295", 1, "GID 4294967295"),
+        ("7:wide", 1, "GID 2147483648"),
+        ("5", 1, "GID 4294967296"),
+        ("member", 1, "GID 2147483648"),
+        ("7", u32::MAX, "GID 4294967295"),
+    ] {
+        let error = resolve(&user(name, &[supplemental], true), passwd, group).unwrap_err();
+        let expected = format!("invalid {invalid}: must be between 0 and 2147483647");
+        assert_eq!(error.to_string(), expected, "{name}");
+    }
+    let last = resolve(&user("last", &[], true), passwd, group).unwrap();
+    assert_eq!((last.uid, last.gid), (2_147_483_647, 2_147_483_647));
 }
