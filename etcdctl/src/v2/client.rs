@@ -119,7 +119,8 @@ impl Client {
             let url = self.endpoints[at].clone();
             let outcome = self.ask(&url, action, deadline, stderr).await;
             let why = match outcome {
-                Ok(answer) if answer.is_unrouted() => {
+                // Below a path of the endpoint, a 404 says nothing about the API.
+                Ok(answer) if answer.is_unrouted() && matches!(url.path[..], [] | [b'/']) => {
                     return Err(Error::NotServed(url.to_string()));
                 }
                 Ok(answer) => match server_error(&url, answer.status) {
