@@ -119,8 +119,10 @@ impl Client {
             let url = self.endpoints[at].clone();
             let outcome = self.ask(&url, action, deadline, stderr).await;
             let why = match outcome {
-                // Below a path of the endpoint, a 404 says nothing about the API.
-                Ok(answer) if answer.is_unrouted() && matches!(url.path[..], [] | [b'/']) => {
+                // Outside /v2, a 404 says nothing about the API.
+                Ok(answer)
+                    if answer.is_unrouted() && action.url(&url).path.starts_with(b"/v2/") =>
+                {
                     return Err(Error::NotServed(url.to_string()));
                 }
                 Ok(answer) => match server_error(&url, answer.status) {
