@@ -2,6 +2,7 @@
 //!
 //! - [`chaos`]: members are killed, paused, cut off and replaced under load; `chaos/` holds the
 //!   program that makes the load and judges what it saw, with porcupine among others.
+//! - [`table`]: leases, locks and watches of three real clients survive a sample of the failure table.
 //! - [`rolling`]: members are restarted one after the other, and no request may fail.
 //! - [`rejoin`]: a member that was away for long comes back by a snapshot.
 //! - [`regress`]: what went wrong in etcd once does not here.
@@ -44,6 +45,7 @@ mod rolling;
 mod second;
 mod secure;
 mod spans;
+mod table;
 
 use tokio::sync::Mutex;
 
