@@ -37,6 +37,8 @@ pub(super) struct Commands {
 /// The commands that started at one member.
 struct Set {
     holder: Process,
+    /// The key by which the holder has the lock.
+    holder_key: Vec<u8>,
     waiter: Process,
     candidate: Process,
     observer: Process,
@@ -100,6 +102,12 @@ impl Commands {
         ticks: i64,
         settle: Duration,
     ) -> anyhow::Result<Vec<Sample>> {
+        let mut held = Vec::new();
+        for set in &self.sets {
+            let key =
+                timeout(REQUEST_TIMEOUT, operator.get(set.holder_key.clone(), None)).await??;
+            held.push(key.count() == 1);
+        }
         self.gate.unlock()?;
         let settled = |set: &mut Set| {
             let caught_up =
@@ -117,12 +125,13 @@ impl Commands {
             let second_job = set.waiter.output();
             count(Figure::Overlap, "lock", second_job.contains("overlap"));
             count(Figure::Done, "lock", second_job.contains("alone"));
-            for lock in [&mut set.holder, &mut set.waiter] {
+            // A lock that was lost under its job has failed, whether or not etcdctl says so.
+            for (lock, intact) in [(&mut set.holder, held[home]), (&mut set.waiter, true)] {
                 let succeeded = lock
                     .child
                     .try_wait()?
                     .is_some_and(|status| status.success());
-                count(Figure::Ended, lock.name, !succeeded);
+                count(Figure::Ended, lock.name, !(succeeded && intact));
             }
             let lost = has_expired(&mut operator, set.lease).await?;
             count(Figure::Lost, "lease", lost);
@@ -169,6 +178,14 @@ impl Launcher<'_> {
         let mut observer = self.spawn("elect --listen", home, &["elect", "--listen", &election])?;
         let mut watch = self.spawn("watch", home, &["watch", "--write-out=json", &tick])?;
         holder.await_output().await?;
+        let keys = client.get(lock.as_str(), Some(GetOptions::new().with_prefix()));
+        let keys = timeout(REQUEST_TIMEOUT, keys).await??;
+        let holder_key = keys
+            .kvs()
+            .first()
+            .context("a lock has no key")?
+            .key()
+            .to_vec();
         let waiter = self.spawn("lock that waits", home, &job(SECOND_JOB))?;
         for process in [&mut keep_alive, &mut candidate, &mut observer, &mut watch] {
             process.await_output().await?;
@@ -180,6 +197,7 @@ impl Launcher<'_> {
         ensure!(queued.await, "the second etcdctl lock does not wait");
         Ok(Set {
             holder,
+            holder_key,
             waiter,
             candidate,
             observer,
