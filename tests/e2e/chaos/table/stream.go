@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +22,12 @@ const (
 	grantsInFlight   = 200
 )
 
+// keptLease is a lease that the client renews.
+type keptLease struct {
+	id        clientv3.LeaseID
+	responses <-chan *clientv3.LeaseKeepAliveResponse
+}
+
 // startStream keeps the leases 1 to l.Leases alive on one stream, which starts at the leader. They outlive the
 // program, and the next row grants only those that are missing.
 func (l *load) startStream() error {
@@ -33,42 +41,41 @@ func (l *load) startStream() error {
 	if err != nil {
 		return fmt.Errorf("failed to list leases: %w", err)
 	}
+	var kept []keptLease
 	var requests []*etcdserverpb.LeaseGrantRequest
-	var leases []clientv3.LeaseID
-	for id := range int64(l.Leases) {
-		if leases = append(leases, clientv3.LeaseID(id+1)); !existing[clientv3.LeaseID(id+1)] {
+	for id := int64(1); id <= int64(l.Leases); id++ {
+		if !existing[clientv3.LeaseID(id)] {
 			// TTLs from 2 to 6 times the sessions' spread the renewals over time.
-			requests = append(requests, &etcdserverpb.LeaseGrantRequest{ID: id + 1, TTL: 2*l.TTL + id%(4*l.TTL)})
+			requests = append(requests, &etcdserverpb.LeaseGrantRequest{ID: id, TTL: 2*l.TTL + id%(4*l.TTL)})
+			continue
 		}
-	}
-	sessions := l.Leases / leasesPerSession
-	for range sessions {
-		requests = append(requests, &etcdserverpb.LeaseGrantRequest{TTL: l.TTL})
-	}
-	if err := grant(ctx, client, requests); err != nil {
-		return fmt.Errorf("failed to grant leases: %w", err)
-	}
-	for _, request := range requests[len(requests)-sessions:] {
-		leases = append(leases, clientv3.LeaseID(request.ID))
-	}
-	channels := make([]<-chan *clientv3.LeaseKeepAliveResponse, len(leases))
-	for i := len(leases) - 1; i >= 0; i-- {
-		if channels[i], err = client.KeepAlive(context.Background(), leases[i]); err != nil {
+		lease, err := keep(client, clientv3.LeaseID(id))
+		if err != nil {
 			return err
 		}
+		kept = append(kept, lease)
 	}
 	// A server that cannot renew them all in time ends this wait by losing them. One that it promptly reports as
 	// unknown has expired since the listing, and is an earlier row's loss.
-	stale, sent := map[clientv3.LeaseID]bool{}, time.Now()
-	for i, channel := range channels {
-		if _, renewed := <-channel; !renewed && existing[leases[i]] && time.Since(sent) < time.Duration(l.TTL)*time.Second {
-			stale[leases[i]] = true
-		}
+	prompt := time.Now().Add(time.Duration(l.TTL) * time.Second)
+	kept = slices.DeleteFunc(kept, func(lease keptLease) bool {
+		_, renewed := <-lease.responses
+		return !renewed && time.Now().Before(prompt)
+	})
+	for range l.Leases / leasesPerSession {
+		requests = append(requests, &etcdserverpb.LeaseGrantRequest{TTL: l.TTL})
+	}
+	granted, err := grant(ctx, client, requests)
+	if err != nil {
+		return fmt.Errorf("failed to grant leases: %w", err)
+	}
+	for _, lease := range granted {
+		<-lease.responses
 	}
 	client.SetEndpoints(l.Endpoints...)
 	l.atEnd(func(context.Context) {
-		for i, lease := range leases {
-			if !stale[lease] && (closed(channels[i]) || !l.survivors[lease]) {
+		for _, lease := range slices.Concat(kept, granted) {
+			if closed(lease.responses) || !l.survivors[lease.id] {
 				l.count("lost", "Go leases on one stream", anyMember, 1)
 			}
 		}
@@ -89,32 +96,32 @@ func (l *load) listSurvivors() error {
 	return err
 }
 
-// grant sends the requests concurrently, and stores the granted IDs in them.
-func grant(ctx context.Context, client *clientv3.Client, requests []*etcdserverpb.LeaseGrantRequest) error {
+// grant sends the requests concurrently, and keeps each lease alive from its grant on.
+func grant(ctx context.Context, client *clientv3.Client, requests []*etcdserverpb.LeaseGrantRequest) ([]keptLease, error) {
 	remote := clientv3.RetryLeaseClient(client)
+	leases := make([]keptLease, len(requests))
 	var next atomic.Int64
 	var group sync.WaitGroup
 	errs := make([]error, grantsInFlight)
 	for worker := range errs {
 		group.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(requests)); i = next.Add(1) - 1 {
+			for i := next.Add(1) - 1; i < int64(len(requests)) && errs[worker] == nil; i = next.Add(1) - 1 {
+				// A grant that was retried may exist already.
 				response, err := remote.LeaseGrant(ctx, requests[i])
-				if err == nil {
-					requests[i].ID = response.ID
-				} else if !errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) {
-					errs[worker] = err
-					return
+				if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) {
+					leases[i], err = keep(client, clientv3.LeaseID(max(requests[i].ID, response.GetID())))
 				}
+				errs[worker] = err
 			}
 		})
 	}
 	group.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return leases, cmp.Or(errs...)
+}
+
+func keep(client *clientv3.Client, id clientv3.LeaseID) (keptLease, error) {
+	responses, err := client.KeepAlive(context.Background(), id)
+	return keptLease{id, responses}, err
 }
 
 func listLeases(ctx context.Context, client *clientv3.Client) (map[clientv3.LeaseID]bool, error) {
