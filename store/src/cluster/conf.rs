@@ -34,6 +34,11 @@ impl Conf {
         !self.voters_outgoing.is_empty()
     }
 
+    /// Whether this member is a voter, in either half of a joint configuration.
+    pub(crate) fn has_vote(&self, id: u64) -> bool {
+        self.voters.contains(&id) || self.voters_outgoing.contains(&id)
+    }
+
     /// Whether this member decides alone.
     pub fn is_sole_voter(&self, id: u64) -> bool {
         self.voters == [id] && self.voters_outgoing.is_empty()

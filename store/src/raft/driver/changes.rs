@@ -35,6 +35,11 @@ impl Driver {
         self.conf = conf;
         self.keep_commit(index, actions);
         self.lead_no_longer_without_a_vote();
+        // A removed leader's handover may come too early, before this change is applied, or not at all.
+        let leader = self.raw.raft.leader_id;
+        if leader != raft::INVALID_ID && !self.conf.has_vote(leader) {
+            self.vanished(leader);
+        }
     }
 
     /// Whoever a change removes ends once the others know of it, so these may not forget that the
@@ -56,8 +61,7 @@ impl Driver {
     fn lead_no_longer_without_a_vote(&mut self) {
         let raft = &self.raw.raft;
         let (id, term) = (raft.id, raft.term);
-        let votes = self.conf.voters.contains(&id) || self.conf.voters_outgoing.contains(&id);
-        if raft.state == StateRole::Follower || votes {
+        if raft.state == StateRole::Follower || self.conf.has_vote(id) {
             return;
         }
         if raft.state == StateRole::Leader

@@ -151,6 +151,27 @@ fn the_last_voter_campaigns_only_once_its_log_is_persisted() {
 }
 
 #[test]
+fn a_removed_leader_is_replaced_at_once_even_without_a_handover() {
+    let mut cluster = Cluster::led_by_1(3);
+    cluster.next_conf = Some(Conf::of_voters([2, 3]));
+    // With a stalled disk the leader commits its removal, but does not apply it.
+    cluster.stall(1);
+    let (waiter, _outcome) = oneshot::channel();
+    let (changes, data) = (vec![Change::Remove(1)], Bytes::new());
+    cluster.send(
+        1,
+        Event::Change {
+            changes,
+            data,
+            waiter,
+        },
+    );
+    cluster.nodes.remove(&1);
+    cluster.tick(1);
+    assert_eq!(cluster.leader, 2);
+}
+
+#[test]
 fn a_read_that_reaches_a_new_leader_before_its_first_commit_needs_no_retry() {
     let mut cluster = Cluster::led_by_1(3);
     cluster.congested.extend([1, 3]);
