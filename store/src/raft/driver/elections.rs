@@ -1,6 +1,7 @@
 //! Decides when this member may campaign, and starts an early election after a leader failure.
 
 use raft::StateRole;
+use raft::eraftpb::Message;
 
 use super::Driver;
 
@@ -45,6 +46,17 @@ impl Driver {
         let is_led = raft.leader_id != raft::INVALID_ID;
         if is_led && raft.election_elapsed >= self.vanished.timeout_ticks() {
             self.vanished(raft.leader_id);
+        }
+    }
+
+    /// Steps a pre-vote request. Of two voters that are left, only the one with the newer log can win, so it does not
+    /// wait for its turn once the other has tried.
+    pub(super) fn step_pre_vote(&mut self, request: Message) {
+        let log = &self.raw.raft.raft_log;
+        let is_ahead = !log.is_up_to_date(request.index, request.log_term);
+        self.step_raft(request);
+        if is_ahead && self.conf.voters.len() <= 3 && self.vanished.take_turn() {
+            self.campaign();
         }
     }
 

@@ -50,6 +50,7 @@ impl Driver {
                     last: raft.raft_log.last_index(),
                 });
             }
+            MessageType::MsgRequestPreVote => self.step_pre_vote(message),
             MessageType::MsgHeartbeatResponse => self.step_heartbeat_response(message),
             MessageType::MsgAppendResponse => self.step_append_response(message),
             _ => self.step_raft(message),

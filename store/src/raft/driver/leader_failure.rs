@@ -44,6 +44,11 @@ impl LeaderFailure {
         self.next = None;
     }
 
+    /// Whether this member is waiting for its turn, which is then used up.
+    pub(super) fn take_turn(&mut self) -> bool {
+        self.next.take().is_some()
+    }
+
     /// A tick passed; whether to stand now.
     pub(super) fn tick(&mut self) -> bool {
         let left = self.next.take();

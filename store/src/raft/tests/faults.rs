@@ -172,6 +172,20 @@ fn a_removed_leader_is_replaced_at_once_even_without_a_handover() {
 }
 
 #[test]
+fn the_survivor_with_the_newer_log_does_not_wait_for_its_turn() {
+    let mut cluster = Cluster::led_by_1(3);
+    cluster.congested.insert(2);
+    cluster.propose(1, 10);
+    cluster.nodes.remove(&1);
+    cluster.congested.clear();
+    for survivor in [2, 3] {
+        cluster.send(survivor, Event::Vanished(1));
+    }
+    cluster.tick(1);
+    assert_eq!(cluster.leader, 3);
+}
+
+#[test]
 fn a_read_that_reaches_a_new_leader_before_its_first_commit_needs_no_retry() {
     let mut cluster = Cluster::led_by_1(3);
     cluster.congested.extend([1, 3]);
