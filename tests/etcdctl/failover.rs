@@ -265,6 +265,19 @@ fn a_job_is_ended_when_no_member_answers_for_a_ttl() {
     assert_job_ended(holder, "no member renewed it");
 }
 
+#[test]
+fn a_waiter_keeps_its_place_when_its_lease_outlives_an_outage() {
+    let mut fixture = Fixture::start(1, false);
+    let holder = fixture.spawn_job("lock job --ttl=6", STUBBORN_JOB);
+    holder.awaits(|out| out.ends_with('\n'));
+    let mut waiter = fixture.spawn_job("lock job --ttl=4", "exit 7");
+    fixture.await_queue("job", 2);
+    fixture.cluster.kill(0);
+    assert_job_ended(holder, "no member renewed it");
+    fixture.cluster.launch(&[0]).unwrap();
+    assert_eq!(waiter.exit_code(), 7);
+}
+
 #[track_caller]
 fn assert_lost(etcdctl: &mut Etcdctl, cause: &str) {
     assert_eq!(etcdctl.exit_code(), 1);

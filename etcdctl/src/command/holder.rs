@@ -1,14 +1,17 @@
 //! The life of a lock or a leadership: acquiring it, noticing its loss, and releasing it.
 //!
 //! A loss is noticed by a watch on the key, by a failed renewal, or by the local clock. The last happens
-//! [`Holder::grace`] before the lease can expire, which is the time that a job gets to exit.
+//! [`Holder::grace`] before the lease can expire, which is the time that a job gets to exit. A waiter holds
+//! nothing yet, so it ignores the local clock and keeps its place if the lease outlives an outage.
 
 use std::io::{self, Write as _};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use thiserror::Error;
+use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 use tonic::Code;
@@ -52,6 +55,8 @@ pub(super) struct Holder {
     pub(super) grace: Duration,
     /// The task that renews the lease; empty once the lease is lost.
     renewals: JoinSet<LeaseLost>,
+    /// Whether the wait is over. Locked while a waiter's renewal is overdue, so that it cannot begin to hold.
+    is_holding: Arc<Mutex<bool>>,
     signals: Signals,
 }
 
@@ -66,10 +71,17 @@ impl Holder {
     ) -> Result<Self, Failure> {
         let mut holder = Self::new(context, role, name, ttl)?;
         let acquired = holder.signals.unless_received(async {
+            let acquired = async {
+                let acquired = holder.contender.acquire(value).await;
+                if matches!(acquired, Ok(true)) {
+                    *holder.is_holding.lock().await = true;
+                }
+                acquired
+            };
             tokio::select! {
                 biased;
                 lost = lease_lost(&mut holder.renewals) => Err(lost),
-                acquired = holder.contender.acquire(value) => Ok(acquired),
+                acquired = acquired => Ok(acquired),
             }
         });
         let failure = match context.runtime.block_on(acquired) {
@@ -178,13 +190,8 @@ impl Holder {
         // The grant may have been slow, so only a renewal tells when the TTL began.
         let renewed = context.runtime.block_on(lease.next(grace));
         renewed.map_err(|lost| Failure::new(exit::ERROR, lost.to_string()))?;
-        let renew = async move {
-            loop {
-                if let Err(lost) = lease.next(grace).await {
-                    return lost;
-                }
-            }
-        };
+        let is_holding = Arc::default();
+        let renew = keep_alive(lease, grace, Arc::clone(&is_holding));
         let mut renewals = JoinSet::new();
         renewals.spawn_on(renew, context.runtime.handle());
         Ok(Self {
@@ -194,6 +201,7 @@ impl Holder {
             ttl,
             grace,
             renewals,
+            is_holding,
             signals: Signals::new(&context.runtime)?,
         })
     }
@@ -202,6 +210,25 @@ impl Holder {
         let fields = [("key", lossy(self.key()).into()), ("error", cause.into())];
         // A closed stderr must not keep a job running.
         let _ = io.log(Level::Warn, "", message, &fields);
+    }
+}
+
+async fn keep_alive(
+    mut lease: KeepAlive,
+    grace: Duration,
+    is_holding: Arc<Mutex<bool>>,
+) -> LeaseLost {
+    loop {
+        let Err(lost) = lease.next(grace).await else {
+            continue;
+        };
+        let is_holding = is_holding.lock().await;
+        if *is_holding || !matches!(lost, LeaseLost::Unanswered(_)) {
+            return lost;
+        }
+        if let Err(lost) = lease.renew().await {
+            return lost;
+        }
     }
 }
 
