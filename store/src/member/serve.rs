@@ -162,6 +162,9 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         }
         Err(end) => end,
     };
+    if end == End::Removed {
+        tokio::time::sleep(REMOVED_LINGERS).await;
+    }
     monitoring.abort();
     metrics_port.stop().await;
     let stopped = tokio::task::spawn_blocking(move || {
@@ -317,8 +320,6 @@ async fn end(
             Ok(_) = members.wait_for(|members| members.is_removed(own)) => {}
             () = removed.notified() => {}
         }
-        // Whoever asked this very member for it is still to be told.
-        tokio::time::sleep(REMOVED_LINGERS).await;
     };
     tokio::select! {
         // Who could ask for it being gone is a stop too.
