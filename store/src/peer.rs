@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!  raft ── Outbox ──▶ peers ─▶ link ─┬─ queue ─▶ lane ══ control ══╗
-//!                                    └─ queue ─▶ lane ══ append ═══╣ one connection each
+//!                                    ├─ queue ─▶ lane ══ append ═══╣ one connection each
+//!                                    └─ queue ─▶ lane ══ bulk ═════╣
 //!                                                 snapshot ════════╝
 //!  raft ◀── Local ─── service ◀─ listeners of --listen-peer-urls
 //! ```

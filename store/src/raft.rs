@@ -28,6 +28,7 @@ pub use error::{ProposeError, ReadError};
 pub use handle::Handle;
 pub use link::Link;
 pub use log::{Boot, EntrySource};
+pub(crate) use outbox::BULK_PROPOSAL_BYTES;
 pub use outbox::{Nowhere, Outbox};
 pub use persist::{Gathered, Job, gather};
 pub use thread::{Start, Started, start};

@@ -1,8 +1,11 @@
-//! Routes each Raft message to the control stream or the append stream.
+//! Routes each Raft message to the control, append or bulk stream.
 //!
 //! Messages are opaque except for their first two bytes, which hold the type. Only messages with log entries must stay
 //! in order and may be large; that includes proposals that a follower forwards to its leader. Append responses use the
-//! append stream too, since the same thread handles both.
+//! append stream too, since the same thread handles both. A large proposal would delay them and all small proposals on a
+//! slow link, so it takes the bulk stream.
+
+use crate::raft::BULK_PROPOSAL_BYTES;
 
 /// The streams from one member to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -11,6 +14,8 @@ pub(super) enum Kind {
     Control,
     /// Log entries, in order, and their responses.
     Append,
+    /// Large forwarded proposals, for a peer that sends [notices](super::notices): older ones do not know this stream.
+    Bulk,
 }
 
 /// The key of field 1, a number.
@@ -25,6 +30,7 @@ impl Kind {
     /// The stream of an encoded message.
     pub(super) fn of(message: &[u8]) -> Self {
         match message {
+            [TYPE_KEY, TYPE_PROPOSE, ..] if message.len() >= BULK_PROPOSAL_BYTES => Self::Bulk,
             [TYPE_KEY, TYPE_PROPOSE | TYPE_APPEND | TYPE_APPENDED, ..] => Self::Append,
             _ => Self::Control,
         }
@@ -35,6 +41,7 @@ impl Kind {
         match self {
             Self::Control => "stream Message",
             Self::Append => "stream MsgApp v2",
+            Self::Bulk => "pipeline",
         }
     }
 
@@ -43,6 +50,7 @@ impl Kind {
         match self {
             Self::Control => "control",
             Self::Append => "append",
+            Self::Bulk => "bulk",
         }
     }
 
@@ -50,6 +58,7 @@ impl Kind {
     pub(super) fn from_word(word: Option<&str>) -> Self {
         match word {
             Some("append") => Self::Append,
+            Some("bulk") => Self::Bulk,
             _ => Self::Control,
         }
     }

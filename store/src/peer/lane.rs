@@ -86,6 +86,11 @@ impl Lane {
         let mut found_nobody = 0;
         let mut has_been_up = false;
         loop {
+            if self.kind == Kind::Bulk {
+                let mut has_notices = self.link.has_notices.subscribe();
+                // The link is held by this task, so its sender cannot be gone.
+                let _ = has_notices.wait_for(|has_notices| *has_notices).await;
+            }
             heard.borrow_and_update();
             let known = urls.borrow_and_update().clone();
             let began = Instant::now();
@@ -346,6 +351,7 @@ impl Lane {
         if self.kind == Kind::Control {
             link.set_client(None);
             link.set_disk(DiskState::Ok);
+            link.has_notices.send_replace(false);
             // A change of URLs is no failure of the member.
             if !matches!(lost, Lost::Moved) {
                 link.status.deactivate(&self.described(lost));

@@ -27,6 +27,9 @@ pub(super) struct Link {
     pub(super) id: u64,
     control: Queue,
     append: Queue,
+    bulk: Queue,
+    /// Whether the peer sends notices on the control connection, and so knows the bulk stream.
+    pub(super) has_notices: watch::Sender<bool>,
     /// Where it is reached; one is used until it fails.
     pub(super) urls: watch::Sender<Arc<[Url]>>,
     /// Told when the member has been heard of: then it is worth trying again at once.
@@ -49,6 +52,8 @@ impl Link {
             id,
             control: Queue::new(CONTROL_BYTES_MAX),
             append: Queue::new(APPEND_BYTES_MAX),
+            bulk: Queue::new(APPEND_BYTES_MAX),
+            has_notices: watch::Sender::new(false),
             urls: watch::Sender::new(urls),
             heard: watch::Sender::new(()),
             disk: watch::Sender::default(),
@@ -68,6 +73,7 @@ impl Link {
         match kind {
             Kind::Control => &self.control,
             Kind::Append => &self.append,
+            Kind::Bulk => &self.bulk,
         }
     }
 

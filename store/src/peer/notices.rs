@@ -24,7 +24,7 @@ use crate::config::Url;
 
 /// The longest time between two notices.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Connections that are opened for one peer at a time. It needs three.
+/// Connections that are opened for one peer at a time. It needs four.
 const CALLBACKS_MAX: usize = 16;
 
 #[tonic::async_trait]
@@ -41,7 +41,7 @@ impl notices_server::Notices for Service {
         disk.mark_changed();
         let requests = match greeting.kind {
             Kind::Control => shared.callbacks.subscribe(greeting.from),
-            Kind::Append => tokio::sync::mpsc::channel(1).1,
+            Kind::Append | Kind::Bulk => tokio::sync::mpsc::channel(1).1,
         };
         let notices = stream::unfold((disk, requests), async |(mut disk, mut requests)| {
             let callback = tokio::select! {
@@ -77,6 +77,8 @@ pub(super) async fn follow(
         if kind != Kind::Control {
             continue;
         }
+        link.has_notices
+            .send_if_modified(|known| !std::mem::replace(known, true));
         link.set_disk(DiskState::try_from(notice.disk).unwrap_or_default());
         while callbacks.try_join_next().is_some() {}
         if notice.callback != 0 && callbacks.len() < CALLBACKS_MAX {

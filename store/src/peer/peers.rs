@@ -124,7 +124,7 @@ struct Entry {
     /// The URLs of its latest handshake. A member that lags behind a change of them, or replays the log from before
     /// the change, could otherwise never respond, and so never learn of the change.
     claimed: Vec<String>,
-    lanes: [AbortHandle; 2],
+    lanes: [AbortHandle; 3],
 }
 
 impl Entry {
@@ -324,7 +324,7 @@ impl Peers {
             "updated remote peer"
         } else {
             let link = Arc::new(Link::new(own, id, parse(urls), &self.shared.metrics));
-            let lanes = [Kind::Control, Kind::Append].map(|kind| {
+            let lanes = [Kind::Control, Kind::Append, Kind::Bulk].map(|kind| {
                 // What raft says before the lane has had its first turn waits for it.
                 link.queue(kind).open();
                 let lane = Lane {
@@ -333,7 +333,7 @@ impl Peers {
                     kind,
                 };
                 let apart = match kind {
-                    Kind::Control => None,
+                    Kind::Control | Kind::Bulk => None,
                     Kind::Append => self.entries.start(),
                 };
                 apart
@@ -383,7 +383,7 @@ fn unreached() -> Status {
 }
 
 impl Outbox for Peers {
-    fn send(&self, to: u64, messages: Vec<Bytes>) {
+    fn send(&self, to: u64, mut messages: Vec<Bytes>) {
         let links = self.links.read();
         let Some(entry) = links.get(&to) else {
             tracing::debug!(
@@ -394,17 +394,15 @@ impl Outbox for Peers {
         };
         let link = entry.link.clone();
         drop(links);
+        let kind_of = |message: &Bytes| match Kind::of(message) {
+            Kind::Bulk if !*link.has_notices.borrow() => Kind::Append,
+            kind => kind,
+        };
         // Most rounds of raft have messages of one kind only for a member.
-        let is_append = |message: &Bytes| Kind::of(message) == Kind::Append;
-        let appends = messages.iter().filter(|message| is_append(message)).count();
-        if appends == messages.len() {
-            self.push(&link, Kind::Append, messages);
-        } else if appends == 0 {
-            self.push(&link, Kind::Control, messages);
-        } else {
-            let (appends, control) = messages.into_iter().partition(is_append);
-            self.push(&link, Kind::Control, control);
-            self.push(&link, Kind::Append, appends);
+        while let Some(kind) = messages.first().map(kind_of) {
+            let others = messages.extract_if(1.., |message| kind_of(message) != kind);
+            let others = others.collect();
+            self.push(&link, kind, std::mem::replace(&mut messages, others));
         }
     }
 

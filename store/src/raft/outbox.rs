@@ -2,6 +2,9 @@
 
 use bytes::Bytes;
 
+/// The encoded size from which the transport may let smaller proposals overtake a forwarded one.
+pub(crate) const BULK_PROPOSAL_BYTES: usize = 128 * 1024;
+
 /// What carries raft's messages. Messages are opaque, may be lost, repeated and overtaken; none
 /// may be changed.
 pub trait Outbox: Send + Sync {

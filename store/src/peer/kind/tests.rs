@@ -22,8 +22,24 @@ fn only_entries_and_the_answers_to_them_go_with_the_entries() {
 }
 
 #[test]
+fn only_a_large_proposal_takes_the_bulk_stream() {
+    let of = |msg_type| {
+        let entry = Entry {
+            data: vec![0; BULK_PROPOSAL_BYTES].into(),
+            ..Default::default()
+        };
+        let mut message = Message::default();
+        message.set_msg_type(msg_type);
+        message.set_entries(vec![entry].into());
+        Kind::of(&message.write_to_bytes().unwrap())
+    };
+    assert_eq!(of(MessageType::MsgPropose), Kind::Bulk);
+    assert_eq!(of(MessageType::MsgAppend), Kind::Append);
+}
+
+#[test]
 fn a_word_is_read_back() {
-    for kind in [Kind::Control, Kind::Append] {
+    for kind in [Kind::Control, Kind::Append, Kind::Bulk] {
         assert_eq!(Kind::from_word(Some(kind.word())), kind);
     }
     assert_eq!(Kind::from_word(None), Kind::Control);

@@ -8,18 +8,20 @@
 //! its outcome is unknown.
 //!
 //! When the connection to the leader breaks, the messages that are not settled are sent again under their numbers, which
-//! the leader ignores if it has seen them.
+//! the leader ignores if it has seen them. Small messages may overtake [large](BULK_PROPOSAL_BYTES) ones, so the leader
+//! tracks the two sequences apart, by their nonces.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use protobuf::Message as _;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
-use super::super::{Change, convert};
+use super::super::{BULK_PROPOSAL_BYTES, Change, convert};
 use crate::{command, propose};
 
 /// Bytes of entries passed on to the leader in one message, about.
-const FORWARD_BYTES: usize = 512 * 1024;
+const FORWARD_BYTES: usize = BULK_PROPOSAL_BYTES / 4;
 /// The term of a proposal that is never proposed again.
 const FINAL: u64 = u64::MAX;
 
@@ -51,8 +53,8 @@ struct Pending {
     is_change: bool,
     /// The term in which it was proposed, 0 while it waits.
     term: u64,
-    /// The number of the message that forwarded it in that term.
-    message: Option<u64>,
+    /// The number and nonce of the message that forwarded it in that term.
+    message: Option<(u64, u64)>,
 }
 
 impl Pending {
@@ -211,6 +213,10 @@ impl Proposals {
         let mut portion = Vec::new();
         let mut bytes = 0;
         for entry in entries {
+            if entry.data.len() >= FORWARD_BYTES {
+                messages.push(self.next_message(leader, vec![entry]));
+                continue;
+            }
             bytes += entry.data.len();
             portion.push(entry);
             if bytes >= FORWARD_BYTES {
@@ -234,34 +240,40 @@ impl Proposals {
         if !std::mem::take(&mut self.is_resend_due) {
             return Vec::new();
         }
-        let mut messages = BTreeMap::<u64, BTreeMap<u64, Entry>>::new();
+        let mut messages = BTreeMap::<(u64, u64), BTreeMap<u64, Entry>>::new();
         for (id, pending) in &self.pending {
-            if let Some(number) = pending.message.filter(|_| pending.term == self.term) {
+            if let Some(tag) = pending.message.filter(|_| pending.term == self.term) {
                 messages
-                    .entry(number)
+                    .entry(tag)
                     .or_default()
                     .insert(*id, pending.to_entry());
             }
         }
         let messages = messages.into_iter();
         messages
-            .map(|(number, entries)| self.message(leader, number, entries.into_values().collect()))
+            .map(|(tag, entries)| self.message(leader, tag, entries.into_values().collect()))
             .collect()
     }
 
     fn next_message(&mut self, leader: u64, entries: Vec<Entry>) -> Message {
         self.forwarded += 1;
-        for entry in &entries {
+        let mut tag = (self.forwarded, self.nonce);
+        let mut message = self.message(leader, tag, entries);
+        if message.compute_size() as usize >= BULK_PROPOSAL_BYTES {
+            tag.1 = !self.nonce;
+            message = self.message(leader, tag, message.take_entries().into());
+        }
+        for entry in message.get_entries() {
             if let Some(pending) = self.pending.get_mut(&request_of(entry)) {
-                pending.message = Some(self.forwarded);
+                pending.message = Some(tag);
             }
         }
-        self.message(leader, self.forwarded, entries)
+        message
     }
 
-    fn message(&self, leader: u64, number: u64, entries: Vec<Entry>) -> Message {
+    fn message(&self, leader: u64, (number, nonce): (u64, u64), entries: Vec<Entry>) -> Message {
         let mut context = BytesMut::with_capacity(16);
-        context.put_u64_le(self.nonce);
+        context.put_u64_le(nonce);
         context.put_u64_le(number);
         let mut message = Message {
             msg_type: MessageType::MsgPropose,

@@ -155,6 +155,29 @@ fn a_message_that_is_repeated_is_taken_once() {
 }
 
 #[test]
+fn a_large_proposal_that_a_small_one_overtakes_is_applied_once() {
+    let mut cluster = Cluster::of_three();
+    let (waiter, _large) = tokio::sync::oneshot::channel();
+    let request = proto::etcdserverpb::DeleteRangeRequest {
+        key: vec![b'k'; crate::raft::BULK_PROPOSAL_BYTES].into(),
+        ..Default::default()
+    };
+    let data = crate::command::Command::DeleteRange(request).encode(41);
+    let follower = cluster.nodes.get_mut(&2).unwrap();
+    let mut actions = follower.handle([Event::Propose { data, waiter }]);
+    let delayed = actions.messages.remove(0).1;
+    let _small = cluster.propose(2, 42);
+    cluster.tick_all();
+    assert_eq!(cluster.settled, [42]);
+    for _ in 0..2 {
+        cluster.tell(1, Event::Message(delayed.clone()));
+        cluster.tick_all();
+    }
+    assert_eq!(cluster.settled, [42, 41]);
+    assert_eq!(cluster.count(3, 41), 1);
+}
+
+#[test]
 fn proposals_that_a_broken_connection_lost_are_resent_and_applied_once() {
     let mut cluster = Cluster::of_three();
     let mut forward = |id| {
