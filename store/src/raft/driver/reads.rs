@@ -2,7 +2,8 @@
 //! started.
 //!
 //! Only one round is in flight at a time, so under load many reads share it. The next round then waits briefly for
-//! more, because a round costs more than a read.
+//! more, because a round costs more than a read. A round that takes too long is followed by another, but its late
+//! response still counts: on a slow link every response is late.
 
 use crate::read::Waiter;
 
@@ -15,7 +16,10 @@ pub(super) struct Reads {
     origin: [u8; 16],
     /// Reads that came since the last question.
     waiting: Vec<Waiter>,
-    asked: Option<ReadIndexRequest>,
+    /// The rounds that reads wait for, oldest first.
+    asked: Vec<ReadIndexRequest>,
+    /// Ticks since the last round started.
+    ticks: usize,
     questions: u64,
     /// The last question was many reads'.
     is_busy: bool,
@@ -25,7 +29,6 @@ pub(super) struct Reads {
 
 struct ReadIndexRequest {
     number: u64,
-    ticks: usize,
     waiters: Vec<Waiter>,
 }
 
@@ -39,7 +42,8 @@ impl Reads {
         Self {
             origin,
             waiting: Vec::new(),
-            asked: None,
+            asked: Vec::new(),
+            ticks: 0,
             questions: 0,
             is_busy: false,
             retry_ticks,
@@ -52,38 +56,47 @@ impl Reads {
 
     /// The next question, if there is one to ask now.
     pub(super) fn question(&mut self) -> Option<Vec<u8>> {
-        if self.waiting.is_empty() || self.asked.is_some() || self.is_busy {
+        let is_due = match self.asked.is_empty() {
+            true => !self.waiting.is_empty() && !self.is_busy,
+            false => self.ticks >= self.retry_ticks,
+        };
+        if !is_due {
             return None;
         }
         self.questions += 1;
-        self.asked = Some(ReadIndexRequest {
-            number: self.questions,
-            ticks: 0,
-            waiters: std::mem::take(&mut self.waiting),
-        });
-        Some(self.text(self.questions))
+        self.ticks = 0;
+        if !self.waiting.is_empty() {
+            self.asked.push(ReadIndexRequest {
+                number: self.questions,
+                waiters: std::mem::take(&mut self.waiting),
+            });
+        }
+        Some([&self.origin[..], &self.questions.to_le_bytes()].concat())
     }
 
-    /// Who waited for the answer to this question; nobody if it has been asked again since.
+    /// The reads that a response confirms: those of its round and of all earlier ones.
     pub(super) fn answered(&mut self, question: &[u8]) -> Option<Vec<Waiter>> {
-        let asked = self.asked.as_ref()?;
-        if question != self.text(asked.number) {
-            return None;
-        }
-        let waiters = self.asked.take().map(|asked| asked.waiters)?;
+        let number = question.strip_prefix(&self.origin)?.try_into().ok()?;
+        let number = u64::from_le_bytes(number);
+        let rounds = self.asked.partition_point(|round| round.number <= number);
+        let waiters = self.asked.drain(..rounds).map(|round| round.waiters);
+        let waiters = waiters.reduce(|mut all, more| {
+            all.extend(more);
+            all
+        })?;
         self.is_busy = waiters.len() >= MANY;
         Some(waiters)
     }
 
     /// Reads that have not been answered.
     pub(super) fn in_flight(&self) -> usize {
-        let asked = self.asked.as_ref().map_or(0, |asked| asked.waiters.len());
-        self.waiting.len() + asked
+        let asked = self.asked.iter().map(|round| round.waiters.len());
+        self.waiting.len() + asked.sum::<usize>()
     }
 
     /// Whether reads are waiting for more of them.
     pub(super) fn is_gathering(&self) -> bool {
-        self.is_busy && self.asked.is_none() && !self.waiting.is_empty()
+        self.is_busy && self.asked.is_empty() && !self.waiting.is_empty()
     }
 
     /// The moment is over.
@@ -95,25 +108,16 @@ impl Reads {
     pub(super) fn tick(&mut self) {
         self.gathered();
         self.waiting.retain(|waiter| !waiter.is_closed());
-        let Some(asked) = &mut self.asked else { return };
-        asked.waiters.retain(|waiter| !waiter.is_closed());
-        asked.ticks += 1;
-        if asked.waiters.is_empty() || asked.ticks >= self.retry_ticks {
-            self.ask_again();
-        }
+        self.ticks += 1;
+        self.asked.retain_mut(|round| {
+            round.waiters.retain(|waiter| !waiter.is_closed());
+            !round.waiters.is_empty()
+        });
     }
 
     /// The question may be lost, or the one who was asked leads no more.
     pub(super) fn ask_again(&mut self) {
-        if let Some(mut asked) = self.asked.take() {
-            asked.waiters.append(&mut self.waiting);
-            self.waiting = asked.waiters;
-        }
-    }
-
-    fn text(&self, number: u64) -> Vec<u8> {
-        let mut text = self.origin.to_vec();
-        text.extend(number.to_le_bytes());
-        text
+        let asked = self.asked.drain(..).flat_map(|round| round.waiters);
+        self.waiting.splice(..0, asked);
     }
 }

@@ -155,6 +155,31 @@ fn a_message_that_is_repeated_is_taken_once() {
 }
 
 #[test]
+fn a_late_read_index_response_confirms_only_the_reads_before_its_round() {
+    let mut cluster = Cluster::of_three();
+    let follower = cluster.nodes.get_mut(&2).unwrap();
+    let (early, _early) = tokio::sync::oneshot::channel();
+    let (late, _late) = tokio::sync::oneshot::channel();
+    let delayed = follower.handle([Event::Read(early)]).messages.remove(0).1;
+    let is_request = |(_, bytes): &(u64, bytes::Bytes)| {
+        let message = crate::raft::convert::message_from_bytes(bytes).unwrap();
+        message.msg_type == raft::eraftpb::MessageType::MsgReadIndex
+    };
+    follower.handle([Event::Read(late)]);
+    let is_retried = (0..9).any(|_| {
+        follower
+            .handle([Event::Tick])
+            .messages
+            .iter()
+            .any(is_request)
+    });
+    assert!(is_retried);
+    assert_eq!(follower.in_flight(), 2);
+    cluster.tell(1, Event::Message(delayed));
+    assert_eq!(cluster.nodes[&2].in_flight(), 1);
+}
+
+#[test]
 fn a_large_proposal_that_a_small_one_overtakes_is_applied_once() {
     let mut cluster = Cluster::of_three();
     let (waiter, _large) = tokio::sync::oneshot::channel();
