@@ -9,7 +9,7 @@ use harness::{Cluster, ClusterOptions, Held, Server, eventually, peers};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::lease_client::LeaseClient;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::UnboundedReceiverStream;
+use tokio_stream::wrappers::ReceiverStream;
 
 use crate::ALONE;
 use crate::client::{LIMIT, healthy};
@@ -372,12 +372,12 @@ fn the_scheme_of_an_endpoint_decides_about_tls() {
 async fn renew_many(proxy: &Front, count: i64) {
     let url = format!("http://{}", proxy.address);
     let mut client = LeaseClient::connect(url).await.unwrap();
-    let (requests, receiver) = mpsc::unbounded_channel();
+    let (requests, receiver) = mpsc::channel(count.try_into().unwrap());
     for id in 1..=count {
-        requests.send(pb::LeaseKeepAliveRequest { id }).unwrap();
+        requests.try_send(pb::LeaseKeepAliveRequest { id }).unwrap();
     }
     let answered = async {
-        let opened = client.lease_keep_alive(UnboundedReceiverStream::new(receiver));
+        let opened = client.lease_keep_alive(ReceiverStream::new(receiver));
         let mut responses = opened.await.unwrap().into_inner();
         let mut ids = Vec::new();
         for _ in 0..count {
