@@ -9,11 +9,29 @@ mod tests;
 
 use std::fs;
 use std::net::SocketAddrV4;
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
 
-/// Which of `processes` owns the end of a connection whose own address is `local` and whose other
-/// end is `remote`.
-pub(crate) fn find(local: SocketAddrV4, remote: SocketAddrV4, processes: &[u32]) -> Option<u32> {
-    let socket = socket_of(&fs::read_to_string("/proc/net/tcp").ok()?, local, remote)?;
+/// A listing can skip a row while other connections come and go.
+const LISTING_ATTEMPTS: usize = 3;
+
+/// The socket whose own address is `local` and whose other end is `remote`; None if it is closed.
+pub(crate) fn socket(local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
+    // A listing takes tens of milliseconds, so concurrent lookups share one that began after them.
+    static LISTING: Mutex<(Option<Instant>, String)> = Mutex::new((None, String::new()));
+    (0..LISTING_ATTEMPTS).find_map(|_| {
+        let asked = Some(Instant::now());
+        let mut listing = LISTING.lock().unwrap_or_else(PoisonError::into_inner);
+        if listing.0 < asked {
+            let began = Some(Instant::now());
+            *listing = (began, fs::read_to_string("/proc/net/tcp").ok()?);
+        }
+        socket_of(&listing.1, local, remote)
+    })
+}
+
+/// Which of `processes` owns a socket.
+pub(crate) fn owner(socket: u64, processes: &[u32]) -> Option<u32> {
     let wanted = format!("socket:[{socket}]");
     let owns = |pid: &&u32| {
         let Ok(descriptors) = fs::read_dir(format!("/proc/{pid}/fd")) else {
@@ -34,7 +52,8 @@ pub(crate) fn find(local: SocketAddrV4, remote: SocketAddrV4, processes: &[u32])
 /// ```
 fn socket_of(table: &str, local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
     let (local, remote) = (in_table(local), in_table(remote));
-    let row = table.lines().find_map(|line| {
+    let mut candidates = table.lines().filter(|line| line.contains(&local));
+    let row = candidates.find_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         (fields.len() > 9 && fields[1] == local && fields[2] == remote).then(|| fields[9].parse())
     });

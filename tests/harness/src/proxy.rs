@@ -70,10 +70,12 @@ pub(crate) fn listen(
 /// The member whose process dialled `proxy` from `dialler`. None for a stranger, who is not let in,
 /// and for a connection that is over.
 async fn member_at(shared: &Shared, dialler: SocketAddrV4, proxy: SocketAddrV4) -> Option<usize> {
+    let socket = tokio::task::spawn_blocking(move || dialer::socket(dialler, proxy));
+    let socket = socket.await.ok()??;
     for _ in 0..LOOKUP_ATTEMPTS {
         let processes = shared.processes();
         let running: Vec<u32> = processes.iter().copied().flatten().collect();
-        let find = move || dialer::find(dialler, proxy, &running);
+        let find = move || dialer::owner(socket, &running);
         if let Ok(Some(found)) = tokio::task::spawn_blocking(find).await {
             return processes.iter().position(|process| *process == Some(found));
         }

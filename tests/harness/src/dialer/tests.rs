@@ -13,8 +13,9 @@ fn this_process_is_found_by_its_connection() {
     let local = v4(dialled.local_addr().unwrap());
     let remote = v4(dialled.peer_addr().unwrap());
     let own = std::process::id();
-    assert_eq!(find(local, remote, &[1, own]), Some(own));
-    assert_eq!(find(local, remote, &[]), None);
+    let found = socket(local, remote).unwrap();
+    assert_eq!(owner(found, &[1, own]), Some(own));
+    assert_eq!(owner(found, &[]), None);
     drop(dialled);
-    assert_eq!(find(local, remote, &[own]), None);
+    assert_eq!(socket(local, remote), None);
 }
