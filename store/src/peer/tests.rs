@@ -304,9 +304,10 @@ async fn until(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// A message as raft encodes it: the type first.
 fn message(kind: u8, number: u64, len: usize) -> Bytes {
-    let mut bytes = vec![8, kind];
-    bytes.extend(number.to_be_bytes());
-    bytes.resize(len.max(10), 0);
+    // Filling many megabytes byte by byte would block the runtime until its connections time out.
+    let mut bytes = vec![0; len.max(10)];
+    bytes[..2].copy_from_slice(&[8, kind]);
+    bytes[2..10].copy_from_slice(&number.to_be_bytes());
     bytes.into()
 }
 

@@ -167,14 +167,12 @@ fn a_late_read_index_response_confirms_only_the_reads_before_its_round() {
     };
     follower.handle([Event::Read(late)]);
     let is_retried = (0..9).any(|_| {
-        follower
-            .handle([Event::Tick])
-            .messages
-            .iter()
-            .any(is_request)
+        cluster.tell(1, Event::Tick);
+        let actions = cluster.nodes.get_mut(&2).unwrap().handle([Event::Tick]);
+        actions.messages.iter().any(is_request)
     });
     assert!(is_retried);
-    assert_eq!(follower.in_flight(), 2);
+    assert_eq!(cluster.nodes[&2].in_flight(), 2);
     cluster.tell(1, Event::Message(delayed));
     assert_eq!(cluster.nodes[&2].in_flight(), 1);
 }
