@@ -118,7 +118,7 @@ impl Proposer {
     ) -> Result<Outcome, ProposeError> {
         let inner = &*self.inner;
         let link = inner.raft.link();
-        // With a healthy quorum beside it, this member's log grows whoever proposes.
+        // With a healthy quorum beside it, this member's log grows with the proposals of any member.
         if link.is_full() && !link.has_healthy_quorum() {
             return Err(ProposeError::NoSpace);
         }

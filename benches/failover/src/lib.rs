@@ -12,6 +12,6 @@ pub use network::Network;
 /// Reports progress on stderr.
 fn progress(line: std::fmt::Arguments<'_>) {
     use std::io::Write as _;
-    // A measurement is worth finishing even if nobody follows it.
+    // A measurement is worth finishing even if its output is closed.
     let _ = writeln!(std::io::stderr(), "{line}");
 }

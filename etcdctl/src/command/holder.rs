@@ -187,7 +187,7 @@ impl Holder {
         let ttl = Duration::from_secs(granted.ttl.unsigned_abs());
         let grace = GRACE_MAX.min(ttl / 10);
         let mut lease = KeepAlive::new(context.client.clone(), granted.id, Instant::now(), ttl);
-        // The grant may have been slow, so only a renewal tells when the TTL began.
+        // The grant may have been slow, so only a renewal determines when the TTL began.
         let renewed = context.runtime.block_on(lease.next(grace));
         renewed.map_err(|lost| Failure::new(exit::ERROR, lost.to_string()))?;
         let is_holding = Arc::default();

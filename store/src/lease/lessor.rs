@@ -272,7 +272,7 @@ impl Lessor {
         match proposer.propose(&command).await {
             Ok(Ok(Reply::Fenced)) => {}
             Ok(Ok(_)) => self.metrics.server.lease_expired.inc(),
-            // Somebody revoked it first.
+            // The lease was already revoked.
             Ok(Err(crate::apply::Error::Lease(_))) => {}
             Ok(Err(error)) => self.try_again(lease, &error),
             Err(error) => self.try_again(lease, &error),

@@ -65,7 +65,7 @@ pub(super) async fn run(
         if is_unfit.is_some() {
             transfer_leadership(&member, election_timeout, |id| peers.is_healthy(id)).await;
         }
-        // A cluster of one has nobody to inform, and should not wake up for nothing.
+        // A single member has no peers to notify, and should not wake up for nothing.
         let is_alone = member.members.borrow().iter().len() == 1;
         tokio::time::sleep(if is_alone { election_timeout } else { INTERVAL }).await;
     }

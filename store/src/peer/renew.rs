@@ -90,7 +90,7 @@ impl Renewals {
     }
 }
 
-/// Makes one call, and cancels it when nobody waits for it any more.
+/// Makes one call, and cancels it when all its waiters are dropped.
 async fn call(mut client: Client, mut batches: Vec<Batch>) {
     let ids = batches.iter().flat_map(|batch| &batch.ids).copied();
     let request = LeaseRenewRequest { ids: ids.collect() };

@@ -20,7 +20,7 @@ pub enum Figure {
     Overdue,
     /// Leases that outlived their TTL by more than a change of leader explains.
     Late,
-    /// Leases that nobody renewed and that still exist at the end.
+    /// Unrenewed leases that still exist at the end.
     Unexpired,
     /// Times that a lock or an election had two holders.
     Overlap,

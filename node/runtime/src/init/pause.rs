@@ -22,7 +22,7 @@ const SYSTEM_CALLS: &str =
     "brk exit exit_group futex madvise mmap munmap read recvfrom restart_syscall
     rt_sigaction rt_sigprocmask rt_sigreturn sendmsg sendto wait4 write";
 
-/// Confines this process, tells the shim on stdin whether that worked, and reaps until it is killed.
+/// Confines this process, reports the result to the shim on stdin, and reaps until it is killed.
 pub(crate) fn run() -> io::Result<()> {
     let mut signals = signal_hook::iterator::Signals::new([signal_hook::consts::SIGCHLD])?;
     let confined = confine();

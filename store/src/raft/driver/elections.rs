@@ -37,7 +37,7 @@ impl Driver {
 
     /// Advances the early election by one tick.
     pub(super) fn tick_failover(&mut self) {
-        // The last voter has nobody to wait for.
+        // The last voter needs no other votes.
         if self.vanished.tick() || self.conf.is_sole_voter(self.raw.raft.id) {
             self.campaign();
         }
