@@ -8,6 +8,8 @@
 //! Both apply only after plain decoding has failed.
 
 mod clamp;
+#[cfg(not(test))]
+mod instances;
 #[cfg(test)]
 mod tests;
 
@@ -38,6 +40,7 @@ struct Outline<T> {
 /// # Errors
 ///
 /// If it is not a `K` even with the allowances described in the module.
+#[inline(never)]
 pub fn object<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
     serde_json::from_str(text).or_else(|_| from_value(value(text)?))
 }
@@ -59,6 +62,7 @@ pub fn without_managed_fields<K: DeserializeOwned>(text: &str) -> Result<K, Erro
 /// # Errors
 ///
 /// As [`object`].
+#[inline(never)]
 pub fn from_value<K: DeserializeOwned>(value: Value) -> Result<K, Error> {
     K::deserialize(clamp::Clamping(value))
 }

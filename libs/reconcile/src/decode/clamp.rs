@@ -2,16 +2,17 @@
 
 use jiff::Timestamp;
 use serde::de::value::{MapDeserializer, SeqDeserializer};
-use serde::de::{IntoDeserializer, Visitor};
+use serde::de::{IntoDeserializer, MapAccess, Visitor};
 use serde::{Deserializer, forward_to_deserialize_any};
-use serde_json::{Error, Value};
+use serde_json::{Error, Map, Value};
 
 use super::LATEST;
 
 /// Replaces a year before 0, which a zone offset can produce.
 const EARLIEST: &str = "0000-01-01T00:00:00Z";
 
-/// Recognises times by the names under which k8s-openapi requests its two newtypes.
+/// Recognises times by the names under which k8s-openapi requests its two newtypes. It does not delegate to `Value`'s
+/// own deserializer, for which every type's decoder would be compiled again.
 pub(super) struct Clamping(pub(super) Value);
 
 /// Whether `text` is an RFC 3339 time after [`LATEST`].
@@ -30,6 +31,12 @@ fn clamp(text: String) -> String {
     }
 }
 
+/// Outside `deserialize_any`, where the closure would be another type for each visitor.
+fn map_access<'de>(members: Map<String, Value>) -> impl MapAccess<'de, Error = Error> {
+    let members = members.into_iter();
+    MapDeserializer::new(members.map(|(name, value)| (name, Clamping(value))))
+}
+
 impl IntoDeserializer<'_, Error> for Clamping {
     type Deserializer = Self;
 
@@ -46,11 +53,11 @@ impl<'de> Deserializer<'de> for Clamping {
             Value::Array(items) => {
                 SeqDeserializer::new(items.into_iter().map(Self)).deserialize_any(visitor)
             }
-            Value::Object(members) => {
-                let members = members.into_iter().map(|(name, value)| (name, Self(value)));
-                MapDeserializer::new(members).deserialize_any(visitor)
-            }
-            scalar => scalar.deserialize_any(visitor),
+            Value::Object(members) => visitor.visit_map(map_access(members)),
+            Value::String(text) => visitor.visit_string(text),
+            Value::Number(number) => number.deserialize_any(visitor),
+            Value::Bool(value) => visitor.visit_bool(value),
+            Value::Null => visitor.visit_unit(),
         }
     }
 
@@ -66,12 +73,10 @@ impl<'de> Deserializer<'de> for Clamping {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        match (name, self.0) {
-            ("Time" | "MicroTime", Value::String(text)) => {
-                visitor.visit_newtype_struct(Value::String(clamp(text)))
-            }
-            (_, value) => visitor.visit_newtype_struct(Self(value)),
-        }
+        visitor.visit_newtype_struct(Self(match (name, self.0) {
+            ("Time" | "MicroTime", Value::String(text)) => Value::String(clamp(text)),
+            (_, value) => value,
+        }))
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
