@@ -225,6 +225,11 @@ impl Running {
                 Err(ProposeError::Timeout | ProposeError::NoLeader) => {
                     tracing::warn!("failed to publish local member to cluster through raft");
                 }
+                // Proposals are accepted again once the peers have reported healthy disks, or this one has space.
+                Err(error @ ProposeError::NoSpace) if !link.is_sole_voter() => {
+                    tracing::warn!(%error, "failed to publish local member to cluster through raft");
+                    tokio::time::sleep(config.election_timeout).await;
+                }
                 Err(error) => return Err(error.into()),
             }
         }
