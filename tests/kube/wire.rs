@@ -214,7 +214,8 @@ impl Wire {
         while self.rest.len() < length {
             self.need()?;
         }
-        Ok(self.rest.drain(..length).collect())
+        let rest = self.rest.split_off(length);
+        Ok(std::mem::replace(&mut self.rest, rest))
     }
 
     /// The status and the headers of the next reply.
