@@ -7,6 +7,7 @@ mod admin;
 mod certificates;
 mod config;
 mod control_plane;
+mod data_dir;
 mod doctor;
 mod down;
 mod image;
@@ -55,7 +56,7 @@ enum Command {
     Join(join::Join),
     /// Create, list and revoke the tokens with which machines join
     Token(token::Tokens),
-    /// List and remove the servers of a cluster, or recover it after losing most of them
+    /// List, remove and reset the servers of a cluster, or recover it after losing most of them
     Server(server::Server),
     /// Install or remove the systemd service that runs `up` or `join`
     Service(service::Service),
