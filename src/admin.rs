@@ -3,13 +3,20 @@
 
 use std::future::Future;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use apiserver::storage::{Route, route};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
+use proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use proto::etcdserverpb::{StatusRequest, StatusResponse};
 
-use crate::up::membership::Membership;
+use crate::data_dir::lifecycle::Lifecycle;
+use crate::data_dir::membership::Membership;
+
+/// For requests that a store member serves from its own state.
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The flag that selects the server on this machine.
 #[derive(clap::Args)]
@@ -20,14 +27,9 @@ pub(crate) struct Admin {
 }
 
 impl Admin {
-    /// Checks that the directory is a server's.
+    /// Checks that the directory is a working server's.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
-        ensure!(
-            self.data_dir.join("store/member").exists(),
-            "{} is not the data directory of a server: run this on a server, with its --data-dir",
-            self.data_dir.display()
-        );
-        Ok(())
+        Lifecycle::read(&self.data_dir)?.check_server()
     }
 
     /// The administrator's connection settings for the local API server.
@@ -65,6 +67,23 @@ pub(crate) fn store_at(data_dir: &Path, urls: &[String]) -> anyhow::Result<Route
     let tls = tls::Client::new(&settings, tls::Trust::Checked)
         .context("failed to load the store's client certificate")?;
     Ok(route::to_servers(urls, Some(tls))?)
+}
+
+/// The state of the store member at `url`.
+pub(crate) async fn store_status(data_dir: &Path, url: &str) -> anyhow::Result<StatusResponse> {
+    let mut client = MaintenanceClient::new(store_at(data_dir, &[url.to_owned()])?);
+    let response = tokio::time::timeout(READ_TIMEOUT, client.status(StatusRequest {})).await;
+    Ok(response??.into_inner())
+}
+
+/// The store URL of another server of this one's cluster that knows a leader, if one responds.
+pub(crate) async fn other_server_with_leader(data_dir: &Path) -> Option<String> {
+    let others = Membership::read(data_dir).ok()?.peer?.others;
+    let states = others.iter().map(|url| store_status(data_dir, url));
+    let states = futures::future::join_all(states).await;
+    let mut others = others.into_iter().zip(states);
+    let found = others.find(|(_, status)| status.as_ref().is_ok_and(|it| it.leader != 0));
+    found.map(|(url, _)| url)
 }
 
 /// Runs the asynchronous part of a command.

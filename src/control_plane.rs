@@ -19,10 +19,10 @@ use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::data_dir::membership::Peer;
 use crate::up::addons::controllers::Controllers;
 use crate::up::cluster_cidr::ClusterCidr;
 use crate::up::flags::ServerFlags;
-use crate::up::membership::Peer;
 use crate::up::rbac;
 use crate::up::role_args::path_flag;
 

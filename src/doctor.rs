@@ -12,10 +12,11 @@ use std::io::Write;
 use anyhow::{bail, ensure};
 use serde::Serialize;
 
+use crate::data_dir::lifecycle::{Lifecycle, State};
+use crate::data_dir::lock::Lock;
 use crate::table::{self, Format};
 use crate::up::Up;
 use crate::up::container_runtime::ContainerRuntime;
-use crate::up::lock::Lock;
 
 /// The flags of `up` that the checks depend on. The others are accepted too, so that a command line can be reused.
 const SHOWN: &str = "data-dir api-port store-port peer-port bind-address no-node service-cidr cluster-cidr \
@@ -65,10 +66,11 @@ struct Subject<'a> {
 impl Doctor {
     /// Prints all checks, and fails if one does.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let has = |name: &str| self.up.data_dir.join(name).exists();
+        let lifecycle = Lifecycle::read(&self.up.data_dir);
+        let state = lifecycle.as_ref().map(Lifecycle::state);
         let subject = Subject {
             up: &self.up,
-            is_server: has("store/member") || !has("pki/kubelet.crt") || has("pki/ca.key"),
+            is_server: !matches!(state, Ok(State::Node | State::JoiningNode)),
             process: Lock::holder(&self.up.data_dir),
             is_starting: false,
         };
@@ -79,6 +81,9 @@ impl Doctor {
         }
         if let Err(error) = self.up.check_flags() {
             checks.push(Check::failure("flags", format!("{error:#}")));
+        }
+        if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {
+            checks.push(Check::failure("state", format!("{error:#}")));
         }
         let count = |status| checks.iter().filter(|it| it.status == status).count();
         let failures = count(Status::Failure);

@@ -7,10 +7,10 @@ use std::{fs, io};
 
 use anyhow::{Context, bail};
 
-use crate::up::container_runtime::ContainerRuntime;
-use crate::up::identity::NodeId;
-use crate::up::lock::Lock;
-use crate::up::{claim, data_dir, storage, teardown};
+use crate::data_dir;
+use crate::data_dir::lock::Lock;
+use crate::data_dir::removal::{self, Deletion};
+use crate::up::pods;
 
 /// The flags of `pintle down`.
 #[derive(clap::Args)]
@@ -18,82 +18,72 @@ pub(crate) struct Down {
     /// Data directory of the `pintle up` or `pintle join` to stop
     #[arg(long, default_value = "pintle-data")]
     data_dir: PathBuf,
-    /// Delete the cluster's data as well; other files in the data directory are kept
+    /// Delete the cluster's data as well. Kept are snapshots, other files in the data directory, and volumes that have
+    /// the reclaim policy Retain, are on a disk of their own, or belong to a cluster with a server elsewhere
     #[arg(long)]
     purge: bool,
+    /// With --purge, delete all local volumes of this machine
+    #[arg(long, requires = "purge")]
+    delete_volumes: bool,
 }
 
 impl Down {
     /// The command without `--purge`.
     pub(crate) fn keeping_data(data_dir: PathBuf) -> Self {
-        let purge = false;
-        Self { data_dir, purge }
+        Self {
+            data_dir,
+            purge: false,
+            delete_volumes: false,
+        }
     }
 
     /// Runs the command and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let shown = self.data_dir.display();
         let path = resolve(&self.data_dir).with_context(|| format!("failed to find {shown}"))?;
+        let deletion = match self.delete_volumes {
+            true => Deletion::All,
+            false => Deletion::Reclaimable,
+        };
         if !data_dir::exists(&path) {
             // The pods of a directory that has been deleted still have to be ended.
-            if end_pods(&path, None)? {
-                return Ok(writeln!(out, "ended all pods")?);
+            let had_pods = pods::end_orphans(&path)?;
+            if had_pods {
+                writeln!(out, "ended all pods")?;
+            }
+            if self.purge && removal::has_kept_volumes(&path) {
+                let kept = removal::purge_kept_volumes(&path, deletion, out)?;
+                return self.report(&kept, out);
+            }
+            if had_pods {
+                return Ok(());
             }
             fs::metadata(&path).with_context(|| format!("failed to find {shown}"))?;
             bail!("{shown} is not a data directory of `pintle up`");
         }
         let _lock = Lock::take_over(&path)?;
-        let container_runtime = ContainerRuntime::find(&path)?;
-        if end_pods(&path, NodeId::find(&path)?.zip(container_runtime.as_ref()))? {
+        if pods::end(&path)? {
             writeln!(out, "ended all pods")?;
         }
-        storage::detach(&path)?;
-        if container_runtime.is_some() {
-            ContainerRuntime::forget(&path)?;
-        }
         if self.purge {
-            match data_dir::purge(&path)?.as_slice() {
-                [] => writeln!(out, "removed {shown}")?,
-                kept => writeln!(
-                    out,
-                    "removed the cluster from {shown}; kept {}",
-                    kept.join(", ")
-                )?,
-            }
+            let kept = removal::purge(&path, deletion, out)?;
+            self.report(&kept, out)?;
         }
         Ok(())
     }
-}
 
-/// Takes down the node of a data directory, and those of earlier directories at its path. Returns whether there was any.
-fn end_pods(path: &Path, node: Option<(NodeId, &ContainerRuntime)>) -> anyhow::Result<bool> {
-    let former = claim::former_nodes(path, node.map(|(id, _)| id));
-    if node.is_none() && former.is_empty() {
-        return Ok(false);
-    }
-    if !rustix::process::geteuid().is_root() {
-        bail!("stopping pods requires root");
-    }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .context("failed to start the async runtime")?;
-    runtime.block_on(async {
-        for id in former {
-            if claim::NetworkLock::try_take()?.is_none() {
-                bail!(
-                    "the node of the former {} is still running: stop its process first",
-                    path.display()
-                );
-            }
-            teardown::host(id, true).await?;
+    fn report(&self, kept: &[String], out: &mut dyn Write) -> anyhow::Result<()> {
+        let shown = self.data_dir.display();
+        match kept {
+            [] => writeln!(out, "removed {shown}")?,
+            kept => writeln!(
+                out,
+                "removed the cluster from {shown}; kept {}",
+                kept.join(", ")
+            )?,
         }
-        match node {
-            Some((id, container_runtime)) => teardown::node(path, id, container_runtime).await,
-            None => Ok(()),
-        }
-    })?;
-    Ok(true)
+        Ok(())
+    }
 }
 
 /// The canonical form of a path whose end may not exist.

@@ -70,7 +70,7 @@ impl Import {
         );
         let installer = Installer::begin(&self.data_dir)?;
         ensure!(
-            self.force || !installer.has_cluster(),
+            self.force || !installer.has_cluster()?,
             "{} holds a cluster already: choose another --data-dir, or pass --force to replace it",
             self.data_dir.display()
         );

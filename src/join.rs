@@ -5,8 +5,8 @@
 //! token ─▶ CA pin ─▶ ┤
 //!                    └─ server token ─▶ the cluster's files ─▶ store member ─▶ as `pintle up`
 //! ```
-//! The cluster has accepted the machine before anything is written. Later starts need no token, and do not use one
-//! unless the node's certificate has expired.
+//! A join that fails leaves the data directory as it was, and one that is interrupted can be repeated. Later starts need
+//! no token, and do not use one unless the node's certificate has expired or the server's store is lost.
 
 mod approver;
 mod connection;
@@ -29,9 +29,11 @@ use std::{fs, io};
 use anyhow::{Context, bail, ensure};
 
 use crate::admin::block_on;
+use crate::data_dir;
+use crate::data_dir::lifecycle::{self, Lifecycle, State};
+use crate::data_dir::lock::Lock;
 use crate::token::format::{Pin, Role, Token, server_url};
-use crate::up::lock::Lock;
-use crate::up::{Up, data_dir, machine, role_args};
+use crate::up::{Up, machine, role_args};
 pub(crate) use approver::start as admit_nodes;
 use server_flags::GivenServerFlags;
 
@@ -61,31 +63,37 @@ impl Join {
     /// Runs until SIGTERM or SIGINT. Pods keep running afterwards.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.up.data_dir;
-        crate::snapshot::install::recover(data_dir)?;
-        let is_server = crate::server::is_server(data_dir);
-        let has_joined = is_server || credentials::exist(data_dir);
-        let token = self.token(has_joined)?;
+        data_dir::replacement::recover(data_dir)?;
+        let lifecycle = Lifecycle::read(data_dir)?;
+        let token = self.token(lifecycle.has_cluster())?;
         if let Some(token) = &token {
             self.check_cluster(token)?;
         }
-        if is_server {
-            return self.up.start();
+        let of_server = token.as_ref().filter(|it| it.role() == Role::Server);
+        match (lifecycle.state(), of_server) {
+            (State::Server, Some(token)) if lifecycle.has_lost_store() => {
+                // A service still names its first token when the store's disk is merely not mounted.
+                if let Err(error) = self.join_as_server(token) {
+                    tracing::warn!("failed to join again: {error:#}");
+                    lifecycle.check_intact()?;
+                }
+            }
+            (State::Server | State::Removed | State::Restoring, _)
+            | (State::JoiningServer, None) => {}
+            (State::Node, Some(_)) => lifecycle.check_server_join(None)?,
+            (_, Some(token)) => self.join_as_server(token)?,
+            (_, None) => return self.run_node(token.as_ref(), lifecycle.has_cluster(), out),
         }
-        let Some(token) = token.as_ref().filter(|it| it.role() == Role::Server) else {
-            return self.run_node(token.as_ref(), has_joined, out);
-        };
-        ensure!(
-            !has_joined,
-            "{} belongs to a node, and this is a server token: to make the machine a server, drain and delete its \
-             Node and run `pintle down --purge` first",
-            data_dir.display()
-        );
+        self.up.start()
+    }
+
+    fn join_as_server(&self, token: &Token) -> anyhow::Result<()> {
+        self.up.log.init();
         if !self.up.server.no_node {
             machine::check()?;
         }
         self.up.check_flags()?;
-        block_on(server::join(&self.up, token))?;
-        self.up.start()
+        block_on(server::join(&self.up, token))
     }
 
     fn run_node(
@@ -126,11 +134,15 @@ impl Join {
         data_dir::create(data_dir)?;
         let _lock = lock.map_or_else(|| Lock::take(data_dir), Ok)?;
         if let Some(enrollment) = enrollment {
+            if !has_joined {
+                lifecycle::record(data_dir, State::JoiningNode)?;
+            }
             enrollment.save(data_dir)?;
             if !has_joined {
                 crate::doctor::warn_of_clashes(&self.up);
             }
         }
+        Lifecycle::read(data_dir)?.confirm()?;
         let known = servers::Known::settle(data_dir, token, server)?;
         node::run(&self.up, known, out)
     }
@@ -162,9 +174,10 @@ impl Join {
         };
         ensure!(
             Pin::of(&ca).with_context(failed)? == token.pin,
-            "{} belongs to another cluster than the token: choose another --data-dir, or erase this one with \
-             `pintle down --purge`",
-            self.up.data_dir.display()
+            "{} belongs to another cluster than the token: choose another --data-dir, or take this one out of \
+             its cluster with {}",
+            self.up.data_dir.display(),
+            data_dir::command("server reset", &self.up.data_dir)
         );
         Ok(())
     }

@@ -13,18 +13,18 @@ pub(crate) mod members;
 mod recover;
 pub(crate) mod register;
 mod remove;
+mod reset;
 pub(crate) mod store_url;
 
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener};
-use std::path::Path;
 
 use anyhow::Context;
 
 use crate::admin::{self, Admin};
+pub(crate) use crate::data_dir::is_server;
 use crate::table::{self, Format};
-use crate::up::membership::Membership;
-pub(crate) use join::join;
+pub(crate) use join::Joining;
 
 /// The flags of `pintle server`.
 #[derive(clap::Args)]
@@ -55,6 +55,11 @@ enum Action {
         #[command(flatten)]
         admin: Admin,
     },
+    /// Take this stopped server or node out of its cluster, so that it can join again; ends its pods, keeps its volumes
+    Reset {
+        #[command(flatten)]
+        admin: Admin,
+    },
 }
 
 impl Server {
@@ -70,14 +75,9 @@ impl Server {
             }
             Action::Remove { server, admin } => admin::block_on(remove::run(admin, server, out)),
             Action::Recover { admin } => recover::run(admin, out),
+            Action::Reset { admin } => reset::run(&admin.data_dir, out),
         }
     }
-}
-
-/// Whether a data directory is a server's, or that of a server that has joined and is yet to start.
-pub(crate) fn is_server(data_dir: &Path) -> bool {
-    data_dir.join("store/member").exists()
-        || Membership::read(data_dir).is_ok_and(|recorded| recorded.peer.is_some())
 }
 
 /// Checks that `address`, whose port `flag` sets, is free to listen on.

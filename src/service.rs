@@ -19,8 +19,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail, ensure};
 use indicatif::ProgressBar;
 
+use crate::data_dir::lock::Lock;
 use crate::down::Down;
-use crate::up::lock::Lock;
 use plan::Plan;
 use unit::{MAIN, PODS, Units};
 
@@ -232,7 +232,7 @@ fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
     write(&[units.join(MAIN), units.join(PODS), FLAGS_FILE.into()].map(|path| (path, None)))?;
     let _ = systemctl::run(&["reset-failed", MAIN]);
     writeln!(out, "The service is removed.")?;
-    if let Some(data_dir) = data_dir.filter(|path| crate::up::data_dir::exists(path)) {
+    if let Some(data_dir) = data_dir.filter(|path| crate::data_dir::exists(path)) {
         Down::keeping_data(data_dir.clone()).run(&mut io::sink())?;
         writeln!(
             out,

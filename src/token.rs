@@ -18,9 +18,9 @@ use kube::{Client, Config};
 use reconcile::call;
 
 use crate::admin::{self, Admin};
+use crate::data_dir::cluster_files::ClusterFiles;
 use crate::join::{network, servers};
 use crate::table::{self, Format};
-use crate::up::cluster_files::ClusterFiles;
 use format::{Pin, Role, Token};
 
 /// How long the check of an advertised address may take. A slow server is not an unreachable one.

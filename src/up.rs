@@ -11,11 +11,9 @@ mod api_flags;
 mod certificates;
 pub(crate) mod claim;
 pub(crate) mod cluster_cidr;
-pub(crate) mod cluster_files;
 mod cni;
 mod components;
 pub(crate) mod container_runtime;
-pub(crate) mod data_dir;
 mod dns;
 pub(crate) mod encryption;
 mod firewall;
@@ -24,14 +22,13 @@ mod growth;
 pub(crate) mod identity;
 mod images_dir;
 pub(crate) mod imported;
-pub(crate) mod lock;
 mod log;
 pub(crate) mod machine;
-pub(crate) mod membership;
 pub(crate) mod memory;
 pub(crate) mod node;
 pub(crate) mod node_config;
 mod node_name;
+pub(crate) mod pods;
 pub(crate) mod rbac;
 mod renewal;
 pub(crate) mod role_args;
@@ -54,6 +51,8 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::data_dir::lifecycle::Lifecycle;
+pub(crate) use crate::data_dir::{self, cluster_files, lock, membership};
 use address::Exit;
 use flags::ServerFlags;
 use lock::Lock;
@@ -95,7 +94,8 @@ impl Up {
         allocator::give_back();
         self.log.init();
         let warnings = self.check_flags()?;
-        crate::snapshot::install::recover(&self.data_dir)?;
+        data_dir::replacement::recover(&self.data_dir)?;
+        Lifecycle::read(&self.data_dir)?.check_up()?;
         // The claim reports a second node, whose ports would only be further symptoms.
         if self.server.no_node || claim::running_node().is_none() {
             crate::doctor::preflight(self, true)?;
@@ -103,6 +103,11 @@ impl Up {
         let (services, pods) = self.cidrs()?;
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
+        // Another command may have changed the directory before the lock was taken.
+        data_dir::replacement::resume(&self.data_dir)?;
+        let lifecycle = Lifecycle::read(&self.data_dir)?;
+        lifecycle.check_up()?;
+        lifecycle.begin_cluster()?;
         services.settle(&self.data_dir)?;
         self.server.pods.settle(&self.data_dir, pods)?;
         let node_config = match self.server.no_node {

@@ -8,7 +8,8 @@ use jiff::{SignedDuration, Timestamp};
 use rustix::fs::{Access, StatVfsMountFlags};
 
 use super::{Check, Subject};
-use crate::up::{lock, machine, storage};
+use crate::data_dir::lock;
+use crate::up::{machine, storage};
 
 const CGROUPS: &str = "/sys/fs/cgroup";
 /// The controllers that limits and statistics need.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use super::{Check, Subject};
-use crate::up::membership::Membership;
+use crate::data_dir::membership::Membership;
 
 /// How long a start waits for the ports of a kubelet that is about to exit, as the kubelet itself does.
 const KUBELET_TIMEOUT: Duration = Duration::from_secs(5);

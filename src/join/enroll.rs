@@ -53,9 +53,10 @@ pub(super) async fn if_needed(
     let name = info.common_name.trim_start_matches(NODE_PREFIX);
     ensure!(
         name == node.name,
-        "{} belongs to the node {name}, not {}: pass --node-name {name}, or erase it with `pintle down --purge`",
+        "{} belongs to the node {name}, not {}: pass --node-name {name}, or take it out of its cluster with {}",
         data_dir.display(),
-        node.name
+        node.name,
+        crate::data_dir::command("server reset", data_dir)
     );
     if info.not_after() > SystemTime::now() {
         return Ok(None);

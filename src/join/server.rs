@@ -7,6 +7,8 @@ use reconcile::call;
 use serde_json::json;
 
 use super::discovery::{Cluster, discover, when_authorized};
+use crate::data_dir::cluster_files::ClusterFiles;
+use crate::server::Joining;
 use crate::token::format::Token;
 use crate::token::objects::{FILES, ONE_TIME, USED_BY, annotation, files_path};
 use crate::token::sealed;
@@ -20,12 +22,18 @@ pub(super) async fn join(up: &Up, token: &Token) -> anyhow::Result<()> {
     let mut secret =
         secret.map_err(|error| anyhow!("failed to get the cluster's files: {error}"))?;
     if let Some(name) = annotation(&secret, USED_BY) {
-        bail!("the one-time token {id} has already been used by {name}: create a new one");
+        // The files are written before the token is marked, so the machine that used it has them.
+        let files = ClusterFiles::read(&up.data_dir).ok();
+        let is_own = name == up.node.name(&up.data_dir)?;
+        let Some(files) = files.filter(|_| is_own) else {
+            bail!("the one-time token {id} has already been used by {name}: create a new one");
+        };
+        return Joining::begin(up, &url, &files)?.finish().await;
     }
     let bytes = STANDARD.decode(secret["data"][FILES].as_str().unwrap_or_default())?;
-    let files = sealed::open(token, &bytes)?;
+    let joining = Joining::begin(up, &url, &sealed::open(token, &bytes)?)?;
     if annotation(&secret, ONE_TIME).is_none() {
-        return crate::server::join(up, &url, &files).await;
+        return joining.finish().await;
     }
     // Of two machines, only one can replace the version that both have read.
     let mut used = secret.clone();
@@ -37,7 +45,7 @@ pub(super) async fn join(up: &Up, token: &Token) -> anyhow::Result<()> {
         }
         used => used.context("failed to mark the one-time token as used")?,
     };
-    let joined = crate::server::join(up, &url, &files).await;
+    let joined = joining.finish().await;
     if joined.is_err() {
         secret["metadata"]["resourceVersion"] = used["metadata"]["resourceVersion"].clone();
         // At worst the token stays used, which the next attempt reports.

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 use apiserver::storage::Route;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
@@ -14,42 +14,62 @@ use tokio::time::{Instant, sleep};
 
 use super::{members, register, store_url};
 use crate::admin;
-use crate::up::cluster_files::ClusterFiles;
-use crate::up::lock::Lock;
-use crate::up::membership::{Membership, Peer};
+use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::lifecycle::{self, Lifecycle, State};
+use crate::data_dir::membership::{Membership, Peer};
+use crate::data_dir::rollback::Rollback;
+use crate::up::Up;
 use crate::up::service_cidr::ServiceCidr;
-use crate::up::{Up, data_dir, machine};
 
 /// How long to wait for another server to finish joining, and for all members to be connected.
 const ADD_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Joins the cluster of the API server at `api_url`. A failure leaves neither files nor a member behind.
-pub(crate) async fn join(up: &Up, api_url: &str, files: &ClusterFiles) -> anyhow::Result<()> {
-    let shown = up.data_dir.display();
-    // An interrupted join leaves the CA's key; a worker node never has it.
-    let key = std::fs::read_to_string(up.data_dir.join("pki/ca.key")).ok();
-    ensure!(
-        !up.data_dir.join("pki").exists() || key.as_deref() == files.get("ca.key"),
-        "{shown} already has a node or a pki directory: run `pintle down --purge`, or pass another --data-dir"
-    );
-    files.check()?;
-    if !up.server.no_node {
-        machine::check()?;
-    }
-    let peer = up.new_peer(is_loopback(api_url))?;
-    check_ports(up, &peer)?;
-    data_dir::create(&up.data_dir)?;
-    let _lock = Lock::take(&up.data_dir)?;
-    let joined = add(up, api_url, files, peer).await;
-    if joined.is_err() {
-        data_dir::purge(&up.data_dir).with_context(|| format!("failed to clean up {shown}"))?;
-    }
-    joined
+/// A machine that has the cluster's files, and is no member yet. Dropping it puts its data directory back as it was.
+pub(crate) struct Joining<'a> {
+    up: &'a Up,
+    api_url: &'a str,
+    peer: Peer,
+    rollback: Rollback,
 }
 
-async fn add(up: &Up, api_url: &str, files: &ClusterFiles, mut peer: Peer) -> anyhow::Result<()> {
-    files.write(&up.data_dir)?;
+impl<'a> Joining<'a> {
+    /// Writes the files of the cluster whose API server is at `api_url`.
+    pub(crate) fn begin(
+        up: &'a Up,
+        api_url: &'a str,
+        files: &ClusterFiles,
+    ) -> anyhow::Result<Self> {
+        files.check()?;
+        let rollback = Rollback::begin(&up.data_dir)?;
+        let before = Lifecycle::read(&up.data_dir)?;
+        before.check_server_join(files.get("ca.key"))?;
+        let peer = up.new_peer(is_loopback(api_url))?;
+        check_ports(up, &peer)?;
+        // A server that has lost its store stays one until the cluster accepts it anew: the store may come back.
+        if !before.has_lost_store() {
+            lifecycle::record(&up.data_dir, State::JoiningServer)?;
+        }
+        files.write(&up.data_dir)?;
+        Ok(Self {
+            up,
+            api_url,
+            peer,
+            rollback,
+        })
+    }
+
+    /// Adds the machine to the store as a learner.
+    pub(crate) async fn finish(self) -> anyhow::Result<()> {
+        add(self.up, self.api_url, self.peer).await?;
+        self.rollback.commit();
+        Ok(())
+    }
+}
+
+async fn add(up: &Up, api_url: &str, mut peer: Peer) -> anyhow::Result<()> {
+    // The member that an earlier join of this machine has added, perhaps under another address.
+    peer.id = Membership::read(&up.data_dir)?.peer.and_then(|it| it.id);
     let services = ServiceCidr::read(&up.data_dir)?;
     if up.server.service_cidr.is_some_and(|flag| flag != services) {
         bail!("the cluster's Service CIDR is {services}: omit --service-cidr");
@@ -77,7 +97,8 @@ async fn add(up: &Up, api_url: &str, files: &ClusterFiles, mut peer: Peer) -> an
     });
     peer.initial_cluster = Some(entries.collect::<Vec<String>>().join(","));
     (peer.id, peer.others) = (Some(id), register::others(&added.members, id));
-    let recorded = Membership::update(&up.data_dir, |membership| membership.peer = Some(peer));
+    let recorded = Membership::update(&up.data_dir, |membership| membership.peer = Some(peer))
+        .and_then(|()| lifecycle::record(&up.data_dir, State::JoiningServer));
     if recorded.is_err() {
         // The error to report is the first one; the next join from this address removes the learner, too.
         let _ = members::remove(route, id).await;
@@ -100,11 +121,16 @@ async fn add_learner(
             )
         })?;
         let is_same = |member: &&pb::Member| {
-            member.name == peer.name || member.peer_ur_ls.contains(&peer.url())
+            member.name == peer.name
+                || Some(member.id) == peer.id
+                || member.peer_ur_ls.contains(&peer.url())
         };
         let attempt = match list.members.iter().find(is_same) {
             // Left by an interrupted join of this machine.
-            Some(old) if old.is_learner && old.peer_ur_ls.contains(&peer.url()) => {
+            Some(old)
+                if old.is_learner
+                    && (Some(old.id) == peer.id || old.peer_ur_ls.contains(&peer.url())) =>
+            {
                 members::remove(route.clone(), old.id).await.map(|()| None)
             }
             Some(old) => bail!(

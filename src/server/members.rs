@@ -9,17 +9,14 @@ use anyhow::{anyhow, bail};
 use apiserver::storage::Route;
 use futures::future::{join_all, select_ok};
 use proto::etcdserverpb::cluster_client::ClusterClient;
-use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{self as pb};
 use serde::Serialize;
 use tonic::{Response, Status};
 
-use crate::admin::{self, Admin};
+use crate::admin::{self, Admin, READ_TIMEOUT};
+use crate::data_dir::membership::Membership;
 use crate::table;
-use crate::up::membership::Membership;
 
-/// For requests that a member serves from its own state.
-const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// For membership changes; longer than the store's own timeout.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -56,12 +53,6 @@ pub(crate) struct ServerState {
 pub(super) async fn read(route: Route) -> Result<pb::MemberListResponse, Status> {
     let request = pb::MemberListRequest::default();
     within(READ_TIMEOUT, ClusterClient::new(route).member_list(request)).await
-}
-
-/// The state of the member at `url`.
-pub(super) async fn status(data_dir: &Path, url: &str) -> anyhow::Result<pb::StatusResponse> {
-    let mut client = MaintenanceClient::new(admin::store_at(data_dir, &[url.to_owned()])?);
-    Ok(within(READ_TIMEOUT, client.status(pb::StatusRequest {})).await?)
 }
 
 /// Waits for the response to a membership change.
@@ -141,7 +132,7 @@ async fn read_elsewhere(data_dir: &Path) -> anyhow::Result<Vec<pb::Member>> {
 async fn state(data_dir: &Path, member: pb::Member) -> ServerState {
     let store_url = member.client_ur_ls.first().cloned();
     let status = match &store_url {
-        Some(url) => status(data_dir, url).await.ok(),
+        Some(url) => admin::store_status(data_dir, url).await.ok(),
         None => None,
     };
     let role = match &status {

@@ -3,14 +3,13 @@
 use std::io::Write;
 use std::path::Path;
 
-use anyhow::{Context, anyhow, bail};
-use futures::future::join_all;
+use anyhow::{Context, bail};
 use tokio::sync::watch;
 
-use super::members;
-use crate::admin::Admin;
-use crate::up::lock::Lock;
-use crate::up::membership::{Membership, Peer};
+use crate::admin::{self, Admin};
+use crate::data_dir::lifecycle;
+use crate::data_dir::lock::Lock;
+use crate::data_dir::membership::{Membership, Peer};
 use crate::up::store::Store;
 
 pub(super) fn run(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -24,7 +23,7 @@ pub(super) fn run(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
     };
     let runtime = tokio::runtime::Runtime::new().context("failed to start the async runtime")?;
     runtime.block_on(async {
-        check_no_leader(data_dir, &peer).await?;
+        check_no_leader(data_dir).await?;
         force_new_cluster(data_dir, &peer).await
     })?;
     Membership::update(data_dir, |membership| {
@@ -35,17 +34,15 @@ pub(super) fn run(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(writeln!(
         out,
         "{} is the cluster's only server. Start it again, then join new servers.\n\
-         Run `pintle down --purge` on the former servers before they start again.",
+         Run `pintle server reset` on the former servers before they start again; it keeps their volumes.",
         peer.name
     )?)
 }
 
 /// Recovering beside a working majority would split the cluster in two.
-async fn check_no_leader(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
-    let states = join_all(peer.others.iter().map(|url| members::status(data_dir, url))).await;
-    let mut others = peer.others.iter().zip(states);
-    match others.find(|(_, status)| status.as_ref().is_ok_and(|status| status.leader != 0)) {
-        Some((url, _)) => bail!(
+async fn check_no_leader(data_dir: &Path) -> anyhow::Result<()> {
+    match admin::other_server_with_leader(data_dir).await {
+        Some(url) => bail!(
             "the server at {url} has a leader, so the cluster has not lost its majority: start this server again"
         ),
         None => Ok(()),
@@ -77,5 +74,5 @@ async fn force_new_cluster(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
     served?;
     started
         .map(drop)
-        .map_err(|_| anyhow!("this server was removed from its cluster"))
+        .map_err(|_| lifecycle::record_removal(data_dir))
 }

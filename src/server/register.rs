@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::members;
 use crate::admin;
-use crate::up::membership::{Membership, Peer};
+use crate::data_dir::membership::{Membership, Peer};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a start may wait for a leader before the other servers are contacted, and the interval after that.

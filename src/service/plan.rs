@@ -8,7 +8,8 @@ use clap::{ArgMatches, FromArgMatches as _};
 
 use super::FLAGS_FILE;
 use crate::config;
-use crate::up::{Up, data_dir, role_args};
+use crate::data_dir;
+use crate::up::{Up, role_args};
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/pintle";
 const HEADER: &str =
@@ -85,7 +86,7 @@ impl Plan {
         mut up: Up,
     ) -> anyhow::Result<Self> {
         up.data_dir = std::path::absolute(&up.data_dir)?;
-        let is_server = name == "up" || up.data_dir.join("store/member").exists();
+        let is_server = name == "up" || data_dir::is_server(&up.data_dir);
         Ok(Self {
             arguments,
             flags,

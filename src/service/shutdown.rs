@@ -17,9 +17,9 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use super::notify;
+use crate::data_dir::lock::Lock;
 use crate::up::container_runtime::ContainerRuntime;
 use crate::up::identity::NodeId;
-use crate::up::lock::Lock;
 use crate::up::node_config::NodeConfig;
 use crate::up::{claim, node};
 

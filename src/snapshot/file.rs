@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::name::{Kind, Name};
-use crate::up::cluster_files::ClusterFiles;
+use crate::data_dir::cluster_files::ClusterFiles;
 
 /// The format version that this release writes.
 pub(super) const FORMAT: u64 = 1;

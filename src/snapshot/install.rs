@@ -1,42 +1,27 @@
-//! Replaces a stopped server's store and cluster files, so that a crash leaves either the old or the new cluster.
-//!
-//! ```text
-//! store/restore.partial/   being built; discarded after an interruption
-//!   │ rename: the commit
-//! store/restore.ready/     store/member and plan.json; the next start or restore finishes it
-//!   │
-//! store/member, pki/       the new cluster
-//! store/replaced/<time>/   the old one, laid out as a data directory
-//! ```
-//!
-//! Everything is renamed within `store`, which may be a file system of its own.
+//! Builds a store from a snapshot in a stopped server's data directory, and has it
+//! [replace](crate::data_dir::replacement) the cluster there.
 
 #[cfg(test)]
 mod tests;
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter};
+use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
 use jiff::Timestamp;
-use osutil::fs::{create_private_dir, missing_ancestors, sync, write_private};
-use serde::{Deserialize, Serialize};
+use osutil::fs::{create_private_dir, missing_ancestors};
 use store::cluster::Initial;
 use store::snapshot::{Auth, Digest, Import, Restore};
 
-use super::directory::{entries, file_name};
-use crate::up::cluster_files::ClusterFiles;
-use crate::up::lock::{self, Lock};
-use crate::up::{data_dir, membership};
+use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::lifecycle::Lifecycle;
+use crate::data_dir::lock::{self, Lock};
+pub(super) use crate::data_dir::replacement::REPLACED;
+use crate::data_dir::replacement::{PARTIAL, resume};
+use crate::data_dir::{self, replacement};
 
-/// Holds what restores have replaced, in one directory for each.
-pub(super) const REPLACED: &str = "store/replaced";
-const PARTIAL: &str = "store/restore.partial";
-const READY: &str = "store/restore.ready";
-const PLAN: &str = "plan.json";
-const MEMBER: &str = "store/member";
 /// The name and peer URL of a cluster's only server.
 const ALONE: (&str, &str) = ("pintle", "https://127.0.0.1:0");
 /// More writes than a store makes in a millisecond.
@@ -50,14 +35,6 @@ pub(crate) struct Installer {
     /// What did not exist before, innermost first.
     created: Vec<PathBuf>,
     _lock: Lock,
-}
-
-/// What remains to be done after the commit.
-#[derive(Serialize, Deserialize)]
-struct Plan {
-    files: ClusterFiles,
-    /// The name of the directory in [`REPLACED`].
-    replaced: String,
 }
 
 impl Installer {
@@ -87,9 +64,9 @@ impl Installer {
         self.data_dir.join(PARTIAL).join("scratch")
     }
 
-    /// Whether the data directory has a store.
-    pub(crate) fn has_cluster(&self) -> bool {
-        self.data_dir.join(MEMBER).exists()
+    /// Whether the data directory belongs to a cluster, as a server or as a node.
+    pub(crate) fn has_cluster(&self) -> anyhow::Result<bool> {
+        Ok(Lifecycle::read(&self.data_dir)?.has_cluster())
     }
 
     /// Installs a store's snapshot, without the keys for which `omit` is true, as a cluster of one server. Returns where
@@ -129,19 +106,11 @@ impl Installer {
             bump_revision: bump(revision, Timestamp::now()),
         };
         restore.run().context("failed to build the store")?;
-        let plan = Plan {
-            files,
-            replaced: Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ").to_string(),
-        };
-        let commit = || {
-            fs::remove_dir_all(&scratch)?;
-            write_private(&partial.join(PLAN), &serde_json::to_vec(&plan)?)?;
-            fs::rename(&partial, self.data_dir.join(READY))?;
-            sync(&self.data_dir.join("store"))
-        };
-        commit().with_context(|| format!("failed to write in {}", partial.display()))?;
+        fs::remove_dir_all(&scratch)
+            .with_context(|| format!("failed to remove {}", scratch.display()))?;
+        let replaced = replacement::commit(&self.data_dir, files)?;
         self.created.clear();
-        Ok(self.data_dir.join(REPLACED).join(plan.replaced))
+        Ok(replaced)
     }
 }
 
@@ -153,61 +122,6 @@ impl Drop for Installer {
             let _ = fs::remove_file(path).or_else(|_| fs::remove_dir(path));
         }
     }
-}
-
-/// Cleans up after an interrupted restore, if there was one. A server calls this before it reads its data directory.
-pub(crate) fn recover(data_dir: &Path) -> anyhow::Result<()> {
-    if [PARTIAL, READY]
-        .iter()
-        .any(|name| data_dir.join(name).exists())
-    {
-        let _lock = Lock::take(data_dir)?;
-        resume(data_dir)?;
-    }
-    Ok(())
-}
-
-/// Finishes a restore that was committed, or discards one that was not. The caller has locked the data directory.
-fn resume(data_dir: &Path) -> anyhow::Result<()> {
-    let (partial, ready) = (data_dir.join(PARTIAL), data_dir.join(READY));
-    let discard = || match partial.exists() {
-        true => fs::remove_dir_all(&partial),
-        false => Ok(()),
-    };
-    let resume = || {
-        discard()?;
-        if ready.exists() {
-            finish(data_dir, &ready)?;
-            fs::rename(&ready, &partial)?;
-            sync(&data_dir.join("store"))?;
-        }
-        anyhow::Ok(discard()?)
-    };
-    resume().with_context(|| format!("failed to finish the restore in {}", data_dir.display()))
-}
-
-/// Every step can be repeated. The old cluster is set aside completely before the new store moves in, and the old files
-/// are overwritten only after that.
-fn finish(data_dir: &Path, ready: &Path) -> anyhow::Result<()> {
-    let plan: Plan = serde_json::from_slice(&fs::read(ready.join(PLAN))?)?;
-    let replaced = data_dir.join(REPLACED).join(&plan.replaced);
-    if ready.join(MEMBER).exists() {
-        copy_tree(&data_dir.join("pki"), &replaced.join("pki"))?;
-        let record = data_dir.join(membership::NAME);
-        if record.exists() {
-            create_private_dir(&replaced)?;
-            write_private(&replaced.join(membership::NAME), &fs::read(&record)?)?;
-            fs::remove_file(&record)?;
-            sync(data_dir)?;
-        }
-        for name in [MEMBER, super::history::ARCHIVE] {
-            if data_dir.join(name).exists() {
-                rename(&data_dir.join(name), &replaced.join(name))?;
-            }
-        }
-        rename(&ready.join(MEMBER), &data_dir.join(MEMBER))?;
-    }
-    plan.files.write(data_dir)
 }
 
 /// Checks that a server can start with the CAs and keys, by issuing certificates with a copy of them.
@@ -256,24 +170,4 @@ fn bump(revision: i64, now: Timestamp) -> u64 {
     let ahead = now.as_millisecond() * REVISIONS_PER_MILLISECOND - revision;
     let ahead = u64::try_from(ahead).ok().filter(|ahead| *ahead > 0);
     ahead.unwrap_or(FALLBACK_BUMP)
-}
-
-fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    create_private_dir(osutil::fs::parent(to))?;
-    fs::rename(from, to)?;
-    osutil::fs::sync_name(to)?;
-    osutil::fs::sync_name(from)
-}
-
-fn copy_tree(from: &Path, to: &Path) -> anyhow::Result<()> {
-    for path in entries(from)? {
-        let copy = to.join(file_name(&path));
-        if path.is_dir() && !path.is_symlink() {
-            copy_tree(&path, &copy)?;
-        } else if path.is_file() {
-            create_private_dir(to)?;
-            write_private(&copy, &fs::read(&path)?)?;
-        }
-    }
-    Ok(())
 }

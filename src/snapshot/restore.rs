@@ -13,8 +13,8 @@ use super::install::Installer;
 use super::progress::Progress;
 use super::target::Target;
 use super::{directory, history, name};
-use crate::admin::Admin;
-use crate::up::cluster_files::ClusterFiles;
+use crate::admin::{self, Admin};
+use crate::data_dir::cluster_files::ClusterFiles;
 
 /// The flags of `pintle snapshot restore`.
 #[derive(clap::Args)]
@@ -26,7 +26,7 @@ pub(super) struct Restore {
     /// --point-in-time-restore
     #[arg(long, value_name = "TIME", conflicts_with = "snapshot", value_parser = parse_time)]
     to: Option<Time>,
-    /// Restore even if the data directory holds another cluster than the snapshot's
+    /// Restore even if the data directory holds another cluster than the snapshot's, or its other servers are running
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -53,6 +53,16 @@ impl Restore {
         let data_dir = &self.admin.data_dir;
         let target = self.target.or_recorded(data_dir)?;
         let installer = Installer::begin(data_dir)?;
+        if !self.force
+            && let Some(url) = admin::other_server_with_leader(data_dir).await
+        {
+            bail!(
+                "the server at {url} still serves the cluster, which a restore here would split in two: stop all \
+                 servers first, or pass --force; to repair this server alone, remove it with `pintle server remove` \
+                 there, run {} here, and join again",
+                crate::data_dir::command("server reset", data_dir)
+            );
+        }
         let progress = Progress::shown();
         let source = match (&self.snapshot, self.to) {
             (Some(snapshot), _) => self.fetch(snapshot, &target, &installer, &progress).await?,
@@ -77,8 +87,8 @@ impl Restore {
         if database.description().members.len() > 1 {
             writeln!(
                 out,
-                "It is the cluster's only server. On each of the others, run `pintle down --purge` first, and join it \
-                 again afterwards."
+                "It is the cluster's only server. On each of the others, run `pintle server reset` first, which \
+                 keeps their volumes, and join it again afterwards."
             )?;
         }
         Ok(())
@@ -151,7 +161,7 @@ impl Restore {
         // An encryption key may have been added since the snapshot.
         let files = match name::cluster_of(data_dir)? == Some(manifest.cluster) {
             true => ClusterFiles::read(data_dir)?,
-            false if self.force || !installer.has_cluster() => files,
+            false if self.force || !installer.has_cluster()? => files,
             false => bail!(
                 "{time:.3} is in the history of another cluster: pass --force to replace the present one"
             ),

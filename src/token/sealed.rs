@@ -4,7 +4,7 @@ use anyhow::{Context, anyhow};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use super::format::Token;
-use crate::up::cluster_files::ClusterFiles;
+use crate::data_dir::cluster_files::ClusterFiles;
 
 pub(crate) fn seal(token: &Token, files: &ClusterFiles) -> anyhow::Result<Vec<u8>> {
     let (nonce, mut bytes): ([u8; NONCE_LEN], _) = (rand::random(), serde_json::to_vec(files)?);

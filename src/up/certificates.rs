@@ -7,12 +7,15 @@ use super::membership::Membership;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, imported, machine};
+use crate::data_dir::lifecycle::Lifecycle;
 
 impl Up {
     pub(super) fn certificates(
         &self,
         node_config: Option<&NodeConfig>,
     ) -> anyhow::Result<pki::Pki> {
+        // Missing keys would be generated, also by a renewal.
+        Lifecycle::read(&self.data_dir)?.check_keys()?;
         let host = machine::host_name();
         let peer = Membership::read(&self.data_dir)?.peer;
         let listens = self.server.listens_at(peer.as_ref());

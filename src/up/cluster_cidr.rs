@@ -77,7 +77,7 @@ impl ClusterCidrFlags {
     ) -> anyhow::Result<ClusterCidr> {
         let recorded = ClusterCidr::read(data_dir)?;
         let has = |name: &str| data_dir.join(name).exists();
-        let is_fixed = has("pki/ca.crt") && crate::server::is_server(data_dir);
+        let is_fixed = has("pki/ca.crt") && crate::data_dir::is_server(data_dir);
         let network = match self.cluster_cidr {
             Some(wanted) if is_fixed && wanted != recorded.network => bail!(
                 "this cluster's pod CIDR is {recorded} and cannot be changed: omit --cluster-cidr, \

@@ -10,7 +10,8 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use osutil::fs::write_private;
 
-pub(super) const NAME: &str = "pintle.runtime";
+use crate::data_dir::RUNTIME_RECORD as NAME;
+
 /// The file's content for the embedded runtime.
 const EMBEDDED: &str = "embedded";
 

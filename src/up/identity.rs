@@ -14,8 +14,8 @@ use siphasher::sip::SipHasher13;
 
 use super::claim::Record;
 use super::container_runtime::ContainerRuntime;
+use crate::data_dir::NODE_ID as NAME;
 
-pub(super) const NAME: &str = "pintle.id";
 /// Emptied at boot, and short, as the paths of sockets have to be.
 const STATE_ROOT: &str = "/run/pintle";
 

@@ -8,8 +8,7 @@ use std::path::Path;
 
 use anyhow::Context;
 
-/// The record's name in the data directory.
-pub(super) const NAME: &str = "pintle.node";
+use crate::data_dir::NODE_NAME as NAME;
 
 /// The name under which the node in `data_dir` last ran.
 pub(crate) fn recorded(data_dir: &Path) -> Option<String> {

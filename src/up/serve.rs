@@ -1,6 +1,6 @@
 //! Runs the store and the API server of a server. The API server calls the store in-process.
 
-use anyhow::{anyhow, bail};
+use anyhow::anyhow;
 use apiserver::run::Ready;
 use apiserver::storage::route::{self, LocalTxn};
 use tokio::sync::{oneshot, watch};
@@ -10,6 +10,7 @@ use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::store::Store;
 use super::{Up, encryption};
+use crate::data_dir::lifecycle::{self, Lifecycle};
 use crate::server::register;
 
 impl Up {
@@ -37,6 +38,7 @@ impl Up {
                 route = self.wait_for_store(routes, peer) => route,
                 _ = stop.wait_for(|stop| *stop) => return Ok(()),
             };
+            Lifecycle::read(&self.data_dir)?.confirm()?;
             if encryption::file(&self.data_dir).is_none()
                 && !self.server.roles.configures_encryption()
             {
@@ -60,7 +62,7 @@ impl Up {
         tokio::select! {
             ended = &mut serving => {
                 ended?;
-                bail!("this server was removed from its cluster: delete its data with `pintle down --purge`")
+                Err(lifecycle::record_removal(&self.data_dir))
             }
             ended = api => {
                 let _ = stop_store.send(true);

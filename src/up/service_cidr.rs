@@ -33,7 +33,7 @@ impl ServiceCidr {
         let Some(wanted) = flag.filter(|wanted| *wanted != recorded) else {
             return Ok(recorded);
         };
-        if crate::server::is_server(data_dir) && data_dir.join("pki/ca.crt").exists() {
+        if crate::data_dir::is_server(data_dir) && data_dir.join("pki/ca.crt").exists() {
             bail!(
                 "this cluster's Service CIDR is {recorded} and cannot be changed: omit --service-cidr, \
                  or delete the cluster with `pintle down --purge` first"

@@ -5,8 +5,8 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
 use super::{FORMAT, Manifest, Position, read, write};
+use crate::data_dir::cluster_files::ClusterFiles;
 use crate::snapshot::name::Kind;
-use crate::up::cluster_files::ClusterFiles;
 
 const DATABASE: &[u8] = b"the database";
 

@@ -5,9 +5,11 @@ use std::time::SystemTime;
 use jiff::Timestamp;
 use store::snapshot::{Description, Digest, Import};
 
-use super::{Installer, MEMBER, PARTIAL, READY, bump, rename, resume};
-use crate::up::cluster_files::ClusterFiles;
-use crate::up::membership;
+use super::{Installer, bump};
+use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::lifecycle::{Lifecycle, State};
+use crate::data_dir::replacement::{PARTIAL, READY, resume};
+use crate::data_dir::{MEMBER, membership};
 
 fn new_cluster(data_dir: &Path) -> ClusterFiles {
     pki::ensure(
@@ -45,7 +47,10 @@ fn a_committed_restore_is_finished_wherever_it_was_interrupted() {
         match obstacle {
             "" => {}
             // Between the two renames.
-            "store" => rename(&data_dir.join(MEMBER), &replaced.join(MEMBER)).unwrap(),
+            "store" => {
+                fs::create_dir_all(replaced.join("store")).unwrap();
+                fs::rename(data_dir.join(MEMBER), replaced.join(MEMBER)).unwrap();
+            }
             // While the old files are copied, and while the new ones are written.
             _ => {
                 let base = if obstacle.contains("etcd") {
@@ -58,7 +63,10 @@ fn a_committed_restore_is_finished_wherever_it_was_interrupted() {
                 fs::remove_dir(base.join(obstacle)).unwrap();
             }
         }
+        let state = || Lifecycle::read(data_dir).unwrap().state();
+        assert_eq!(state(), State::Restoring);
         resume(data_dir).unwrap();
+        assert_eq!(state(), State::Server);
         assert!(ClusterFiles::read(data_dir).unwrap() == files, "{obstacle}");
         assert!(ClusterFiles::read(&replaced).unwrap() == old, "{obstacle}");
         assert!(data_dir.join(MEMBER).join("wal").exists());

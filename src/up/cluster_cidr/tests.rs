@@ -2,6 +2,7 @@ use std::fs;
 use std::path::Path;
 
 use super::{ClusterCidr, ClusterCidrFlags, Route, parse_network};
+use crate::data_dir::lifecycle::{self, State};
 
 /// Routes as `NETWORK INTERFACE [via]`.
 fn routes(lines: &[&str]) -> Vec<Route> {
@@ -30,7 +31,7 @@ fn settle(data_dir: &Path, cidr: Option<&str>, mask: Option<u8>, host: &[&str]) 
 }
 
 fn make_cluster(data_dir: &Path) {
-    fs::create_dir_all(data_dir.join("store/member")).unwrap();
+    lifecycle::record(data_dir, State::Server).unwrap();
     fs::create_dir_all(data_dir.join("pki")).unwrap();
     fs::write(data_dir.join("pki/ca.crt"), "").unwrap();
 }

@@ -1,6 +1,7 @@
 use std::fs;
 
 use super::{Route, ServiceCidr};
+use crate::data_dir::lifecycle::{self, State};
 
 #[test]
 fn a_cluster_keeps_the_cidr_of_its_first_start() {
@@ -14,7 +15,7 @@ fn a_cluster_keeps_the_cidr_of_its_first_start() {
     assert_eq!(resolve(None).unwrap(), "10.96.0.0/12 10.96.0.1 10.96.0.10");
     let own = "172.30.0.0/16 172.30.0.1 172.30.0.10";
     assert_eq!(resolve(Some("172.30.0.0/16")).unwrap(), own);
-    fs::create_dir_all(directory.path().join("store/member")).unwrap();
+    lifecycle::record(directory.path(), State::Server).unwrap();
     fs::write(directory.path().join("pki/ca.crt"), "").unwrap();
     assert_eq!(resolve(None).unwrap(), own);
     assert_eq!(resolve(Some("172.30.0.0/16")).unwrap(), own);

@@ -34,10 +34,15 @@ const OPTIONAL: &[&str] = &[
 pub(crate) struct ClusterFiles(BTreeMap<String, String>);
 
 impl ClusterFiles {
+    /// The paths below `pki/` of all files that a cluster may have.
+    pub(super) fn names() -> impl Iterator<Item = &'static str> {
+        REQUIRED.iter().chain(OPTIONAL).copied()
+    }
+
     /// Reads the files from a server's data directory.
     pub(crate) fn read(data_dir: &Path) -> anyhow::Result<Self> {
         let mut files = BTreeMap::new();
-        for &name in REQUIRED.iter().chain(OPTIONAL) {
+        for name in Self::names() {
             let path = data_dir.join("pki").join(name);
             match fs::read_to_string(&path) {
                 Err(error)

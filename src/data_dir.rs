@@ -1,0 +1,158 @@
+//! The data directory of `pintle up` and `pintle join`: its layout, its [lifecycle], and the steps that create, replace
+//! and remove a cluster in it. The commands use this module, and it uses none of them.
+//!
+//! The directory may be one that the user also keeps files in, so the first start records what was already there.
+
+pub(crate) mod cluster_files;
+pub(crate) mod lifecycle;
+pub(crate) mod lock;
+pub(crate) mod membership;
+pub(crate) mod removal;
+pub(crate) mod replacement;
+pub(crate) mod rollback;
+#[cfg(test)]
+mod tests;
+mod volumes;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::{fs, io};
+
+use anyhow::Context;
+use osutil::fs::{create_private_dir, write_private};
+
+use lifecycle::Lifecycle;
+
+/// Records the node's container runtime while it has pods.
+pub(crate) const RUNTIME_RECORD: &str = "pintle.runtime";
+/// Records the node ID.
+pub(crate) const NODE_ID: &str = "pintle.id";
+/// Records the name under which the node last ran.
+pub(crate) const NODE_NAME: &str = "pintle.node";
+/// Records where the server keeps its snapshots. A purge leaves the snapshots themselves.
+pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
+/// The store member's files.
+pub(crate) const MEMBER: &str = "store/member";
+/// Lists the entries that were there first, one on each line.
+const PREEXISTING: &str = "pintle.preexisting";
+const ARCHIVE: &str = "store/archive";
+const VOLUMES: &str = "volumes";
+const KUBECONFIG: &str = "admin.kubeconfig";
+/// The last of a server's keys to be written. A CA proves less: the user may bring one.
+const SERVER_KEY: &str = "pki/sa.key";
+/// The last of a node's credentials to be written.
+const NODE_CREDENTIALS: &str = "pki/kubelet.kubeconfig";
+
+/// What a node creates for its pods, apart from volumes.
+const POD_ENTRIES: &[&str] = &["kubelet", "runtime", "runtime.img", "logs"];
+/// What else Pintle creates, in the order of removal: the markers last, so that a purge can be repeated.
+const CLUSTER_ENTRIES: &[&str] = &[
+    "store",
+    KUBECONFIG,
+    "pki",
+    RUNTIME_RECORD,
+    NODE_ID,
+    membership::NAME,
+    NODE_NAME,
+    SNAPSHOT_TARGET,
+    lifecycle::NAME,
+    PREEXISTING,
+    lock::NAME,
+];
+
+/// Whether Pintle has been started on a directory.
+pub(crate) fn exists(path: &Path) -> bool {
+    // A backup may leave the lock file out. A CA alone proves nothing: other programs have a `pki/ca.crt`, too.
+    let has = |name: &str| path.join(name).exists();
+    has(lock::NAME)
+        || has(lifecycle::NAME)
+        || has(RUNTIME_RECORD)
+        || (has(MEMBER) && has("pki/ca.crt"))
+}
+
+/// Whether a directory is a server's, whether or not that can start.
+pub(crate) fn is_server(path: &Path) -> bool {
+    Lifecycle::read(path).is_ok_and(|lifecycle| lifecycle.is_server())
+}
+
+/// Whether a server that starts on a directory generates a cluster's keys and settings.
+pub(crate) fn is_new_cluster(path: &Path) -> bool {
+    !path.join(MEMBER).exists() && !path.join(SERVER_KEY).exists()
+}
+
+/// Creates the directory for its owner only, or notes what an existing one already holds.
+pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
+    let create = || {
+        create_private_dir(path)?;
+        if exists(path) || path.join(PREEXISTING).exists() {
+            return Ok(());
+        }
+        let mut found = [POD_ENTRIES, &[VOLUMES], CLUSTER_ENTRIES].concat();
+        found.retain(|name| path.join(name).symlink_metadata().is_ok());
+        // A restored store is the cluster's, and the directory of the volumes that a purge has kept is Pintle's.
+        found.retain(|name| *name != "store" || !path.join(MEMBER).exists());
+        found.retain(|name| *name != VOLUMES || !volumes::exist(path));
+        note_preexisting(path, found.into_iter().map(str::to_owned))
+    };
+    create().with_context(|| format!("failed to create {}", path.display()))
+}
+
+/// A `pintle` command for this directory, in backticks, as messages quote it.
+pub(crate) fn command(words: &str, path: &Path) -> String {
+    let shown = path.display().to_string();
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
+    match shown.as_str() {
+        "pintle-data" => format!("`pintle {words}`"),
+        _ if shown.chars().all(is_plain) => format!("`pintle {words} --data-dir {shown}`"),
+        _ => format!(
+            "`pintle {words} --data-dir '{}'`",
+            shown.replace('\'', r"'\''")
+        ),
+    }
+}
+
+/// The entries that are not the present cluster's.
+fn preexisting(path: &Path) -> io::Result<BTreeSet<String>> {
+    match fs::read_to_string(path.join(PREEXISTING)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        text => Ok(text?.lines().map(str::to_owned).collect()),
+    }
+}
+
+fn note_preexisting(path: &Path, names: impl Iterator<Item = String>) -> io::Result<()> {
+    let mut all = preexisting(path)?;
+    let known = all.len();
+    all.extend(names);
+    if all.len() == known {
+        return Ok(());
+    }
+    let text = Vec::from_iter(all).join("\n");
+    write_private(&path.join(PREEXISTING), text.as_bytes())
+}
+
+/// The names in a directory, sorted. A missing directory has none.
+fn names(directory: &Path) -> io::Result<Vec<String>> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+    let mut names = names.collect::<io::Result<Vec<String>>>()?;
+    names.sort();
+    Ok(names)
+}
+
+/// The files below a directory, as paths from `root`. Links to directories are not followed.
+fn files_below(root: &Path, directory: &str) -> io::Result<Vec<String>> {
+    let mut files = Vec::new();
+    for name in names(&root.join(directory))? {
+        let name = format!("{directory}/{name}");
+        let path = root.join(&name);
+        if path.is_dir() && !path.is_symlink() {
+            files.extend(files_below(root, &name)?);
+        } else if path.is_file() {
+            files.push(name);
+        }
+    }
+    Ok(files)
+}
