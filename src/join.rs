@@ -128,7 +128,9 @@ impl Join {
         };
         let server = self.server.as_deref();
         let enrollment = match kubeconfig {
-            Some(path) => Some(block_on(enroll::as_admin(path, server, &identity))?),
+            Some(path) => Some(block_on(enroll::as_admin(
+                data_dir, path, server, &identity,
+            ))?),
             None => block_on(enroll::if_needed(data_dir, token, &identity))?,
         };
         data_dir::create(data_dir)?;

@@ -3,7 +3,7 @@
 //! A cluster starts with one server, whose store is reachable on loopback only. The server gets a peer address when a
 //! second one joins. Removing the record from a directory with a single-member store makes the server stand alone again.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::{fs, io};
 
@@ -50,6 +50,12 @@ impl Peer {
     pub(crate) fn url(&self) -> String {
         format!("https://{}", self.address)
     }
+}
+
+/// The address in a store URL.
+pub(crate) fn ip_of(url: &str) -> Option<IpAddr> {
+    let address: SocketAddr = url.strip_prefix("https://")?.parse().ok()?;
+    Some(address.ip())
 }
 
 impl Membership {

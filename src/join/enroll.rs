@@ -15,6 +15,7 @@ use super::discovery::{Cluster, discover};
 use super::network::Network;
 use super::servers::Known;
 use crate::token::format::Token;
+use crate::up::node_name;
 
 /// What a cluster has issued to a node.
 pub(super) struct Enrollment {
@@ -74,6 +75,7 @@ pub(super) async fn if_needed(
 
 /// Enrolls with an administrator's kubeconfig, which approves the CSRs.
 pub(super) async fn as_admin(
+    data_dir: &Path,
     path: &Path,
     server: Option<&str>,
     node: &Identity,
@@ -98,6 +100,9 @@ pub(super) async fn as_admin(
         node,
         is_admin: true,
     };
+    if !credentials::exist(data_dir) {
+        node_name::check_free(admin.client, data_dir, &node.name, node.address).await?;
+    }
     let network = Network::fetch(admin.client, admin.client).await?;
     Ok(Enrollment {
         url: url.trim_end_matches('/').to_owned(),

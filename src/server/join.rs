@@ -12,14 +12,16 @@ use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::{self as pb};
 use tokio::time::{Instant, sleep};
 
-use super::{members, register, store_url};
+use super::store_url::{self, Response};
+use super::{members, register};
 use crate::admin;
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::lifecycle::{self, Lifecycle, State};
-use crate::data_dir::membership::{Membership, Peer};
+use crate::data_dir::membership::{self, Membership, Peer};
 use crate::data_dir::rollback::Rollback;
-use crate::up::Up;
 use crate::up::service_cidr::ServiceCidr;
+use crate::up::shared_flags::SharedFlags;
+use crate::up::{Up, node_name};
 
 /// How long to wait for another server to finish joining, and for all members to be connected.
 const ADD_TIMEOUT: Duration = Duration::from_secs(60);
@@ -80,7 +82,10 @@ async fn add(up: &Up, api_url: &str, mut peer: Peer) -> anyhow::Result<()> {
         ..pki::Names::default()
     };
     let pki = pki::ensure(&up.data_dir.join("pki"), &names, SystemTime::now())?;
-    let url = store_url::request(&admin_client(api_url, &pki).await?).await?;
+    let client = admin_client(api_url, &pki).await?;
+    let Response { url, flags } = store_url::request(&client).await?;
+    check_flags(up, &peer, &url, &flags)?;
+    node_name::check_free(&client, &up.data_dir, &peer.name, peer.address.ip()).await?;
     let route = admin::store_at(&up.data_dir, std::slice::from_ref(&url))?;
     let added = add_learner(&route, &url, &peer).await?;
     let id = added
@@ -158,6 +163,18 @@ async fn add_learner(
             Ok(None) | Err(_) => sleep(RETRY_INTERVAL).await,
         }
     }
+}
+
+/// Compares this server's flags with those of the one whose store is at `url`.
+fn check_flags(up: &Up, peer: &Peer, url: &str, theirs: &SharedFlags) -> anyhow::Result<()> {
+    let mut own = SharedFlags::of(&up.server, &up.data_dir);
+    if membership::ip_of(url) == Some(peer.address.ip()) {
+        own.ignore_port();
+    }
+    for remedy in own.check(theirs)? {
+        tracing::warn!("this server's flags differ from those of the cluster's servers: {remedy}");
+    }
+    Ok(())
 }
 
 /// A member that cannot listen would block further joins as a learner.

@@ -110,8 +110,13 @@ impl ClusterCidrFlags {
                 .is_none_or(|flag| flag == recorded.network),
             "the cluster's pod CIDR is {recorded}: omit --cluster-cidr"
         );
-        self.choose(data_dir, ServiceCidr::read(data_dir)?, &[])
-            .map(drop)
+        ensure!(
+            self.node_cidr_mask_size
+                .is_none_or(|flag| flag == recorded.mask_size),
+            "the cluster's nodes get ranges of /{}: omit --node-cidr-mask-size",
+            recorded.mask_size
+        );
+        Ok(())
     }
 
     /// Records the result of [`Self::choose`].

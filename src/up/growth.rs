@@ -6,6 +6,7 @@ use kube::Client;
 
 use super::Up;
 use super::membership::{Membership, Peer};
+use super::shared_flags::SharedFlags;
 use crate::server::store_url;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -15,7 +16,8 @@ impl Up {
     /// restart to listen on it.
     pub(super) async fn admit_servers(&self, admin: Client, peer: Option<&Peer>) {
         if peer.is_some() {
-            return store_url::respond(&admin, &self.store_url(peer)).await;
+            let flags = SharedFlags::of(&self.server, &self.data_dir);
+            return store_url::respond(&admin, &self.store_url(peer), &flags).await;
         }
         loop {
             store_url::requested(&admin).await;

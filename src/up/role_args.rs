@@ -97,6 +97,16 @@ impl ServerArgs {
         given.any(|arg| arg.name == "encryption-provider-config")
     }
 
+    /// The user's values for a flag of the API server, sorted and separated by commas.
+    pub(super) fn api_server_list(&self, name: &str) -> String {
+        sorted_list(&self.kube_apiserver_arg, name)
+    }
+
+    /// The same for a flag of the controllers.
+    pub(super) fn controller_manager_list(&self, name: &str) -> String {
+        sorted_list(&self.kube_controller_manager_arg, name)
+    }
+
     /// The store's command line.
     pub(crate) fn etcd(&self, own: Vec<String>) -> Vec<String> {
         merge(own, &self.etcd_arg)
@@ -223,6 +233,14 @@ impl FromStr for RoleArg {
         let name = name.to_owned();
         Ok(Self { name, value })
     }
+}
+
+fn sorted_list(given: &[RoleArg], name: &str) -> String {
+    let values = given.iter().filter(|arg| arg.name == name);
+    let values = values.filter_map(|arg| arg.value.as_deref());
+    let mut items: Vec<&str> = values.flat_map(|list| list.split(',')).collect();
+    items.sort_unstable();
+    items.join(",")
 }
 
 /// A flag whose value is a path.
