@@ -9,6 +9,7 @@
 //! ```
 
 mod join;
+mod last_index;
 pub(crate) mod members;
 mod recover;
 pub(crate) mod register;

@@ -2,19 +2,24 @@
 
 use std::future::Future;
 use std::io::{self, Write};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use apiserver::storage::Route;
 use futures::future::{join_all, select_ok};
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::{self as pb};
 use serde::Serialize;
+use store::config::Url;
+use store::peer::Dialer;
 use tonic::{Response, Status};
 
+use super::last_index;
 use crate::admin::{self, Admin, READ_TIMEOUT};
-use crate::data_dir::membership::Membership;
+use crate::data_dir::lock::Lock;
+use crate::data_dir::membership::{Membership, Peer};
 use crate::table;
 
 /// For membership changes; longer than the store's own timeout.
@@ -77,22 +82,26 @@ pub(super) fn label(member: &pb::Member) -> String {
     }
 }
 
-/// The cluster's servers, sorted by name. The local store need not be running.
+/// The cluster's servers, sorted by name. With several, neither a quorum nor a running store is needed.
 pub(crate) async fn list(admin: &Admin) -> anyhow::Result<Vec<ServerState>> {
-    let members = match read(admin.store()?).await {
-        Ok(response) => response.members,
-        Err(status) => match read_elsewhere(&admin.data_dir).await {
-            Ok(members) => members,
-            Err(_) => bail!(
-                "failed to reach the store ({}): the server is stopped, or is waiting for the other servers",
-                status.message()
-            ),
+    let (data_dir, store) = (&admin.data_dir, admin.store()?);
+    let membership = Membership::read(data_dir)?;
+    let members = match (read(store).await, &membership.peer) {
+        (Ok(response), _) => response.members,
+        (Err(status), None) => bail!(
+            "failed to reach the store ({}): the server is stopped",
+            status.message()
+        ),
+        (Err(_), Some(peer)) => match read_elsewhere(data_dir, peer).await {
+            Some(members) => members,
+            None => read_without_quorum(data_dir, peer, membership.store_port).await,
         },
     };
-    let states = members
-        .into_iter()
-        .map(|member| state(&admin.data_dir, member));
+    let states = members.into_iter().map(|member| state(data_dir, member));
     let mut states = join_all(states).await;
+    if let Some(peer) = &membership.peer {
+        complete_own(data_dir, peer, &mut states);
+    }
     states.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(states)
 }
@@ -119,14 +128,58 @@ pub(crate) fn write_table(out: &mut dyn Write, servers: &[ServerState]) -> io::R
 }
 
 /// The members, from the first of the other servers that responds.
-async fn read_elsewhere(data_dir: &Path) -> anyhow::Result<Vec<pb::Member>> {
-    let others = Membership::read(data_dir)?.peer.map(|peer| peer.others);
-    let others = others.filter(|others| !others.is_empty());
-    let others = others.ok_or_else(|| anyhow!("there is no other server"))?;
-    let attempts = others.into_iter().map(|url| {
-        Box::pin(async move { anyhow::Ok(read(admin::store_at(data_dir, &[url])?).await?) })
+async fn read_elsewhere(data_dir: &Path, peer: &Peer) -> Option<Vec<pb::Member>> {
+    if peer.others.is_empty() {
+        return None;
+    }
+    let attempts = peer.others.iter().map(|url| {
+        let route = admin::store_at(data_dir, std::slice::from_ref(url));
+        Box::pin(async move { anyhow::Ok(read(route?).await?) })
     });
-    Ok(select_ok(attempts).await?.0.members)
+    Some(select_ok(attempts).await.ok()?.0.members)
+}
+
+/// The members from the local peer port, which is served without a leader; of a stopped server, only itself.
+async fn read_without_quorum(data_dir: &Path, peer: &Peer, store_port: u16) -> Vec<pb::Member> {
+    let pki = data_dir.join("pki/etcd");
+    let dialer = Dialer::new(tls::Settings {
+        cert: pki.join("peer.crt"),
+        key: pki.join("peer.key"),
+        trusted_ca: pki.join("ca.crt"),
+        ..tls::Settings::default()
+    });
+    if let Ok(url) = Url::parse(&peer.url())
+        && let Ok(response) = store::peer::members(&dialer, &url, READ_TIMEOUT).await
+    {
+        return response.members;
+    }
+    let address = SocketAddr::new(peer.address.ip(), store_port);
+    vec![pb::Member {
+        id: peer.id.unwrap_or_default(),
+        name: peer.name.clone(),
+        client_ur_ls: vec![format!("https://{address}")],
+        ..pb::Member::default()
+    }]
+}
+
+/// Takes the Raft index of this server from its WAL if it has no leader, and shows whether it runs.
+fn complete_own(data_dir: &Path, peer: &Peer, states: &mut [ServerState]) {
+    let is_own = |it: &&mut ServerState| match peer.id {
+        Some(id) => it.id == format!("{id:x}"),
+        None => it.name == peer.name,
+    };
+    let has_leader = states.iter().any(|it| it.role == Role::Leader);
+    let own = states.iter_mut().find(is_own);
+    let Some(own) = own.filter(|it| matches!(it.role, Role::Unreachable | Role::Candidate)) else {
+        return;
+    };
+    match last_index::read(data_dir) {
+        Ok(index) => own.raft_index = Some(index),
+        Err(error) => own.errors.push(format!("{error:#}")),
+    }
+    if !has_leader && Lock::holder(data_dir).is_some() {
+        own.role = Role::Candidate;
+    }
 }
 
 async fn state(data_dir: &Path, member: pb::Member) -> ServerState {
@@ -135,6 +188,12 @@ async fn state(data_dir: &Path, member: pb::Member) -> ServerState {
         Some(url) => admin::store_status(data_dir, url).await.ok(),
         None => None,
     };
+    // Another server may have taken over its address.
+    let status = status.filter(|it| {
+        it.header
+            .as_ref()
+            .is_some_and(|it| it.member_id == member.id)
+    });
     let role = match &status {
         _ if member.is_learner => Role::Learner,
         None => Role::Unreachable,
