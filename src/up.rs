@@ -14,6 +14,7 @@ pub(crate) mod cluster_cidr;
 mod cni;
 mod components;
 pub(crate) mod container_runtime;
+mod contested;
 mod dns;
 pub(crate) mod encryption;
 mod firewall;
@@ -153,6 +154,16 @@ impl Up {
         let peer = peer.as_ref();
         let _firewall = firewall::start(node_config, peer);
         let pki = self.certificates(node_config)?;
+        if let Some(peer) = peer.filter(|peer| peer.is_contested) {
+            let interrupted = async {
+                tokio::select! {
+                    () = &mut moved => Exit::Restart,
+                    () = &mut terminated => Exit::Stop,
+                    _ = interrupt.recv() => Exit::Stop,
+                }
+            };
+            return self.take_over_address(peer, interrupted).await;
+        }
         let (stop, stopped) = watch::channel(false);
         let (ready, api_ready) = oneshot::channel();
         let serving = self.serve(&pki, node_config, peer, stopped, ready);

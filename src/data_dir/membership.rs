@@ -43,6 +43,9 @@ pub(crate) struct Peer {
     /// For a server that joined: the store's `--initial-cluster` at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) initial_cluster: Option<String>,
+    /// Whether the address was another server's, and the member list may still say so.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_contested: bool,
 }
 
 impl Peer {

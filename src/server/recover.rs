@@ -29,6 +29,7 @@ pub(super) fn run(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
     Membership::update(data_dir, |membership| {
         if let Some(peer) = &mut membership.peer {
             (peer.initial_cluster, peer.others) = (None, Vec::new());
+            peer.is_contested = false;
         }
     })?;
     Ok(writeln!(

@@ -2,6 +2,9 @@
 //!
 //! Neither can always go through the server's own member: a learner refuses the requests, and a member whose address
 //! has changed hears from no leader. They then go to the other servers, whose URLs the data directory records.
+//!
+//! No two members may have the same URL. A server that has got the address of another one first gives that one a
+//! placeholder, which it replaces itself as soon as it runs.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -36,18 +39,28 @@ enum Promote {
 pub(crate) async fn while_leaderless(data_dir: &Path, peer: &Peer) -> Infallible {
     let mut warned = Instant::now();
     loop {
-        sleep(LEADER_WAIT).await;
         // The usual cause of a failure is that the others are starting, too.
-        let _ = at_others(data_dir, peer, Promote::No).await;
-        if warned.elapsed() >= WARNING_INTERVAL {
-            warned = Instant::now();
-            tracing::warn!(
-                others = peer.others.join(","),
-                "waiting for a majority of the servers; if they are lost for good, stop this one and run \
-                 `pintle server recover`"
-            );
-        }
+        attempt_at_others(data_dir, peer, &mut warned).await;
     }
+}
+
+/// Returns once another server lists this one with the right peer URL.
+pub(crate) async fn at_any_other(data_dir: &Path, peer: &Peer) {
+    let mut warned = Instant::now();
+    while !attempt_at_others(data_dir, peer, &mut warned).await {}
+}
+
+async fn attempt_at_others(data_dir: &Path, peer: &Peer, warned: &mut Instant) -> bool {
+    if warned.elapsed() >= WARNING_INTERVAL {
+        *warned = Instant::now();
+        tracing::warn!(
+            others = peer.others.join(","),
+            "waiting for a majority of the servers; if they are lost for good, or all servers have new addresses, \
+             stop this one and run `pintle server recover`"
+        );
+    }
+    sleep(LEADER_WAIT).await;
+    at_others(data_dir, peer, Promote::No).await.is_ok()
 }
 
 /// Returns once the local member is a voter with the right peer URL.
@@ -69,7 +82,8 @@ pub(crate) async fn ensure(data_dir: &Path, peer: &Peer, local: Route) {
     }
 }
 
-/// Keeps the data directory's record of this member's ID and of the other servers up to date.
+/// Keeps the data directory's record of this member's ID and of the other servers up to date, and replaces a
+/// placeholder that this member has been given late.
 pub(crate) async fn record_members(data_dir: &Path, local: Route) -> Infallible {
     let failures = reconcile::FailureLog::default();
     loop {
@@ -80,6 +94,10 @@ pub(crate) async fn record_members(data_dir: &Path, local: Route) -> Infallible 
                 data_dir.display().to_string(),
                 &recorded,
             );
+            if let Some(peer) = displaced(data_dir, &list) {
+                let corrected = at(local.clone(), &peer, None, Promote::No).await;
+                failures.track("update the peer URL of", peer.name, &corrected);
+            }
         }
         sleep(REFRESH_INTERVAL).await;
     }
@@ -100,6 +118,20 @@ fn record(data_dir: &Path, list: &pb::MemberListResponse) -> anyhow::Result<()> 
             (peer.id, peer.others) = (Some(own), others(&list.members, own));
         }
     })
+}
+
+/// This server, if the list has it under its placeholder.
+fn displaced(data_dir: &Path, list: &pb::MemberListResponse) -> Option<Peer> {
+    let id = responder(list).ok()?;
+    let mut members = list.members.iter();
+    members.find(|it| it.id == id && it.peer_ur_ls == [placeholder(id)])?;
+    Membership::read(data_dir).ok()?.peer
+}
+
+/// A URL of this member alone, at which dialling fails at once.
+fn placeholder(id: u64) -> String {
+    let [.., a, b, c] = id.to_be_bytes();
+    format!("https://127.{a}.{b}.{c}:0")
 }
 
 async fn at_others(data_dir: &Path, peer: &Peer, promote: Promote) -> anyhow::Result<()> {
@@ -125,6 +157,14 @@ async fn at(route: Route, peer: &Peer, id: Option<u64>, promote: Promote) -> any
     let mut client = ClusterClient::new(route);
     let peer_ur_ls = vec![peer.url()];
     if own.peer_ur_ls != peer_ur_ls {
+        let mut others = list.members.iter().filter(|member| member.id != id);
+        if let Some(former) = others.find(|member| member.peer_ur_ls.contains(&peer.url())) {
+            let request = pb::MemberUpdateRequest {
+                id: former.id,
+                peer_ur_ls: vec![placeholder(former.id)],
+            };
+            members::change(client.member_update(request)).await?;
+        }
         members::change(client.member_update(pb::MemberUpdateRequest { id, peer_ur_ls })).await?;
     }
     if own.is_learner && promote == Promote::Yes {

@@ -9,7 +9,7 @@ use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
 use super::Up;
-use super::membership::{Membership, Peer};
+use super::membership::{self, Membership, Peer};
 
 /// A store member that is starting.
 pub(crate) struct Store {
@@ -51,6 +51,7 @@ impl Up {
             id: None,
             initial_cluster: None,
             others: Vec::new(),
+            is_contested: false,
         })
     }
 
@@ -58,7 +59,12 @@ impl Up {
     pub(super) fn refresh_membership(&self) -> anyhow::Result<Option<Peer>> {
         let mut peer = Membership::read(&self.data_dir)?.peer;
         if let Some(peer) = &mut peer {
-            peer.address = self.peer_address(peer.address.ip().is_loopback())?;
+            let address = self.peer_address(peer.address.ip().is_loopback())?;
+            if address.ip() != peer.address.ip() {
+                let mut others = peer.others.iter().map(|url| membership::ip_of(url));
+                peer.is_contested = others.any(|ip| ip == Some(address.ip()));
+            }
+            peer.address = address;
         }
         Membership::update(&self.data_dir, |membership| {
             (membership.store_port, membership.peer) = (self.server.store_port, peer.clone());
