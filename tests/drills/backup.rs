@@ -73,12 +73,12 @@ fn a_server_that_joined_later_restores_to_before_a_deleted_namespace_and_the_oth
     let before = jiff::Timestamp::now().to_string();
     two.kubectl("delete namespace shop");
 
-    one.pintle(&["down", "--purge"]);
+    one.stop();
     two.stop();
     let said = two.pintle(&["snapshot", "restore", "--to", &before]);
-    assert!(said.contains("pintle down --purge"), "{said}");
+    assert!(said.contains("pintle server reset"), "{said}");
     two.start(&up);
-    one.wait();
+    one.pintle(&["server", "reset"]);
     join(&mut one, &two);
     one.await_kubectl("-n shop get secret stock -o jsonpath={.data.count}", "Nw==");
     assert_eq!(two.pintle(&["server", "list"]).lines().count(), 3);

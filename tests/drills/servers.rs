@@ -134,7 +134,7 @@ fn a_cluster_without_quorum_is_recovered_from_one_server() {
 
     let arguments = joining(&three);
     for machine in [&mut one, &mut two] {
-        machine.pintle(&["down", "--purge"]);
+        machine.pintle(&["server", "reset"]);
         machine.start(&strs(&arguments));
     }
     await_voters(&one, &["one", "three", "two"]);

@@ -108,6 +108,8 @@ fn a_node_joins_with_a_valid_token_only() {
     // Release 565fbf1 joined with a kubeconfig, and kept no list of servers.
     let kubeconfig = second.directory().join("copy");
     std::fs::copy(server.data_dir().join("admin.kubeconfig"), &kubeconfig).unwrap();
+    let error = second.try_pintle(&["join", "--kubeconfig=copy", "--node-name=node"]);
+    assert!(error.unwrap_err().contains("node already exists"));
     second.start(&["join", "--kubeconfig=copy"]);
     second.stop();
     std::fs::remove_file(kubeconfig).unwrap();
@@ -134,7 +136,32 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
         &["--no-node", "--service-cidr=10.200.0.0/16"],
         "Service CIDR",
     );
-    two.start(&["join", "--no-node", "--token", &token]);
+    let flags = ["--no-node", "--disable=ingress"];
+    refused(&two, &token, &flags, "omit --disable=ingress");
+    one.apply("{apiVersion: v1, kind: Node, metadata: {name: taken}}");
+    let flags = ["--no-node", "--node-name=taken"];
+    refused(&two, &token, &flags, "a node named taken already exists");
+    one.kubectl("delete node taken");
+
+    // A join that is killed before it has reached the store founds no cluster, and the same token finishes it.
+    let rule = |verb: &str| {
+        let namespace = &two.namespace;
+        format!("ip netns exec {namespace} nft '{verb}'")
+    };
+    let block = rule(
+        "add table inet slow { chain out { type filter hook output priority 0; tcp dport 2379 drop; }; }",
+    );
+    let unblock = rule("delete table inet slow");
+    harness::netns::script(&block).unwrap();
+    two.spawn(&["join", "--no-node", "--token", &token]);
+    let certificate = two.data_dir().join("pki/admin.crt");
+    assert!(eventually(LIMIT, || certificate.exists()));
+    two.kill();
+    harness::netns::script(&unblock).unwrap();
+    let error = two.try_pintle(&["up", "--no-node"]).unwrap_err();
+    assert!(error.contains("has not finished joining"), "{error}");
+    two.respawn();
+    two.wait_until_ready();
     refused(&node, &token, &["--no-node"], "already been used by two");
     revoke(&two, &token);
     one.await_kubectl(
@@ -158,6 +185,8 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
     assert!(eventually(LIMIT, || read().contains(&two.url())));
     two.await_kubectl("get nodes -o name", "node/node");
     node.stop();
+    let error = node.try_pintle(&["up"]).unwrap_err();
+    assert!(error.contains("start it with `pintle join`"), "{error}");
     two.kubectl("delete node node");
     let block = format!(
         "ip -n {} route add blackhole {}",

@@ -200,6 +200,20 @@ impl Machine {
         netns::script(&format!("ip link set {link} master subnet{subnet}")).unwrap();
     }
 
+    /// Gives the machine another address in its subnet.
+    pub(crate) fn set_address(&mut self, address: Ipv4Addr) {
+        let (link, subnet) = (&self.namespace, address.octets()[2]);
+        netns::script(&format!(
+            "ip -n {link} address flush dev eth0
+             ip -n {link} address add {address}/24 dev eth0
+             ip -n {link} route add default via 10.99.{subnet}.254
+             ip -all netns exec ip neighbour flush all
+             ip neighbour flush all"
+        ))
+        .unwrap();
+        self.address = address;
+    }
+
     /// A command that runs on the machine, with its host name and its administrator's kubeconfig.
     pub(crate) fn command(&self, program: impl AsRef<Path>) -> Command {
         // `ip netns exec` would hide the cgroups.

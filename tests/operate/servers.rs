@@ -1,8 +1,12 @@
-//! `pintle server` and `pintle status` beside a single server.
+//! `pintle server` and `pintle status` beside a single server, and the lifecycle of servers' data directories.
 
+use std::fs;
+
+use harness::{eventually, netns};
 use serde_json::{Value, json};
 
 use crate::rig::{LIMIT, Machine, Network};
+use crate::snapshots::{FIXTURE, refused};
 
 #[test]
 fn the_only_server_is_listed_and_can_be_neither_removed_nor_recovered() {
@@ -28,6 +32,7 @@ fn the_only_server_is_listed_and_can_be_neither_removed_nor_recovered() {
             "there is no server \"other\"",
         ),
         (&["server", "recover"], "stop the server first"),
+        (&["server", "reset"], "stop it first"),
     ] {
         let error = one.try_pintle(arguments).unwrap_err();
         assert!(error.contains(expected), "{error}");
@@ -35,6 +40,109 @@ fn the_only_server_is_listed_and_can_be_neither_removed_nor_recovered() {
     one.stop();
     let error = one.try_pintle(&["server", "recover"]).unwrap_err();
     assert!(error.contains("needs no recovery"), "{error}");
+    fs::remove_dir_all(one.data_dir().join("store")).unwrap();
+    refused(&one, &["up", "--no-node"], "store is missing");
+    assert!(!one.data_dir().join("store").exists());
+}
+
+/// The role and the Raft index of each server, as `machine` lists them.
+fn listed(machine: &Machine) -> Vec<(String, Option<u64>)> {
+    let listed = machine.pintle(&["server", "list", "-o", "json"]);
+    let listed: Vec<Value> = serde_json::from_str(&listed).unwrap();
+    let row = |it: &Value| {
+        (
+            it["role"].as_str().unwrap().to_owned(),
+            it["raftIndex"].as_u64(),
+        )
+    };
+    listed.iter().map(row).collect()
+}
+
+#[test]
+fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| network.machine(name, 0));
+    a.start(&["up", "--no-node", "--bind-address=0.0.0.0"]);
+    a.kubectl("create configmap marker");
+    let token = a.pintle(&["token", "create", "--role=server"]);
+    let join = ["join", "--no-node", "--token", token.trim()];
+    b.spawn(&join);
+    c.spawn(&join);
+    for machine in [&mut b, &mut c] {
+        machine.wait_until_ready();
+    }
+    for machine in [&a, &b, &c] {
+        let record = || fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
+        assert!(eventually(LIMIT, || record().matches("2379\"").count() == 2));
+    }
+    for machine in [&mut a, &mut b, &mut c] {
+        machine.kill();
+    }
+
+    // Alone after a power cut, a server still shows how far its log goes.
+    a.respawn();
+    let mut rows = Vec::new();
+    assert!(eventually(LIMIT, || {
+        rows = listed(&a);
+        rows.len() == 3
+    }));
+    assert!(
+        rows[0].0 == "candidate" && rows[0].1 > Some(100),
+        "{rows:?}"
+    );
+
+    let addresses = (b.address, c.address);
+    b.set_address(addresses.1);
+    c.set_address(addresses.0);
+    b.respawn();
+    c.respawn();
+    for machine in [&mut a, &mut b, &mut c] {
+        machine.wait_until_ready();
+    }
+
+    // The first server loses its store. Neither a start nor a refused join touches what it has left.
+    a.stop();
+    let rows = a.data_dir().join("volumes/pvc-1/rows");
+    fs::create_dir_all(rows.parent().unwrap()).unwrap();
+    fs::write(&rows, "kept").unwrap();
+    fs::remove_dir_all(a.data_dir().join("store")).unwrap();
+    refused(
+        &a,
+        &["up", "--no-node"],
+        "`pintle server remove a` on another",
+    );
+    let rejoin = [&join[..], &["--server", "https://10.99.0.2:6443"]].concat();
+    refused(&a, &rejoin, "store is missing");
+    refused(&a, &["snapshot", "restore", FIXTURE], "would split in two");
+    b.pintle(&["server", "remove", "a"]);
+    a.pintle(&["server", "reset"]);
+    refused(&a, &["up", "--no-node"], "has left its cluster");
+    a.start(&rejoin);
+    a.kubectl("get configmap marker");
+    assert_eq!(fs::read_to_string(rows).unwrap(), "kept");
+}
+
+#[test]
+fn a_purge_deletes_volumes_on_their_own_disk_only_when_asked() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let one = network.machine("one", 0);
+    one.pintle(&["snapshot", "restore", FIXTURE]);
+    let disk = one.data_dir().join("volumes");
+    let script = r#"mkdir -p "$D"; mount -t tmpfs none "$D"; mkdir "$D/lost+found" "$D/pvc-1"
+        echo '{"reclaimPolicy": "Delete", "claim": "shop/db"}' > "$D/pvc-1/volume.json""#;
+    netns::script(&format!("D={}\n{script}", disk.display())).unwrap();
+    let kept = one.pintle(&["down", "--purge"]);
+    let deleted = one.pintle(&["down", "--purge", "--delete-volumes"]);
+    let left = fs::read_dir(&disk).unwrap().count();
+    sys::mount::detach(&disk).unwrap();
+    let expected = "kept volume pvc-1 (shop/db): it is behind a mount point";
+    assert!(kept.starts_with(expected), "{kept}");
+    assert!(deleted.starts_with("deleted volume pvc-1"), "{deleted}");
+    assert_eq!(left, 1);
 }
 
 #[test]
