@@ -12,10 +12,15 @@ use anyhow::{Context, anyhow, ensure};
 use kube::Client;
 use reconcile::call::{self, array, text};
 use serde_json::Value;
+use tokio::time::{Instant, sleep};
 
 use crate::data_dir::NODE_NAME as NAME;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+/// A kubelet renews its Lease every 10 s.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(25);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The name under which the node in `data_dir` last ran.
 pub(crate) fn recorded(data_dir: &Path) -> Option<String> {
@@ -45,24 +50,46 @@ pub(crate) async fn check_free(
     name: &str,
     address: IpAddr,
 ) -> anyhow::Result<()> {
-    let node = call::within(REQUEST_TIMEOUT, call::find(client, "/api/v1/nodes", name)).await;
-    let node = node.map_err(|error| anyhow!("failed to get the Node {name}: {error}"))?;
+    let find = async |collection: &str| {
+        let found = call::within(REQUEST_TIMEOUT, call::find(client, collection, name)).await;
+        found.map_err(|error| anyhow!("failed to get {collection}/{name}: {error}"))
+    };
+    let node = find("/api/v1/nodes").await?;
+    if node.is_none_or(|node| has_address(&node, address)) {
+        return Ok(());
+    }
+    // The machine may have a new address. A cloned disk has the record of the name too, and then the Node is alive.
     let ran_here = recorded(data_dir).is_some_and(|it| it == name);
+    let heartbeat = async || {
+        Ok(find(LEASES)
+            .await?
+            .map(|it| it["spec"]["renewTime"].clone()))
+    };
     ensure!(
-        node.is_none_or(|node| is_own(&node, address, ran_here)),
-        "a node named {name} already exists: pass another --node-name, or, if this machine replaces it, run \
-         `pintle server remove {name}` for a server or `kubectl delete node {name}` for a worker first"
+        ran_here && is_silent(heartbeat).await?,
+        "a node named {name} already exists: pass another --node-name, or, if this machine replaces it, first run \
+         `pintle server remove {name}` if `pintle server list` shows it, and else `kubectl delete node {name}`"
     );
     Ok(())
 }
 
-/// A Node is this machine's if it has its address, or if it last ran here and nothing keeps it ready: a cloned disk has
-/// the record of the name, too.
-fn is_own(node: &Value, address: IpAddr, ran_here: bool) -> bool {
+fn has_address(node: &Value, address: IpAddr) -> bool {
     let mut addresses = array(node, "/status/addresses").iter();
-    let mut conditions = array(node, "/status/conditions").iter();
     addresses.any(|it| text(it, "/address").parse() == Ok(address))
-        || (ran_here && !conditions.any(|it| it["type"] == "Ready" && it["status"] != "Unknown"))
+}
+
+/// Whether the time of the last heartbeat stays the same for [`HEARTBEAT_TIMEOUT`].
+async fn is_silent(
+    mut heartbeat: impl AsyncFnMut() -> anyhow::Result<Option<Value>>,
+) -> anyhow::Result<bool> {
+    let (first, deadline) = (heartbeat().await?, Instant::now() + HEARTBEAT_TIMEOUT);
+    while Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
+        if heartbeat().await? != first {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn in_record(data_dir: &Path) -> Option<String> {

@@ -18,20 +18,11 @@ fn the_name_is_the_recorded_one_or_else_the_certified_one() {
     assert_eq!(recorded(data_dir).unwrap(), "recorded");
 }
 
-#[test]
-fn a_node_is_this_machine_s_by_its_address_or_if_it_ran_here_and_is_silent() {
-    for (address, ready, ran_here, expected) in [
-        ("192.0.2.1", "True", false, true),
-        ("192.0.2.2", "Unknown", true, true),
-        ("192.0.2.2", "Unknown", false, false),
-        ("192.0.2.2", "True", true, false),
-        ("192.0.2.2", "False", true, false),
-    ] {
-        let node = serde_json::json!({"status": {
-            "addresses": [{"type": "InternalIP", "address": "192.0.2.1"}],
-            "conditions": [{"type": "Ready", "status": ready}],
-        }});
-        let is_own = super::is_own(&node, address.parse().unwrap(), ran_here);
-        assert_eq!(is_own, expected, "{address} {ready} {ran_here}");
+#[tokio::test(start_paused = true)]
+async fn a_node_is_silent_only_if_it_misses_its_heartbeats() {
+    for (interval, expected) in [(10, false), (20, false), (1000, true)] {
+        let start = tokio::time::Instant::now();
+        let heartbeat = async || Ok(Some((start.elapsed().as_secs() / interval).into()));
+        assert_eq!(super::is_silent(heartbeat).await.unwrap(), expected);
     }
 }
