@@ -113,14 +113,13 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
         &["up", "--no-node"],
         "`pintle server remove a` on another",
     );
-    let rejoin = [&join[..], &["--server", "https://10.99.0.2:6443"]].concat();
+    let server = format!("--server={}", b.url());
+    let rejoin = [&join[..], &[&server]].concat();
     refused(&a, &rejoin, "store is missing");
     refused(&a, &["snapshot", "restore", FIXTURE], "would split in two");
-    b.pintle(&["server", "remove", "a"]);
     a.pintle(&["server", "reset"]);
     refused(&a, &["up", "--no-node"], "has left its cluster");
-    a.start(&rejoin);
-    a.kubectl("get configmap marker");
+    b.await_kubectl("get configmap marker -o name", "configmap/marker");
     assert_eq!(fs::read_to_string(rows).unwrap(), "kept");
 }
 
