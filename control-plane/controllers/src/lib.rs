@@ -50,6 +50,7 @@ pub mod flags;
 pub mod garbage;
 mod history;
 pub mod job;
+mod live;
 pub mod namespace;
 pub mod node_ipam;
 pub mod node_lifecycle;

@@ -10,13 +10,14 @@
 pub mod claims;
 pub mod plan;
 pub mod pod;
+mod storage;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
@@ -83,7 +84,13 @@ impl Controller for StatefulSets {
             }
         });
         let _revisions = revisions.keep(&client);
-        let _claims = claims.keep(&client);
+        let (add, all) = (queue.clone(), stateful_sets.clone());
+        let _claims = claims.listen(&client, move |change: &Change<PersistentVolumeClaim>| {
+            let Key { namespace, name } = &change.key;
+            for set in all.within(namespace, |set| claims::pod_name(set, name).is_some()) {
+                add.add(shared_informer::key(&*set));
+            }
+        });
         tokio::join!(
             stateful_sets.synced(),
             revisions.synced(),
@@ -112,6 +119,9 @@ impl Sync<'_> {
         };
         let spec = set.spec.clone();
         let selector = Selector::new(Some(&spec.selector));
+        let pods = self.claim(&set, &selector).await?;
+        // First, since the set may be deleted right after its policy has changed. A failure holds up no other pod.
+        let retained = self.apply_retention(&set, &pods).await;
         let history = self.history(&set, &selector).await?;
         let status = set.status.clone().unwrap_or_default();
         let name = status.current_revision.unwrap_or_default();
@@ -120,7 +130,6 @@ impl Sync<'_> {
             .iter()
             .find(|revision| revision.name_any() == name);
         let current = current.unwrap_or(&history.current).clone();
-        let pods = self.claim(&set, &selector).await?;
         let now = Timestamp::now();
         let revisions = [&current, &history.current].map(|revision| &**revision);
         let steps = if set.metadata.deletion_timestamp.is_none() {
@@ -147,7 +156,7 @@ impl Sync<'_> {
                 Ok(_) | Err(_) => {}
             }
         }
-        done?;
+        done.and(retained)?;
         let is_used = |revision: &ControllerRevision| {
             let name = revision.name_any();
             let is_it = |pod: &Arc<Pod>| pod::revision(pod) == name;
@@ -211,11 +220,16 @@ impl Sync<'_> {
         let steps = &steps;
         pods::slow_start(steps.len(), async |at| match &steps[at] {
             Step::Create(pod) => {
-                self.claims(set, pod).await?;
+                if !self.prepare_claims(set, pod).await? {
+                    return Ok(());
+                }
                 let made = self.informers.pods.create(&self.client, pod).await;
                 self.record_event(set, "create", &pod.name_any(), made.map(drop))
             }
             Step::Delete(pod) => {
+                if !self.may_delete(set, pod).await? {
+                    return Ok(());
+                }
                 let ended = self
                     .informers
                     .pods
@@ -224,11 +238,11 @@ impl Sync<'_> {
                 self.record_event(set, "delete", &pod.name_any(), ended)
             }
             Step::Correct(pod) => {
-                self.claims(set, pod).await?;
+                self.create_claims(set, pod).await?;
                 let written = self.informers.pods.replace(&self.client, pod).await;
                 self.record_event(set, "update", &pod.name_any(), written.map(drop))
             }
-            Step::Claims(pod) => self.claims(set, pod).await,
+            Step::Claims(pod) => self.create_claims(set, pod).await,
         })
         .await
     }
@@ -260,42 +274,5 @@ impl Sync<'_> {
                 Err(error)
             }
         }
-    }
-
-    /// Ensures that a pod's PVCs exist and have the owners that the retention policy requires.
-    async fn claims(&self, set: &StatefulSet, pod: &Pod) -> Result<(), Error> {
-        let informer = &self.informers.claims;
-        let namespace = set.namespace().unwrap_or_default();
-        for claim in claims::of(set, pod) {
-            let name = claim.name_any();
-            let Some(known) = informer.find(&namespace, &name) else {
-                let (pod, set_name) = (pod.name_any(), set.name_any());
-                match informer.create(&self.client, &claim).await {
-                    Ok(_) => {
-                        let message = format!(
-                            "create Claim {name} Pod {pod} in StatefulSet {set_name} success"
-                        );
-                        self.events
-                            .record(set, EventType::Normal, "SuccessfulCreate", message);
-                    }
-                    Err(error) => {
-                        let message = format!(
-                            "create Claim {name} for Pod {pod} in StatefulSet {set_name} failed error: {error}"
-                        );
-                        self.events
-                            .record(set, EventType::Warning, "FailedCreate", message);
-                        return Err(error);
-                    }
-                }
-                continue;
-            };
-            if known.metadata.deletion_timestamp.is_some() {
-                return Err(Error::Malformed(format!("pvc {name} is being deleted")));
-            }
-            if let Some(changed) = claims::owned(set, pod, &known) {
-                informer.replace(&self.client, &changed).await?;
-            }
-        }
-        Ok(())
     }
 }

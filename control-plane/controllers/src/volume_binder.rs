@@ -5,7 +5,9 @@
 //!     └▶ none: its StorageClass's external provisioner creates one
 //! ```
 //!
-//! A crash may follow any step: the next reconcile resumes from there.
+//! A crash may follow any step: the next reconcile resumes from there. A write has the version of its own object as a
+//! precondition; before one that rests on the object at the other end, that is read from the API server. If the cache
+//! turns out to be behind, the reconcile is retried.
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/volume/persistentvolume`. Volumes are not provisioned, deleted or
 //! recycled here; that is left to external provisioners, which are notified through the objects.
@@ -82,9 +84,9 @@ impl Controller for VolumeBinder {
         let (add, all) = (queue.clone(), claims.clone());
         let _volumes = volumes.listen(&client, move |change| {
             add.add(Work::Volume(change.key.name.clone()));
-            // A new one may be what a claim waits for.
+            // A new one may be what a claim waits for, and a bound claim may have lost or regained its own.
             for (key, claim) in all.all() {
-                if !claim::is_bound(&claim) {
+                if !claim::is_bound(&claim) || claim::volume_name(&claim) == change.key.name {
                     add.add(Work::Claim(key));
                 }
             }
@@ -101,7 +103,8 @@ impl Controller for VolumeBinder {
                     claim.name.as_deref() == Some(&change.key.name)
                         && claim.namespace.as_deref() == Some(&change.key.namespace)
                 };
-                if claim.is_some_and(is_it) {
+                let is_named = change.states().any(|it| claim::volume_name(it) == key.name);
+                if is_named || claim.is_some_and(is_it) {
                     add.add(Work::Volume(key.name));
                 }
             }

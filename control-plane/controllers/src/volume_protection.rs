@@ -14,7 +14,8 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::{Client, ResourceExt};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
-use reconcile::{Controller, Error};
+use reconcile::{Controller, Error, call};
+use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::pods;
@@ -49,18 +50,22 @@ impl ClaimProtection {
         let Some(claim) = self.informers.claims.get(&key) else {
             return Ok(Next::Done);
         };
-        if claim.metadata.deletion_timestamp.is_some() {
+        let is_protected = claim.finalizers().iter().any(|it| it == CLAIM);
+        if is_protected && claim.metadata.deletion_timestamp.is_some() {
             let pods = &self.informers.pods;
             pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
+            if !pods
+                .within(&key.namespace, |pod| uses(pod, &key.name))
+                .is_empty()
+            {
+                return Ok(Next::Done);
+            }
+            // The cache may never see that pod, so no event can be relied on.
+            if has_live_user(client, &key).await? {
+                return Ok(Next::Retry);
+            }
         }
-        let is_used = || {
-            let users = self
-                .informers
-                .pods
-                .within(&key.namespace, |pod| uses(pod, &key.name));
-            !users.is_empty()
-        };
-        protect(client, &self.informers.claims, &claim, CLAIM, is_used).await?;
+        protect(client, &self.informers.claims, &claim, CLAIM, || false).await?;
         Ok(Next::Done)
     }
 }
@@ -131,6 +136,23 @@ fn uses(pod: &Pod, claim: &str) -> bool {
     claims(pod).iter().any(|name| name == claim)
 }
 
+/// Whether the API server has a pod that uses the claim.
+async fn has_live_user(client: &Client, claim: &Key) -> Result<bool, Error> {
+    let path = format!("/api/v1/namespaces/{}/pods", claim.namespace);
+    let is_user = |pod: &Value| {
+        // Only what decides, so that no other field can fail to decode.
+        let (spec, phase) = (&pod["spec"], &pod["status"]["phase"]);
+        let pod = json!({
+            "metadata": {"name": pod["metadata"]["name"]}, "status": {"phase": phase},
+            "spec": {"containers": [], "nodeName": spec["nodeName"], "volumes": spec["volumes"]},
+        });
+        serde_json::from_value(pod).map_or(true, |pod| uses(&pod, &claim.name))
+    };
+    let mut is_used = false;
+    call::for_each_page(client, &path, |page| is_used |= page.iter().any(is_user)).await?;
+    Ok(is_used)
+}
+
 #[async_trait]
 impl Controller for ClaimProtection {
     fn name(&self) -> &'static str {
@@ -147,10 +169,8 @@ impl Controller for ClaimProtection {
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {
             let is_over = change.new.as_ref().is_none_or(|pod| pods::is_finished(pod));
-            let Some(pod) = change.states().next().filter(|_| is_over) else {
-                return;
-            };
-            for name in self::claims(pod) {
+            let states = change.states().filter(|_| is_over);
+            for name in states.flat_map(|pod| self::claims(pod)) {
                 let namespace = change.key.namespace.clone();
                 add.add(Key { namespace, name });
             }

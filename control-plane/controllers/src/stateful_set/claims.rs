@@ -17,6 +17,19 @@ pub fn name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: i32) -
     format!("{}-{}-{ordinal}", template.name_any(), set.name_any())
 }
 
+/// The name of the pod that a PVC of this name belongs to, if it is one of the set's.
+pub(super) fn pod_name(set: &StatefulSet, claim: &str) -> Option<String> {
+    let mut templates = set.spec.volume_claim_templates.iter().flatten();
+    templates.find_map(|template| {
+        let rest = claim.strip_prefix(template.metadata.name.as_deref()?)?;
+        let pod = rest.strip_prefix('-')?;
+        let (parent, ordinal) = pod.rsplit_once('-')?;
+        let is_member =
+            set.metadata.name.as_deref() == Some(parent) && ordinal.parse::<u32>().is_ok();
+        is_member.then(|| pod.to_owned())
+    })
+}
+
 /// The claims that a pod is to have.
 #[must_use]
 pub fn of(set: &StatefulSet, pod: &Pod) -> Vec<PersistentVolumeClaim> {
@@ -41,7 +54,6 @@ pub fn of(set: &StatefulSet, pod: &Pod) -> Vec<PersistentVolumeClaim> {
 /// Who a claim is to go with: the set, the pod that is too many now, or nobody.
 fn wanted(set: &StatefulSet, pod: &Pod) -> Option<OwnerReference> {
     let policy = set.spec.persistent_volume_claim_retention_policy.as_ref()?;
-    let deletes = |when: &Option<String>| when.as_deref() == Some("Delete");
     let ordinal = pod::ordinal(set, pod)?;
     let is_surplus = !pod::ordinals(set).contains(&ordinal);
     if is_surplus && deletes(&policy.when_scaled) {
@@ -53,29 +65,62 @@ fn wanted(set: &StatefulSet, pod: &Pod) -> Option<OwnerReference> {
     }
 }
 
-/// The claim with the owner that it should have; `None` if it has, or if it belongs to somebody else.
+/// The claim with the owner that it should have; `None` if it has. One with another controller gets no owner.
 #[must_use]
 pub fn owned(
     set: &StatefulSet,
     pod: &Pod,
     claim: &PersistentVolumeClaim,
 ) -> Option<PersistentVolumeClaim> {
-    let is_own = |owner: &OwnerReference| {
-        let of = |kind: &str, name: String| owner.kind == kind && owner.name == name;
-        of("StatefulSet", set.name_any()) || of("Pod", pod.name_any())
-    };
+    let mut owners = claim.owner_references().to_vec();
+    owners.retain(|it| !is(it, "StatefulSet", &set.name_any()) && !is(it, "Pod", &pod.name_any()));
+    if !owners.iter().any(|owner| owner.controller == Some(true)) {
+        owners.extend(wanted(set, pod));
+    }
+    with_owners(claim, owners)
+}
+
+/// The claim without the owners that the policy does not allow; `None` if it has none. This is for a claim without a
+/// pod, or of a set that is being deleted, which never gets a new owner.
+pub(super) fn retained(
+    set: &StatefulSet,
+    claim: &PersistentVolumeClaim,
+) -> Option<PersistentVolumeClaim> {
+    let policy = set.spec.persistent_volume_claim_retention_policy.clone();
+    let policy = policy.unwrap_or_default();
+    let pod = pod_name(set, &claim.name_any())?;
+    let mut owners = claim.owner_references().to_vec();
+    owners.retain(|it| {
+        (deletes(&policy.when_deleted) || !is(it, "StatefulSet", &set.name_any()))
+            && (deletes(&policy.when_scaled) || !is(it, "Pod", &pod))
+    });
+    with_owners(claim, owners)
+}
+
+/// Whether a pod of this name owns the claim.
+pub(super) fn goes_with(claim: &PersistentVolumeClaim, pod: &Pod) -> bool {
+    let mut owners = claim.owner_references().iter();
+    owners.any(|owner| is(owner, "Pod", &pod.name_any()))
+}
+
+fn deletes(when: &Option<String>) -> bool {
+    when.as_deref() == Some("Delete")
+}
+
+fn is(owner: &OwnerReference, kind: &str, name: &str) -> bool {
+    owner.kind == kind && owner.name == name
+}
+
+/// `None` if the claim has these owners, in any order.
+fn with_owners(
+    claim: &PersistentVolumeClaim,
+    owners: Vec<OwnerReference>,
+) -> Option<PersistentVolumeClaim> {
     let known = claim.owner_references();
-    let mut owners: Vec<_> = known
-        .iter()
-        .filter(|owner| !is_own(owner))
-        .cloned()
-        .collect();
-    let wanted = wanted(set, pod);
-    if wanted.is_some() && owners.iter().any(|owner| owner.controller == Some(true)) {
+    if owners.len() == known.len() && owners.iter().all(|it| known.contains(it)) {
         return None;
     }
-    owners.extend(wanted);
     let mut changed = claim.clone();
-    changed.metadata.owner_references = Some(owners.clone()).filter(|owners| !owners.is_empty());
-    (owners != known).then_some(changed)
+    changed.metadata.owner_references = Some(owners).filter(|owners| !owners.is_empty());
+    Some(changed)
 }

@@ -28,7 +28,7 @@ pub enum Step {
     Delete(Arc<Pod>),
     /// Update the pod's identity labels and volumes.
     Correct(Pod),
-    /// Reconcile the pod's PVCs.
+    /// Create the pod's missing PVCs.
     Claims(Arc<Pod>),
 }
 
@@ -150,7 +150,6 @@ impl<'a> StatefulSetState<'a> {
             if !at_once && !self.is_available(pod) && first_bad != Some(pod.uid()) {
                 return true;
             }
-            steps.push(Step::Claims((*pod).clone()));
             steps.push(Step::Delete((*pod).clone()));
             if !at_once {
                 return true;

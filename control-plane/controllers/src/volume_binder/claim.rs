@@ -11,6 +11,7 @@ use reconcile::informer::Key;
 use reconcile::queue::Next;
 
 use super::{BIND_COMPLETED, BOUND_BY_CONTROLLER, Sync, matching};
+use crate::live;
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -27,47 +28,41 @@ pub(super) fn is_bound(claim: &PersistentVolumeClaim) -> bool {
     claim.annotations().contains_key(BIND_COMPLETED)
 }
 
+/// The volume that a claim has or asks for; empty for none.
+pub(super) fn volume_name(claim: &PersistentVolumeClaim) -> &str {
+    let spec = claim.spec.as_ref();
+    spec.and_then(|spec| spec.volume_name.as_deref())
+        .unwrap_or_default()
+}
+
 impl Sync<'_> {
     pub(super) async fn claim(&self, key: Key) -> Result<Next, Error> {
         let Some(claim) = self.informers.claims.get(&key) else {
             return Ok(Next::Done);
         };
-        let name = claim
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.volume_name.clone());
-        let name = name.unwrap_or_default();
-        let volume = self.informers.volumes.find("", &name);
+        let name = volume_name(&claim);
+        let volume = self.informers.volumes.find("", name);
         match (is_bound(&claim), volume) {
-            (true, None) => {
-                let what = if name.is_empty() {
-                    "reference to"
-                } else {
-                    "its"
-                };
-                let message = format!(
-                    "Bound claim has lost {what} PersistentVolume. Data on the volume is lost!"
-                );
-                self.lost(&claim, "ClaimLost", &message).await?;
+            (true, Some(volume)) if matching::is_open_to(&volume, &claim) => {
+                self.bind(&claim, &volume).await
             }
-            (true, Some(volume)) => {
-                let is_free = volume
-                    .spec
-                    .as_ref()
-                    .is_none_or(|spec| spec.claim_ref.is_none());
-                if is_free || matching::is_for(&volume, &claim) {
-                    self.bind(&claim, &volume).await?;
-                } else {
-                    let message =
-                        "Two claims are bound to the same volume, this one is bound incorrectly";
-                    self.lost(&claim, "ClaimMisbound", message).await?;
-                }
-            }
-            (false, Some(volume)) => self.requested(&claim, &volume).await?,
-            (false, None) if !name.is_empty() => self.pending(&claim).await?,
-            (false, None) => self.search(&claim).await?,
+            (true, volume) => self.lost(&claim, volume.as_deref()).await,
+            (false, Some(volume)) => self.requested(&claim, &volume).await,
+            (false, None) if !name.is_empty() => self.pending(&claim).await,
+            (false, None) => self.search(&claim).await,
         }
-        Ok(Next::Done)
+    }
+
+    /// The bound claim that a volume belongs to although its `claimRef` lacks a UID: the volume was created again, or
+    /// edited.
+    pub(super) fn former_claim(
+        &self,
+        volume: &PersistentVolume,
+    ) -> Option<Arc<PersistentVolumeClaim>> {
+        let name = volume.name_any();
+        let claims = self.informers.claims.all().into_iter().map(|(_, it)| it);
+        let mut own = claims.filter(|it| is_bound(it) && volume_name(it) == name);
+        own.find(|claim| matching::is_open_to(volume, claim))
     }
 
     /// The claim names its volume.
@@ -75,16 +70,12 @@ impl Sync<'_> {
         &self,
         claim: &PersistentVolumeClaim,
         volume: &PersistentVolume,
-    ) -> Result<(), Error> {
+    ) -> Result<Next, Error> {
         let name = volume.name_any();
-        let is_free = volume
-            .spec
-            .as_ref()
-            .is_none_or(|spec| spec.claim_ref.is_none());
         if matching::is_for(volume, claim) {
             return self.bind(claim, volume).await;
         }
-        if !is_free {
+        if !matching::is_open_to(volume, claim) || self.former_claim(volume).is_some() {
             let message = format!("volume {name:?} already bound to a different claim.");
             self.events
                 .record(claim, EventType::Warning, "FailedBinding", message);
@@ -101,8 +92,8 @@ impl Sync<'_> {
         }
     }
 
-    async fn search(&self, claim: &PersistentVolumeClaim) -> Result<(), Error> {
-        let volumes: Vec<_> = self
+    async fn search(&self, claim: &PersistentVolumeClaim) -> Result<Next, Error> {
+        let mut volumes: Vec<_> = self
             .informers
             .volumes
             .all()
@@ -117,11 +108,14 @@ impl Sync<'_> {
             class.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer")
         };
         let is_delayed = class.as_ref().is_some_and(waits);
-        if let Some(volume) = matching::find(claim, &volumes, is_delayed) {
-            return self.bind(claim, &volume).await;
+        while let Some(volume) = matching::find(claim, &volumes, is_delayed) {
+            if matching::is_for(&volume, claim) || self.former_claim(&volume).is_none() {
+                return self.bind(claim, &volume).await;
+            }
+            volumes.retain(|other| !Arc::ptr_eq(other, &volume));
         }
         if name.is_none() && self.choose_class(claim).await? {
-            return Ok(());
+            return Ok(Next::Done);
         }
         match (name.filter(|name| !name.is_empty()), class) {
             (None, _) => {
@@ -181,7 +175,7 @@ impl Sync<'_> {
         &self,
         claim: &PersistentVolumeClaim,
         class: &StorageClass,
-    ) -> Result<(), Error> {
+    ) -> Result<Next, Error> {
         let who = &class.provisioner;
         if who == NO_PROVISIONER {
             return self.pending(claim).await;
@@ -197,7 +191,7 @@ impl Sync<'_> {
                 .claims
                 .replace(&self.client, &changed)
                 .await?;
-            return Ok(());
+            return Ok(Next::Done);
         }
         let message = format!(
             "Waiting for a volume to be created either by the external provisioner '{who}' or manually by the system \
@@ -209,7 +203,7 @@ impl Sync<'_> {
         self.pending(claim).await
     }
 
-    async fn pending(&self, claim: &PersistentVolumeClaim) -> Result<(), Error> {
+    async fn pending(&self, claim: &PersistentVolumeClaim) -> Result<Next, Error> {
         let mut changed = claim.clone();
         let status = changed.status.get_or_insert_default();
         status.phase = Some("Pending".to_owned());
@@ -218,46 +212,64 @@ impl Sync<'_> {
         self.write_claim_status(claim, &changed).await
     }
 
+    /// The volume of a bound claim is missing, or belongs to another claim.
     async fn lost(
         &self,
         claim: &PersistentVolumeClaim,
-        reason: &'static str,
-        message: &str,
-    ) -> Result<(), Error> {
+        volume: Option<&PersistentVolume>,
+    ) -> Result<Next, Error> {
         let mut changed = claim.clone();
         let status = changed.status.get_or_insert_default();
         if status.phase.as_deref() == Some("Lost") {
-            return Ok(());
+            return Ok(Next::Done);
+        }
+        let name = volume_name(claim);
+        if !live::agrees(&self.client, "", name, volume).await? {
+            return Ok(Next::Retry);
         }
         status.phase = Some("Lost".to_owned());
         status.access_modes = None;
         status.capacity = None;
         self.write_claim_status(claim, &changed).await?;
+        let (reason, message) = match volume {
+            Some(_) => (
+                "ClaimMisbound",
+                "Two claims are bound to the same volume, this one is bound incorrectly",
+            ),
+            None if name.is_empty() => (
+                "ClaimLost",
+                "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!",
+            ),
+            None => (
+                "ClaimLost",
+                "Bound claim has lost its PersistentVolume. Data on the volume is lost!",
+            ),
+        };
         self.events
             .record(claim, EventType::Warning, reason, message);
-        Ok(())
+        Ok(Next::Done)
     }
 
     async fn write_claim_status(
         &self,
         old: &PersistentVolumeClaim,
         new: &PersistentVolumeClaim,
-    ) -> Result<(), Error> {
+    ) -> Result<Next, Error> {
         if old != new {
             self.informers
                 .claims
                 .replace_status(&self.client, new)
                 .await?;
         }
-        Ok(())
+        Ok(Next::Done)
     }
 
     /// Has both know each other, as far as they do not yet.
-    async fn bind(
+    pub(super) async fn bind(
         &self,
         claim: &PersistentVolumeClaim,
         volume: &PersistentVolume,
-    ) -> Result<(), Error> {
+    ) -> Result<Next, Error> {
         let mut changed = volume.clone();
         let spec = changed.spec.get_or_insert_default();
         let was_chosen = spec.claim_ref.is_none();
@@ -280,6 +292,9 @@ impl Sync<'_> {
         }
         let volume = if changed == *volume {
             changed
+        } else if !live::is_current(&self.client, claim).await? {
+            // A volume that is given to a deleted claim is reclaimed.
+            return Ok(Next::Retry);
         } else {
             self.informers
                 .volumes

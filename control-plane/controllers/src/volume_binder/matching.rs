@@ -42,6 +42,12 @@ pub fn is_for(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool 
         && (uid.is_empty() || Some(uid) == claim.metadata.uid.as_deref())
 }
 
+/// Whether a volume's `claimRef` is unset or names this claim.
+pub(super) fn is_open_to(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+    let spec = volume.spec.as_ref();
+    spec.is_none_or(|spec| spec.claim_ref.is_none()) || is_for(volume, claim)
+}
+
 /// The bytes that a volume has.
 fn size(volume: &PersistentVolume) -> i64 {
     let capacity = volume.spec.as_ref().and_then(|spec| spec.capacity.as_ref());

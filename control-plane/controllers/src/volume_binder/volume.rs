@@ -1,12 +1,14 @@
 //! Reconciles one PersistentVolume: its phase, unbinding, and the reclaim policy once its PVC is deleted.
 
-use k8s_openapi::api::core::v1::PersistentVolume;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use kube::ResourceExt;
 use reconcile::Error;
 use reconcile::events::EventType;
 use reconcile::queue::Next;
 
+use super::claim::volume_name;
 use super::{BOUND_BY_CONTROLLER, Sync};
+use crate::live;
 
 /// Who made a volume, and will delete it.
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
@@ -21,68 +23,57 @@ impl Sync<'_> {
             .claim_ref
             .filter(|claim| claim.uid.as_ref().is_some_and(|uid| !uid.is_empty()));
         let Some(wanted) = wanted else {
+            // It is never Available in between, so that neither this controller nor the scheduler gives it away.
+            if let Some(claim) = self.former_claim(&volume) {
+                return self.bind(&claim, &volume).await;
+            }
             // Free, or set aside for a claim that has not come yet.
             self.phase(&volume, "Available", "").await?;
             return Ok(Next::Done);
         };
         let namespace = wanted.namespace.unwrap_or_default();
-        let claim = self
-            .informers
-            .claims
-            .find(&namespace, wanted.name.as_deref().unwrap_or_default());
-        let Some(claim) = claim.filter(|claim| claim.uid() == wanted.uid) else {
-            self.informers
-                .claims
-                .check_decodable(|it| it.uid == wanted.uid)?;
-            self.release(&volume).await?;
-            return Ok(Next::Done);
-        };
-        let bound = claim
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.volume_name.clone());
-        match bound.filter(|bound| !bound.is_empty()) {
-            // The look at the claim goes on with it.
-            None => {}
-            Some(bound) if bound == name => self.phase(&volume, "Bound", "").await?,
+        let claim_name = wanted.name.unwrap_or_default();
+        let cached = self.informers.claims.find(&namespace, &claim_name);
+        let claim = cached.as_deref().filter(|claim| claim.uid() == wanted.uid);
+        let is_released = match claim.map(volume_name) {
+            // The claim's reconcile completes the binding.
+            Some("") => return Ok(Next::Done),
+            Some(bound) if bound == name => {
+                self.phase(&volume, "Bound", "").await?;
+                return Ok(Next::Done);
+            }
             // It was provisioned for a claim that has found another one; its provisioner deletes it.
-            Some(_) if is_disposable(&volume) => self.release(&volume).await?,
-            Some(_) => self.unbind(&volume).await?,
+            Some(_) => is_disposable(&volume),
+            None => true,
+        };
+        let failure = reclaim_failure(&volume);
+        let status = volume.status.as_ref();
+        let is_settled = match status.and_then(|status| status.phase.as_deref()) {
+            Some("Released") => failure.is_none(),
+            phase => phase == Some("Failed"),
+        };
+        if is_released && is_settled {
+            return Ok(Next::Done);
+        }
+        // A claim that cannot be decoded is missing from the cache, too.
+        let live = live::metadata::<PersistentVolumeClaim>(&self.client, &namespace, &claim_name);
+        let live = live
+            .await?
+            .filter(|it| it["uid"].as_str() == wanted.uid.as_deref());
+        let version = live.as_ref().and_then(|it| it["resourceVersion"].as_str());
+        if version != claim.and_then(|it| it.metadata.resource_version.as_deref()) {
+            return Ok(Next::Retry);
+        }
+        match failure {
+            _ if !is_released => self.unbind(&volume).await?,
+            None => self.phase(&volume, "Released", "").await?,
+            Some((reason, message)) => {
+                self.phase(&volume, "Failed", &message).await?;
+                self.events
+                    .record(&*volume, EventType::Warning, reason, message);
+            }
         }
         Ok(Next::Done)
-    }
-
-    /// The claim is gone: what becomes of the volume is what its policy says.
-    async fn release(&self, volume: &PersistentVolume) -> Result<(), Error> {
-        let phase = volume
-            .status
-            .as_ref()
-            .and_then(|status| status.phase.as_deref());
-        if matches!(phase, Some("Released" | "Failed")) {
-            return Ok(());
-        }
-        let policy = volume
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.persistent_volume_reclaim_policy.as_deref());
-        let name = volume.name_any();
-        let (reason, message) = match policy {
-            Some("Delete") if !volume.annotations().contains_key(PROVISIONED_BY) => (
-                "VolumeFailedDelete",
-                format!(
-                    "error getting deleter volume plugin for volume {name:?}: no deletable volume plugin matched"
-                ),
-            ),
-            Some("Recycle") => (
-                "VolumeFailedRecycle",
-                "No recycler plugin found for the volume!".to_owned(),
-            ),
-            _ => return self.phase(volume, "Released", "").await,
-        };
-        self.phase(volume, "Failed", &message).await?;
-        self.events
-            .record(volume, EventType::Warning, reason, message);
-        Ok(())
     }
 
     /// The claim has another volume.
@@ -123,6 +114,26 @@ impl Sync<'_> {
             .replace_status(&self.client, &changed)
             .await?;
         Ok(())
+    }
+}
+
+/// The reason and message of the Event if nothing can apply a volume's reclaim policy.
+fn reclaim_failure(volume: &PersistentVolume) -> Option<(&'static str, String)> {
+    let spec = volume.spec.as_ref()?;
+    let has_deleter = spec.csi.is_some() || volume.annotations().contains_key(PROVISIONED_BY);
+    match spec.persistent_volume_reclaim_policy.as_deref()? {
+        "Delete" if !has_deleter => Some((
+            "VolumeFailedDelete",
+            format!(
+                "error getting deleter volume plugin for volume {:?}: no deletable volume plugin matched",
+                volume.name_any()
+            ),
+        )),
+        "Recycle" => Some((
+            "VolumeFailedRecycle",
+            "No recycler plugin found for the volume!".to_owned(),
+        )),
+        _ => None,
     }
 }
 

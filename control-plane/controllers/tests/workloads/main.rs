@@ -10,6 +10,7 @@
 )]
 
 mod budgets;
+mod claims;
 mod cluster;
 mod extremes;
 mod jobs;
@@ -19,6 +20,7 @@ mod roles;
 mod rollout;
 mod services;
 mod sets;
+mod stale;
 mod tokens;
 mod volumes;
 
@@ -46,6 +48,8 @@ async fn scenarios(cluster: &Cluster) {
     budgets::keep_pods(cluster).await;
     volumes::serve_claims(cluster).await;
     volumes::are_provisioned_and_attached(cluster).await;
+    claims::follow_the_retention_policy(cluster).await;
+    claims::regain_their_volumes(cluster).await;
     nodes::certificates(cluster).await;
     nodes::have_ranges(cluster).await;
     nodes::are_told_to_be_lost(cluster).await;

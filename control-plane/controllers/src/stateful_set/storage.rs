@@ -1,0 +1,129 @@
+//! The StatefulSet controller's requests for PVCs: creates them, and applies the retention policy.
+//!
+//! The garbage collector deletes a PVC with its owner. So an owner is removed on the cache's word, but added only once
+//! the API server has confirmed the StatefulSet's spec.
+
+use std::sync::Arc;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use kube::ResourceExt;
+use reconcile::Error;
+use reconcile::events::EventType;
+
+use super::{Sync, claims};
+use crate::live;
+
+impl Sync<'_> {
+    /// Corrects the owners of all PVCs of a set, whatever state their pods are in.
+    pub(super) async fn apply_retention(
+        &self,
+        set: &StatefulSet,
+        pods: &[Arc<Pod>],
+    ) -> Result<(), Error> {
+        let namespace = set.namespace().unwrap_or_default();
+        let pod_name = |claim: &PersistentVolumeClaim| claims::pod_name(set, &claim.name_any());
+        let informer = &self.informers.claims;
+        let mut result = Ok(());
+        for claim in informer.within(&namespace, |claim| pod_name(claim).is_some()) {
+            let name = pod_name(&claim);
+            let pod = pods.iter().find(|pod| pod.metadata.name == name);
+            result = result.and(self.set_owner(set, pod.map(Arc::as_ref), &claim).await);
+        }
+        result
+    }
+
+    /// Whether a pod can be deleted now: its PVCs then go with it exactly if the policy says so.
+    pub(super) async fn may_delete(&self, set: &StatefulSet, pod: &Pod) -> Result<bool, Error> {
+        for claim in self.existing_claims(set, pod) {
+            self.set_owner(set, Some(pod), &claim).await?;
+        }
+        let existing = self.existing_claims(set, pod);
+        let deletes_data = existing.iter().any(|it| claims::goes_with(it, pod));
+        Ok(!deletes_data || self.is_confirmed(set).await?)
+    }
+
+    /// Creates the PVCs of a new pod. Returns `false` while the garbage collector has yet to delete one of its
+    /// predecessor.
+    pub(super) async fn prepare_claims(&self, set: &StatefulSet, pod: &Pod) -> Result<bool, Error> {
+        for claim in self.existing_claims(set, pod) {
+            if claim.metadata.deletion_timestamp.is_some() {
+                let name = claim.name_any();
+                return Err(Error::Malformed(format!("pvc {name} is being deleted")));
+            }
+            if claims::goes_with(&claim, pod) {
+                return Ok(false);
+            }
+        }
+        self.create_claims(set, pod).await.map(|()| true)
+    }
+
+    /// Creates those of a pod's PVCs that are missing.
+    pub(super) async fn create_claims(&self, set: &StatefulSet, pod: &Pod) -> Result<(), Error> {
+        let informer = &self.informers.claims;
+        let namespace = set.namespace().unwrap_or_default();
+        for claim in claims::of(set, pod) {
+            let name = claim.name_any();
+            if informer.find(&namespace, &name).is_some() {
+                continue;
+            }
+            let subject = format!("Pod {} in StatefulSet {}", pod.name_any(), set.name_any());
+            if let Err(error) = informer.create(&self.client, &claim).await {
+                let message = format!("create Claim {name} for {subject} failed error: {error}");
+                self.events
+                    .record(set, EventType::Warning, "FailedCreate", message);
+                return Err(error);
+            }
+            let message = format!("create Claim {name} {subject} success");
+            self.events
+                .record(set, EventType::Normal, "SuccessfulCreate", message);
+        }
+        Ok(())
+    }
+
+    fn existing_claims(&self, set: &StatefulSet, pod: &Pod) -> Vec<Arc<PersistentVolumeClaim>> {
+        let namespace = set.namespace().unwrap_or_default();
+        let find = |claim: &PersistentVolumeClaim| {
+            self.informers.claims.find(&namespace, &claim.name_any())
+        };
+        claims::of(set, pod).iter().filter_map(find).collect()
+    }
+
+    async fn set_owner(
+        &self,
+        set: &StatefulSet,
+        pod: Option<&Pod>,
+        claim: &PersistentVolumeClaim,
+    ) -> Result<(), Error> {
+        let changed = match pod {
+            _ if claim.metadata.deletion_timestamp.is_some() => None,
+            Some(pod) if set.metadata.deletion_timestamp.is_none() => {
+                claims::owned(set, pod, claim)
+            }
+            _ => claims::retained(set, claim),
+        };
+        let Some(changed) = changed else {
+            return Ok(());
+        };
+        let mut owners = changed.owner_references().iter();
+        let adds_owner = owners.any(|it| !claim.owner_references().contains(it));
+        if adds_owner && !self.is_confirmed(set).await? {
+            return Ok(());
+        }
+        match self.informers.claims.replace(&self.client, &changed).await {
+            Err(error) if !error.is_not_found() => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Whether the API server has the set with this spec, and is not deleting it. If not, an event is on its way.
+    async fn is_confirmed(&self, set: &StatefulSet) -> Result<bool, Error> {
+        let (namespace, name) = (set.namespace().unwrap_or_default(), set.name_any());
+        let live = live::metadata::<StatefulSet>(&self.client, &namespace, &name).await?;
+        Ok(live.is_some_and(|live| {
+            live["uid"].as_str() == set.metadata.uid.as_deref()
+                && live["generation"].as_i64() == set.metadata.generation
+                && live["deletionTimestamp"].is_null()
+        }))
+    }
+}
