@@ -1,8 +1,9 @@
 //! The binding cycle: the API requests that follow a scheduling decision (binding, volume binding, pod status updates
 //! and preemption).
 
+mod volumes;
+
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::Client;
@@ -14,17 +15,12 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::cycle::Placement;
-use crate::plugin::volume_binding::Bindings;
 use crate::preempt::Plan;
 use crate::shared::Shared;
 use crate::state::{Verdict, Work};
 use crate::view::Pod;
 use crate::view::pod::SCHEDULED;
-use crate::view::storage::SELECTED_NODE;
 use crate::{events, metrics};
-
-/// How long to wait for a pod's PVCs to be bound.
-const VOLUME_BIND_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Executes scheduling decisions against the API server.
 #[derive(Clone)]
@@ -109,62 +105,6 @@ impl Actor {
         });
         let bound = call::submit(&self.client, &format!("{path}/binding"), &binding).await;
         bound.map_err(|error| format!("running Bind plugin \"DefaultBinder\": {error}"))
-    }
-
-    /// Binds PVs to PVCs or requests provisioning, and waits until the PVCs are bound.
-    async fn bind_volumes(&self, bindings: &Bindings) -> Result<(), String> {
-        if bindings.is_empty() {
-            return Ok(());
-        }
-        let told = |error: Error| error.to_string();
-        for (claim, volume) in &bindings.found {
-            let mut change = json!({"spec": {"claimRef": {
-                "apiVersion": "v1",
-                "kind": "PersistentVolumeClaim",
-                "namespace": claim.namespace,
-                "name": claim.name,
-                "uid": claim.uid,
-            }}});
-            if !volume.is_for(claim) {
-                change["metadata"] =
-                    json!({"annotations": {"pv.kubernetes.io/bound-by-controller": "yes"}});
-            }
-            let resource = Resource::core("persistentvolumes", "PersistentVolume", false);
-            self.merge(&resource, "", &volume.name, &change)
-                .await
-                .map_err(told)?;
-        }
-        for (claim, node) in self.shared.access(|state| state.chosen(bindings)) {
-            let change = json!({"metadata": {"annotations": {SELECTED_NODE: node}}});
-            let resource = Resource::core("persistentvolumeclaims", "PersistentVolumeClaim", true);
-            let written = self
-                .merge(&resource, &claim.namespace, &claim.name, &change)
-                .await;
-            written.map_err(told)?;
-        }
-        let mut changes = self.shared.storage.subscribe();
-        let are_bound = async {
-            while !self.shared.access(|state| state.are_bound(bindings)) {
-                if changes.changed().await.is_err() {
-                    return;
-                }
-            }
-        };
-        let waited = tokio::time::timeout(VOLUME_BIND_TIMEOUT, are_bound).await;
-        waited.map_err(|_| "binding volumes: context deadline exceeded".to_owned())
-    }
-
-    async fn merge(
-        &self,
-        resource: &Resource,
-        namespace: &str,
-        name: &str,
-        change: &Value,
-    ) -> Result<(), Error> {
-        let api = informer::lenient_api(&self.client, resource, namespace);
-        api.patch(name, &PatchParams::default(), &Patch::Merge(change))
-            .await?;
-        Ok(())
     }
 
     /// Reports why a pod is unschedulable, and runs the preemption plan if there is one.

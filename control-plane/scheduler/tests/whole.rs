@@ -167,9 +167,57 @@ async fn pods_get_nodes_or_are_told_why_not() {
     assert!(!call::text(&running, "/status/podIP").is_empty());
     let note = "Successfully assigned default/first to hollow-0";
     has_event(&client, "first", "Scheduled", note).await;
+    volumes(&client).await;
     refusal(&client).await;
     preemption(&client).await;
     gates(&client).await;
+}
+
+/// A PV is reserved for a PVC, and a node that a provisioner gives back is selected again.
+async fn volumes(client: &Client) {
+    const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
+    const SELECTED: &str = "volume.kubernetes.io/selected-node";
+    let create =
+        async |path: &str, object: Value| call::create(client, path, &object).await.unwrap();
+    let class = json!({"metadata": {"name": "late"}, "provisioner": "example.com/disks",
+        "volumeBindingMode": "WaitForFirstConsumer"});
+    create("/apis/storage.k8s.io/v1/storageclasses", class).await;
+    let volume = json!({"metadata": {"name": "small"}, "spec": {"storageClassName": "late",
+        "capacity": {"storage": "1Mi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/nowhere"}}});
+    create("/api/v1/persistentvolumes", volume).await;
+    comes(client, "/api/v1/persistentvolumes/small", |it| {
+        it["status"]["phase"] == "Available"
+    })
+    .await;
+    for (name, size) in [("large", "1Gi"), ("small", "1Mi")] {
+        let claim = json!({"metadata": {"name": name}, "spec": {"storageClassName": "late",
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}});
+        create(CLAIMS, claim).await;
+        let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": name}}]);
+        create(PODS, pod(name, "0", json!({"volumes": volumes}))).await;
+    }
+    comes(client, &format!("{PODS}/small"), |pod| {
+        pod["spec"]["nodeName"] == "hollow-0"
+    })
+    .await;
+    let large = format!("{CLAIMS}/large");
+    let is_selected = |claim: &Value| claim["metadata"]["annotations"][SELECTED] == "hollow-0";
+    comes(client, &large, is_selected).await;
+    let given_back = call::edit(client, &large, |claim| {
+        Ok(claim["metadata"]["annotations"]
+            .as_object_mut()
+            .unwrap()
+            .remove(SELECTED)
+            .is_some())
+    });
+    given_back.await.unwrap();
+    comes(client, &large, is_selected).await;
+    let options = json!({"gracePeriodSeconds": 0});
+    for name in ["large", "small"] {
+        call::delete(client, &format!("{PODS}/{name}"), &options)
+            .await
+            .unwrap();
+    }
 }
 
 async fn refusal(client: &Client) {
