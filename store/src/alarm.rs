@@ -14,6 +14,7 @@ use proto::etcdserverpb::{AlarmRequest, AlarmType};
 use tokio::sync::Notify;
 
 use crate::apply::{Alarms, Shared};
+use crate::cluster::Members;
 use crate::command::{Alarm, Command};
 use crate::propose::Proposer;
 
@@ -24,7 +25,7 @@ const FULL_PART: u64 = 100;
 const FULL_BYTES: u64 = 16 * 1024;
 /// With at least one part in so many of the quota free again, the alarm is cleared.
 const FREE_PART: u64 = 10;
-/// How often a raised alarm is looked at.
+/// How often the alarms are checked.
 const INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// A member's quota accounting. Every write checks it, so it takes no lock.
@@ -107,21 +108,40 @@ impl Space {
         }
     }
 
-    /// Raises and clears this member's alarm. Never ends by itself.
+    /// A former member whose quota alarm is to be cleared, since it cannot do that itself.
+    fn abandoned(&self, alarms: &Alarms, members: &Members) -> Option<u64> {
+        let mut raisers = alarms.iter().map(|(alarm, _)| alarm.member_id);
+        let is_abandoned =
+            |id: &u64| alarms.no_space(*id) == Some(true) && members.get(*id).is_none();
+        raisers.find(is_abandoned).filter(|_| self.has_room())
+    }
+
+    /// Raises and clears this member's alarm, and clears those of former members. Never ends by itself.
     pub async fn run(&self, member: u64, state: Shared, proposer: Proposer) {
         loop {
-            let is_raised = state.read().alarms.no_space(member) == Some(true);
-            if is_raised {
+            // An alarm also appears without a rejection here: by the WAL's replay, or with a Raft snapshot.
+            let has_rejected = if state.read().alarms.no_space(member) == Some(true) {
                 tokio::time::sleep(INTERVAL).await;
+                false
             } else {
-                self.full.notified().await;
-            }
-            // A notice may be older than what has made room since.
-            let due = self.due(&state.read().alarms, member);
-            let Some(action) = due else { continue };
+                let rejection = tokio::time::timeout(INTERVAL, self.full.notified());
+                rejection.await.is_ok()
+            };
+            let due = {
+                let state = state.read();
+                // A notice may be older than what has made room since.
+                let own = self.due(&state.alarms, member);
+                let own = own.filter(|it| has_rejected || *it == AlarmAction::Deactivate);
+                let other = self.abandoned(&state.alarms, &state.members);
+                let other = other.map(|id| (AlarmAction::Deactivate, id));
+                own.map(|action| (action, member)).or(other)
+            };
+            let Some((action, member_id)) = due else {
+                continue;
+            };
             let request = AlarmRequest {
                 action: action as i32,
-                member_id: member,
+                member_id,
                 alarm: AlarmType::Nospace as i32,
             };
             let command = Command::Alarm(Alarm {

@@ -94,3 +94,21 @@ fn an_operators_alarm_is_left_alone() {
     space.set_live(1000);
     assert_eq!(space.due(&raised(false), MEMBER), None);
 }
+
+#[test]
+fn the_quota_alarm_of_a_former_member_is_cleared_once_there_is_room() {
+    let (space, mut members) = (Space::new(Some(1000 * K), 990 * K), Members::default());
+    assert_eq!(space.abandoned(&raised(true), &members), None, "still full");
+    space.set_live(0);
+    assert_eq!(space.abandoned(&raised(true), &members), Some(MEMBER));
+    assert_eq!(
+        space.abandoned(&raised(false), &members),
+        None,
+        "an operator's"
+    );
+    members.insert(crate::cluster::Member {
+        id: MEMBER,
+        ..Default::default()
+    });
+    assert_eq!(space.abandoned(&raised(true), &members), None, "a member's");
+}
