@@ -143,6 +143,18 @@ impl LocalKv {
         let response = pb::kv_server::Kv::txn(&service, tonic::Request::new(request)).await?;
         Ok(response.into_inner())
     }
+
+    /// Whether the member's disk has no space for its next WAL segment.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        self.0.raft.link().is_full()
+    }
+
+    /// Whether the other voters with working disks are a quorum, and so can serve without this member.
+    #[must_use]
+    pub fn has_healthy_quorum(&self) -> bool {
+        self.0.raft.link().has_healthy_quorum()
+    }
 }
 
 impl Member {
