@@ -1,14 +1,14 @@
 //! Periodic etcd compaction: discards revisions older than two intervals.
 //!
 //! API servers that share a store decide which of them compacts by a compare-and-swap on one key (Kubernetes'
-//! `compact_rev_key`).
+//! `compact_rev_key`). A full store rejects that write, and needs the compaction most: all of its history is discarded.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::watch;
 
-use crate::storage::{Store, StoreError};
+use crate::storage::{Store, StoreError, is_store_full};
 
 /// Upstream's, so that its servers and ours can share a store.
 const KEY: &[u8] = b"compact_rev_key";
@@ -43,11 +43,17 @@ struct Round {
 /// Compacts up to the revision of one interval ago, unless another server has compacted meanwhile.
 async fn step(store: &Store, last: &Round) -> Result<Round, StoreError> {
     let value = Bytes::from(last.revision.to_string());
-    match store.update(KEY, last.key, value, 0).await? {
+    let outcome = match store.update(KEY, last.key, value, 0).await {
+        Err(StoreError::Other(message)) if is_store_full(&message) => {
+            compact(store, store.revision(KEY).await?).await?;
+            return Ok(*last);
+        }
+        outcome => outcome?,
+    };
+    match outcome {
         Ok(revision) => {
             if last.revision > 0 {
-                store.compact(last.revision).await?;
-                tracing::debug!(revision = last.revision, "compacted the store");
+                compact(store, last.revision).await?;
             }
             Ok(Round {
                 key: revision,
@@ -61,4 +67,13 @@ async fn step(store: &Store, last: &Round) -> Result<Round, StoreError> {
             Ok(Round { key, revision })
         }
     }
+}
+
+async fn compact(store: &Store, revision: i64) -> Result<(), StoreError> {
+    match store.compact(revision).await {
+        Ok(()) => tracing::debug!(revision, "compacted the store"),
+        Err(StoreError::Compacted) => {}
+        Err(error) => return Err(error),
+    }
+    Ok(())
 }

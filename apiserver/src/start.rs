@@ -1,10 +1,14 @@
 //! Bootstrap objects that the server creates at startup if they are missing: system namespaces, PriorityClasses and
 //! RBAC roles.
+//!
+//! The start of an existing cluster needs no write: what exists is not written, and what a full store rejects is
+//! created later.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use failures::FailureLog;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
@@ -13,6 +17,7 @@ use crate::fault::Status;
 use crate::health::Step;
 use crate::object;
 use crate::server::{Gvr, Server};
+use crate::storage::is_store_full;
 
 /// The system namespaces.
 const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
@@ -20,59 +25,100 @@ const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kub
 /// The delay before retrying a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Creates the missing bootstrap objects, retrying until all exist.
+/// Creates the missing bootstrap objects, retrying until all exist. Those that do not fit into the store of an existing
+/// cluster are retried in the background.
 pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
-    let making = async {
+    let first = async {
         server.cache.filled().await;
-        let failures = failures::FailureLog::default();
-        for name in NAMESPACES {
-            while let Err(error) = make(
-                &server,
-                Gvr::new("", "v1", "namespaces"),
-                &json!({"metadata": {"name": name}}),
-            )
-            .await
-            {
-                failures.warn("create a namespace", name, error);
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
-        }
-        let made = &server.shared().made;
-        made.namespaces.store(true, Ordering::Relaxed);
-        for wanted in priorities() {
-            while let Err(error) = make(
-                &server,
-                Gvr::new("scheduling.k8s.io", "v1", "priorityclasses"),
-                &wanted,
-            )
-            .await
-            {
-                let name = object::name(&wanted);
-                failures.warn("create a PriorityClass", name, error);
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
-        }
-        server.shared().startup.finish(Step::PriorityClasses);
-        if server.shared().gate.has_rbac() {
-            for wanted in bootstrap::objects() {
-                while let Err(error) = role(&server, &wanted).await {
-                    let name = object::name(&wanted);
-                    failures.warn("reconcile a bootstrap role", name, error);
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                }
-            }
-        }
-        made.roles.store(true, Ordering::Relaxed);
+        let is_existing = server
+            .cache
+            .bucket("namespaces")
+            .get("kube-system")
+            .is_some();
+        Pass::new(&server, is_existing).run().await
     };
-    tokio::select! {
-        () = making => {}
-        _ = stop.wait_for(|stopped| *stopped) => {}
+    let is_complete = tokio::select! {
+        is_complete = first => is_complete,
+        _ = stop.wait_for(|stopped| *stopped) => return,
+    };
+    if !is_complete {
+        tokio::spawn(async move {
+            tokio::select! {
+                _ = Pass::new(&server, false).run() => {}
+                _ = stop.wait_for(|stopped| *stopped) => {}
+            }
+        });
     }
 }
 
-/// Makes an object unless it is there.
-async fn make(server: &Server, resource: Gvr<'_>, object: &Value) -> Result<(), Status> {
-    match server.create_own(resource, object.clone()).await {
+/// One pass over all bootstrap objects.
+struct Pass<'a> {
+    server: &'a Server,
+    failures: FailureLog,
+    /// Whether a write that a full store rejects is skipped instead of retried.
+    may_skip: bool,
+    has_skipped: bool,
+}
+
+impl<'a> Pass<'a> {
+    fn new(server: &'a Server, may_skip: bool) -> Self {
+        Self {
+            server,
+            failures: FailureLog::default(),
+            may_skip,
+            has_skipped: false,
+        }
+    }
+
+    /// Returns whether all objects exist.
+    async fn run(mut self) -> bool {
+        let (server, shared) = (self.server, self.server.shared());
+        for name in NAMESPACES {
+            let wanted = json!({"metadata": {"name": name}});
+            let write = || create(server, Gvr::new("", "v1", "namespaces"), &wanted);
+            self.retry("create a namespace", name, write).await;
+        }
+        shared.made.namespaces.store(true, Ordering::Relaxed);
+        for wanted in priorities() {
+            let resource = Gvr::new("scheduling.k8s.io", "v1", "priorityclasses");
+            let write = || create(server, resource, &wanted);
+            self.retry("create a PriorityClass", object::name(&wanted), write)
+                .await;
+        }
+        shared.startup.finish(Step::PriorityClasses);
+        if shared.gate.has_rbac() {
+            for wanted in bootstrap::objects() {
+                let write = || role(server, &wanted);
+                self.retry("reconcile a bootstrap role", object::name(&wanted), write)
+                    .await;
+            }
+        }
+        shared.made.roles.store(true, Ordering::Relaxed);
+        !self.has_skipped
+    }
+
+    async fn retry<F>(&mut self, action: &'static str, name: &str, write: impl Fn() -> F)
+    where
+        F: Future<Output = Result<(), Status>>,
+    {
+        while let Err(error) = write().await {
+            self.failures.warn(action, name, &error);
+            if self.may_skip && is_store_full(&error.message) {
+                self.has_skipped = true;
+                return;
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+}
+
+/// Creates a cluster-scoped object whose storage prefix is its plural, unless it exists.
+async fn create(server: &Server, resource: Gvr<'_>, wanted: &Value) -> Result<(), Status> {
+    let bucket = server.cache.bucket(resource.plural);
+    if bucket.get(object::name(wanted)).is_some() {
+        return Ok(());
+    }
+    match server.create_own(resource, wanted.clone()).await {
         Err(status) if status.reason != api::status::Reason::AlreadyExists => Err(status),
         _ => Ok(()),
     }

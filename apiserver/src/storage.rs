@@ -18,6 +18,7 @@ pub(crate) mod timings;
 
 pub(crate) use encryption::Encryption;
 pub use leases::Leases;
+pub(crate) use store::is_store_full;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};
 pub use streams::{Change, ProgressRequester, WatchBatch, Watching};
 

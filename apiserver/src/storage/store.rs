@@ -80,6 +80,11 @@ pub enum StoreError {
     Other(String),
 }
 
+/// Whether an error message says that the store has reached its quota or filled its disk.
+pub(crate) fn is_store_full(message: &str) -> bool {
+    message.contains("database space exceeded")
+}
+
 impl From<tonic::Status> for StoreError {
     fn from(status: tonic::Status) -> Self {
         let text = status.message();
