@@ -1,5 +1,6 @@
 //! The paths of the health endpoints, and the bootstrap state that they report. The checks are in `server::health`.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 #[allow(deprecated, reason = "alias of a released name")]
@@ -12,6 +13,22 @@ pub struct Made {
     pub namespaces: AtomicBool,
     /// The roles, where there are such.
     pub roles: AtomicBool,
+}
+
+/// What a store member in this process says about itself.
+#[derive(Default)]
+pub struct LocalStore(OnceLock<Box<dyn Fn() -> bool + Send + Sync>>);
+
+impl LocalStore {
+    /// Declares how to see that the member cannot take writes while those of other servers can. The server is then not
+    /// ready, and leaves the `kubernetes` Service. Only the first call counts.
+    pub fn register(&self, is_unfit: impl Fn() -> bool + Send + Sync + 'static) {
+        self.0.get_or_init(|| Box::new(is_unfit));
+    }
+
+    pub(crate) fn is_unfit(&self) -> bool {
+        self.0.get().is_some_and(|is_unfit| is_unfit())
+    }
 }
 
 /// A step of the server's startup that has a health check.

@@ -13,7 +13,7 @@ use crate::chain::limit::Limits;
 use crate::components::Components;
 use crate::connect::Kubelets;
 use crate::extension_api::{Aggregation, Route};
-use crate::health::{Made, Startup};
+use crate::health::{LocalStore, Made, Startup};
 use crate::metrics::Metrics;
 use crate::registry::Served;
 use crate::runtime_config::RuntimeConfig;
@@ -40,6 +40,8 @@ pub struct Shared {
     pub made: Made,
     /// The control plane components that run in this process.
     pub components: Components,
+    /// The health of a store member in this process.
+    pub local_store: LocalStore,
     pub(crate) startup: Startup,
     /// The memory budget of list responses.
     pub(crate) lists: Budget,
@@ -82,6 +84,7 @@ impl Shared {
             limits,
             metrics,
             made: Made::default(),
+            local_store: LocalStore::default(),
             startup: Startup::default(),
             components: Components::default(),
             lists: Budget::default(),

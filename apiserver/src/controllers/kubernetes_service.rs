@@ -84,7 +84,7 @@ pub async fn run_with(
         server.shared().startup.finish(Step::Services);
         let renewing = async {
             if let Some(lease) = &mut lease {
-                lease.keep_alive().await;
+                lease.keep_alive(&server.shared().local_store).await;
             }
         };
         tokio::join!(renewing, publisher.keep(), service_repair::keep(&server));
@@ -172,7 +172,9 @@ impl Publisher<'_> {
             Reconciler::Lease => {
                 let (mut ips, port) = lease::list(&self.server.cache);
                 // The key of this server may not be written yet, or be that of its previous run.
-                ips.insert(ip);
+                if !self.server.shared().local_store.is_unfit() {
+                    ips.insert(ip);
+                }
                 (ips, port.filter(|_| !is_first))
             }
             Reconciler::MasterCount(count) => (limit(objects.addresses(), ip, count), None),

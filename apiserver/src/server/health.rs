@@ -27,6 +27,8 @@ enum Check {
     Alive,
     /// So does the store.
     Store,
+    /// And no other server is better able to write.
+    StoreReady,
     /// The objects of the store have been read.
     Filled,
     /// Custom resources are served.
@@ -51,7 +53,7 @@ const CHECKS: &[(&str, Check, bool)] = &[
     ("ping", Check::Alive, false),
     ("log", Check::Alive, false),
     ("etcd", Check::Store, false),
-    ("etcd-readiness", Check::Store, true),
+    ("etcd-readiness", Check::StoreReady, true),
     ("informer-sync", Check::Filled, true),
     ("poststarthook/start-apiserver-admission-initializer", Check::Filled, false),
     ("poststarthook/generic-apiserver-start-informers", Check::Filled, false),
@@ -154,7 +156,10 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
     let is = |it: bool, why: &str| if it { Ok(()) } else { Err(why.to_owned()) };
     match check {
         Check::Alive => Ok(()),
-        Check::Store => {
+        Check::StoreReady if server.shared().local_store.is_unfit() => {
+            Err("this server's store cannot write, and those of other servers can".to_owned())
+        }
+        Check::Store | Check::StoreReady => {
             let key = format!("{}health", server.cache.prefix());
             let asked = server.cache.store().get(key.as_bytes());
             match tokio::time::timeout(STORE_TIMEOUT, asked).await {

@@ -12,6 +12,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::cache::{Cache, Entry};
+use crate::health::LocalStore;
 use crate::retry::Retry;
 use crate::storage::{StoreError, encoding};
 
@@ -57,12 +58,16 @@ impl<'a> Lease<'a> {
         }
     }
 
-    /// Keeps the key in the store; never returns.
-    pub(super) async fn keep_alive(&mut self) {
+    /// Keeps the key in the store, but lets it expire while `store` is unfit; never returns.
+    pub(super) async fn keep_alive(&mut self, store: &LocalStore) {
         let cache = self.cache;
         let name = self.own.ip().to_string();
         let mut retry = Retry::new("renew this server's endpoint lease");
         loop {
+            if store.is_unfit() {
+                sleep(RENEW_INTERVAL).await;
+                continue;
+            }
             let mut cursor = cache
                 .bucket(STORAGE_PREFIX)
                 .follow_on(&cache.snapshot(STORAGE_PREFIX));
