@@ -3,13 +3,12 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use apiserver::server::Server;
 use dns::{Dns, NodeDns, Ports};
 use kube::Client;
 use proxy::LocalDns;
-use reconcile::{FailureLog, supervise};
+use reconcile::supervise;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -19,7 +18,6 @@ use super::service_cidr::ServiceCidr;
 
 /// The cluster domain.
 pub(super) const ZONE: &str = "cluster.local";
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts this node's DNS server. The result holds its addresses while it serves.
 pub(super) fn start(
@@ -48,13 +46,12 @@ pub(super) fn start(
     };
     let stop = stop.clone();
     tokio::spawn(async move {
-        let publisher = match server {
-            Some(server) => stop
-                .run_until_cancelled(grant(&server, true))
-                .await
-                .flatten(),
-            None => None,
+        let granted = async {
+            let server = server?;
+            rbac::nodes(&server, &stop).await;
+            Some(rbac::dns(&server, &stop).await)
         };
+        let publisher = stop.run_until_cancelled(granted).await.flatten();
         let dns = NodeDns::new(dns, publisher, report);
         supervise(vec![Arc::new(dns)], proxy, stop).await;
     });
@@ -64,21 +61,5 @@ pub(super) fn start(
 /// On a server without a node: creates the roles that joined nodes need.
 pub(super) fn allow_nodes(server: &Arc<Server>, stop: &CancellationToken) {
     let (server, stop) = (server.clone(), stop.clone());
-    tokio::spawn(async move { stop.run_until_cancelled(grant(&server, false)).await });
-}
-
-/// Creates the roles, with retries while the store has no leader. With `publishes`, returns the publisher's client.
-async fn grant(server: &Arc<Server>, publishes: bool) -> Option<Client> {
-    let failures = FailureLog::default();
-    loop {
-        let granted = match rbac::nodes(server).await {
-            Ok(()) if publishes => rbac::dns(server).await.map(Some),
-            other => other.map(|()| None),
-        };
-        failures.track("create the roles of cluster DNS", ZONE, &granted);
-        match granted {
-            Ok(publisher) => return publisher,
-            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
-        }
-    }
+    tokio::spawn(async move { stop.run_until_cancelled(rbac::nodes(&server, &stop)).await });
 }

@@ -1,24 +1,28 @@
 //! In-process client identities, and the RBAC roles of the add-ons (cluster DNS, resource metrics), which are not among
 //! the Kubernetes bootstrap roles.
+//!
+//! The roles are created only if they are missing, as the API server's own writes, which no webhook sees. A failure is
+//! retried in the background and holds up no component.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::anyhow;
 use apiserver::authn::User;
 use apiserver::local::Local;
-use apiserver::server::Server;
+use apiserver::server::{Gvr, Server};
 use kube::Client;
 use reconcile::client::user_agent;
-use reconcile::{Error, call};
+use reconcile::{FailureLog, call};
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
-/// The collection path of ClusterRoles.
-pub(crate) const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
-const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+const GROUP: &str = "rbac.authorization.k8s.io";
 const REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 /// How many times to poll for a new binding to take effect. Bounded, because an admin may have revoked the permissions.
 const MAX_POLLS: usize = 200;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The role and the user of the DNS server.
 const DNS: &str = "system:dns";
 /// The role that a node's DNS server needs beyond kube-proxy's, whose identity it shares.
@@ -51,10 +55,7 @@ pub(crate) fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> Value {
 }
 
 /// The DNS server's client: it may read the objects that records come from, and publish its own Service.
-///
-/// # Errors
-/// Its ClusterRole or binding cannot be created.
-pub(crate) async fn dns(server: &Arc<Server>) -> Result<Client, Error> {
+pub(crate) async fn dns(server: &Arc<Server>, stop: &CancellationToken) -> Client {
     let read = ["get", "list", "watch"];
     let all = [
         "get", "list", "watch", "create", "update", "patch", "delete",
@@ -64,17 +65,15 @@ pub(crate) async fn dns(server: &Arc<Server>) -> Result<Client, Error> {
         rule("", &["services"], &all),
         rule("discovery.k8s.io", &["endpointslices"], &all),
     ];
-    granted(server, DNS, DNS, &rules).await
+    grant(server, DNS, DNS, &rules, stop).await;
+    client(server, DNS, &[])
 }
 
 /// Lets the DNS server and the add-on agents of every node read what they act on.
-///
-/// # Errors
-/// A ClusterRole or its binding cannot be created.
-pub(crate) async fn nodes(server: &Arc<Server>) -> Result<(), Error> {
+pub(crate) async fn nodes(server: &Arc<Server>, stop: &CancellationToken) {
     let read = ["list", "watch"];
     let rules = [rule("", &["namespaces"], &read)];
-    granted(server, NODE_DNS, "system:kube-proxy", &rules).await?;
+    grant(server, NODE_DNS, "system:kube-proxy", &rules, stop).await;
     let mut settings = rule("", &["configmaps"], &read);
     settings["resourceNames"] = json!(["kube-dns", addons::switches::NAME]);
     let rules = [
@@ -82,29 +81,76 @@ pub(crate) async fn nodes(server: &Arc<Server>) -> Result<(), Error> {
         rule("", &["persistentvolumes", "pods"], &read),
         settings,
     ];
-    let client = granted(server, NODE_ADDONS, "system:kube-proxy", &rules);
-    client.await.map(drop)
+    grant(server, NODE_ADDONS, "system:kube-proxy", &rules, stop).await;
 }
 
 /// The `metrics.k8s.io` server's client: it may list nodes and pods, and scrape kubelets.
-///
-/// # Errors
-/// Its ClusterRole or binding cannot be created.
-pub(crate) async fn usage(server: &Arc<Server>) -> Result<Client, Error> {
+pub(crate) async fn usage(server: &Arc<Server>, stop: &CancellationToken) -> Client {
     let rules = [
         rule("", &["nodes", "pods"], &["get", "list"]),
         rule("", &["nodes/proxy"], &["get"]),
     ];
-    granted(server, USAGE, USAGE, &rules).await
+    grant(server, USAGE, USAGE, &rules, stop).await;
+    client(server, USAGE, &[])
 }
 
-/// Binds the role `name` to `user`, and returns that user's client.
-async fn granted(
+/// Creates a ClusterRole or ClusterRoleBinding unless it exists, perhaps as somebody has changed it. `plural` is its
+/// resource.
+pub(super) async fn create_if_missing(
+    server: &Arc<Server>,
+    plural: &str,
+    object: Value,
+) -> anyhow::Result<()> {
+    let admin = client(server, "system:apiserver", &["system:masters"]);
+    let path = format!(
+        "/apis/{GROUP}/v1/{plural}/{}",
+        call::text(&object, "/metadata/name")
+    );
+    match call::get_metadata(&admin, &path).await {
+        Err(error) if error.is_not_found() => {}
+        found => return Ok(found.map(drop)?),
+    }
+    match server
+        .create_own(Gvr::new(GROUP, "v1", plural), object)
+        .await
+    {
+        // A conflict means that another server was faster.
+        Err(status) if status.code != 409 => Err(anyhow!("{status}")),
+        _ => Ok(()),
+    }
+}
+
+/// Binds the role `name` to `user`. If the first attempt fails, it returns and retries until `stop`.
+async fn grant(
+    server: &Arc<Server>,
+    name: &'static str,
+    user: &'static str,
+    rules: &[Value],
+    stop: &CancellationToken,
+) {
+    let Err(mut error) = try_grant(server, name, user, rules).await else {
+        return;
+    };
+    let (server, rules) = (server.clone(), rules.to_vec());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+        let failures = FailureLog::default();
+        loop {
+            failures.warn("create and bind the ClusterRole", name, error);
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            match try_grant(&server, name, user, &rules).await {
+                Ok(()) => return,
+                Err(next) => error = next,
+            }
+        }
+    }));
+}
+
+async fn try_grant(
     server: &Arc<Server>,
     name: &str,
     user: &str,
     rules: &[Value],
-) -> Result<Client, Error> {
+) -> anyhow::Result<()> {
     let role = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": name},
         "rules": rules,
@@ -115,13 +161,8 @@ async fn granted(
         "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}],
     });
     let admin = client(server, "system:apiserver", &["system:masters"]);
-    for (path, object) in [(ROLES, role), (BINDINGS, binding)] {
-        match call::create(&admin, path, &object).await {
-            // It is there from an earlier start, perhaps as somebody has changed it.
-            Err(error) if error.is_already_exists() => {}
-            made => drop(made?),
-        }
-    }
+    create_if_missing(server, "clusterroles", role).await?;
+    create_if_missing(server, "clusterrolebindings", binding).await?;
     // A client that starts before the authorizer has seen the binding is denied and backs off, so wait for it.
     let first = &rules[0];
     let review = json!({"spec": {"user": user, "resourceAttributes": {
@@ -134,5 +175,5 @@ async fn granted(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    Ok(client(server, user, &[]))
+    Ok(())
 }

@@ -9,9 +9,8 @@ use apiserver::aggregate::{self, Inner};
 use apiserver::server::Server;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use kube::{Api, ResourceExt as _};
+use reconcile::FailureLog;
 use reconcile::informer::wait_for;
-use reconcile::run::until;
-use reconcile::{Error, call};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 use usage::{Query, Usage};
@@ -26,18 +25,18 @@ const RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 /// Registers the metrics API with the aggregator, and maintains its reader role until `stop`.
 pub(crate) fn start(server: &Arc<Server>, stop: &CancellationToken) {
     let (server, stop) = (server.clone(), stop.clone());
-    tokio::spawn(async move {
-        match rbac::usage(&server).await {
-            Ok(client) => server.shared().aggregation.add(inner(Usage::new(client))),
-            Err(error) => tracing::error!(%error, "failed to start the resource metrics API"),
-        }
-        while !stop.is_cancelled() {
-            if let Err(error) = until(&stop, keep_readers(&server)).await {
-                tracing::warn!(%error, name = READERS, "failed to ensure ClusterRole, retrying");
+    tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+        let client = rbac::usage(&server, &stop).await;
+        server.shared().aggregation.add(inner(Usage::new(client)));
+        let failures = FailureLog::default();
+        loop {
+            let kept = keep_readers(&server).await;
+            failures.track("create the ClusterRole", READERS, &kept);
+            if kept.is_err() {
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
-    });
+    }));
 }
 
 fn inner(usage: Usage) -> Inner {
@@ -61,7 +60,7 @@ fn inner(usage: Usage) -> Inner {
 }
 
 /// Creates the reader role, and returns when it is deleted.
-async fn keep_readers(server: &Arc<Server>) -> Result<(), Error> {
+async fn keep_readers(server: &Arc<Server>) -> anyhow::Result<()> {
     let role = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
         "metadata": {"name": READERS, "labels": {
@@ -71,11 +70,8 @@ async fn keep_readers(server: &Arc<Server>) -> Result<(), Error> {
         }},
         "rules": [rbac::rule("metrics.k8s.io", &["pods", "nodes"], &["get", "list", "watch"])],
     });
+    rbac::create_if_missing(server, "clusterroles", role).await?;
     let admin = rbac::client(server, "system:apiserver", &["system:masters"]);
-    match call::create(&admin, rbac::ROLES, &role).await {
-        Err(error) if error.is_already_exists() => {}
-        made => drop(made?),
-    }
     let roles: Api<ClusterRole> = Api::all(admin);
     let uid = roles.get(READERS).await?.uid();
     let is_deleted = |role: Option<&ClusterRole>| role.is_none_or(|role| role.uid() != uid);
