@@ -1,7 +1,7 @@
 //! `pintle snapshot`, scheduled snapshots, and the encryption of Secrets.
 
 #[path = "../../src/snapshot/s3/mock.rs"]
-mod mock;
+pub(crate) mod mock;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -159,7 +159,8 @@ fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
     let s3: Vec<&str> = s3.split(' ').collect();
     let other = "site/pintle-20200102T150405.000Z-scheduled-other-other.snapshot";
     bucket.lock().objects.insert(other.to_owned(), Vec::new());
-    bucket.lock().failing = ("scheduled", 3);
+    bucket.lock().failing = ("scheduled", 1);
+    bucket.lock().failure = Some((403, "AccessDenied"));
     server.start(
         &[
             &UP[..],

@@ -1,4 +1,5 @@
-//! An S3 server for tests, with one bucket, `backups`, in memory. It checks the access key, not signatures.
+//! An S3 server for tests, with one bucket, `backups`, in memory. It checks the access key, not signatures, and
+//! requires checksums like a bucket with Object Lock.
 
 #![allow(dead_code, reason = "two test binaries share this module")]
 
@@ -7,6 +8,9 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use md5::{Digest as _, Md5};
 use parking_lot::Mutex;
 use url::Url;
 
@@ -21,8 +25,16 @@ pub(crate) struct State {
     pub(crate) objects: BTreeMap<String, Vec<u8>>,
     /// The parts of the unfinished upload.
     pub(crate) parts: BTreeMap<u16, Vec<u8>>,
-    /// Requests whose target contains this text fail with 503, as many as the number says.
+    /// The key of the unfinished upload.
+    pub(crate) upload: Option<String>,
+    /// Requests whose method or target has each of these words fail, as many as the number says.
     pub(crate) failing: (&'static str, usize),
+    /// Their status and error code; 503 by default.
+    pub(crate) failure: Option<(u16, &'static str)>,
+    /// So many responses end before their last byte.
+    pub(crate) truncated: usize,
+    /// Whether the host name selects the bucket, instead of the path.
+    pub(crate) is_virtual_host: bool,
 }
 
 /// Starts a server on loopback, and returns its URL and state.
@@ -62,8 +74,18 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let [method, target, _] = words[..] else {
         return Ok(());
     };
-    let (status, body) = state.lock().respond(method, target, body);
+    let checksum = format!("content-md5: {}", STANDARD.encode(Md5::digest(&body)));
+    let mut state = state.lock();
+    let (status, mut body) = match method == "PUT" && !head.contains(&checksum) {
+        true => (400, b"<Error><Code>InvalidRequest</Code></Error>".to_vec()),
+        false => state.respond(method, target, body),
+    };
     let length = body.len();
+    if state.truncated > 0 {
+        state.truncated -= 1;
+        body.pop();
+    }
+    drop(state);
     write!(
         stream,
         "HTTP/1.1 {status} \r\nconnection: close\r\netag: \"tag\"\r\ncontent-length: {length}\r\n\r\n"
@@ -82,15 +104,27 @@ impl State {
         if !query["X-Amz-Credential"].starts_with("known/") {
             return error(403, "InvalidAccessKeyId");
         }
-        if self.failing.1 > 0 && target.contains(self.failing.0) {
+        let is_in_request = |word| method == word || target.contains(word);
+        if self.failing.1 > 0 && self.failing.0.split(' ').all(is_in_request) {
             self.failing.1 -= 1;
-            return error(503, "SlowDown");
+            let (status, code) = self.failure.unwrap_or((503, "SlowDown"));
+            return error(status, code);
         }
-        let Some(key) = url.path().strip_prefix("/backups/") else {
+        let bucket = if self.is_virtual_host {
+            "/"
+        } else {
+            "/backups/"
+        };
+        let Some(key) = url.path().strip_prefix(bucket) else {
             return error(404, "NoSuchBucket");
         };
         let mut text = String::new();
         match (method, query.contains_key("uploadId")) {
+            ("GET", _) if query.contains_key("uploads") => {
+                let upload =
+                    |key| format!("<Upload><Key>{key}</Key><UploadId>id</UploadId></Upload>");
+                text.extend(self.upload.iter().map(upload));
+            }
             ("GET", _) if key.is_empty() => text = self.list(&query),
             ("GET", _) => {
                 let object = self.objects.get(key);
@@ -101,8 +135,12 @@ impl State {
                 self.parts
                     .insert(query["partNumber"].parse().unwrap(), body),
             ),
-            ("POST", false) => text.push_str("<Result><UploadId>id</UploadId></Result>"),
+            ("POST", false) => {
+                self.upload = Some(key.to_owned());
+                text.push_str("<Result><UploadId>id</UploadId></Result>");
+            }
             ("POST", true) => {
+                self.upload = None;
                 let parts = std::mem::take(&mut self.parts);
                 let listed = String::from_utf8(body).unwrap().matches("<Part>").count();
                 assert_eq!(listed, parts.len());
@@ -110,7 +148,7 @@ impl State {
                     .insert(key.to_owned(), parts.into_values().flatten().collect());
             }
             ("DELETE", false) => drop(self.objects.remove(key)),
-            ("DELETE", true) => self.parts.clear(),
+            ("DELETE", true) => (self.upload, self.parts) = Default::default(),
             _ => return error(405, "MethodNotAllowed"),
         }
         (200, text.into_bytes())

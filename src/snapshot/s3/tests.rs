@@ -1,6 +1,8 @@
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
+use super::flags::Lookup;
 use super::{S3, S3Flags, credentials, mock};
 use crate::snapshot::progress::Progress;
 
@@ -22,6 +24,7 @@ fn client(endpoint: &str, folder: &Path, credentials: &str) -> S3 {
         .unwrap();
     S3 {
         part_bytes: 1000,
+        backoff: s3.backoff.with_min_delay(Duration::ZERO),
         ..s3
     }
 }
@@ -75,6 +78,130 @@ async fn errors_name_the_cause_and_hold_no_credentials() {
         .await
         .unwrap_err();
     assert!(!format!("{error:?}").contains("X-Amz"), "{error:?}");
+}
+
+#[tokio::test]
+async fn transient_failures_are_retried_and_others_are_not() {
+    let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
+    let s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
+    let (file, progress) = (folder.path().join("file"), Progress::hidden());
+    fs::write(&file, [7; 1500]).unwrap();
+    for (request, failure, is_retried) in [
+        ("PUT", (429, "TooManyRequests"), true),
+        ("PUT", (400, "RequestTimeout"), true),
+        ("POST uploadId", (200, "InternalError"), true),
+        ("POST uploadId", (200, "InvalidPart"), false),
+        ("PUT", (403, "AccessDenied"), false),
+    ] {
+        state.lock().failing = (request, 4);
+        state.lock().failure = Some(failure);
+        let uploaded = s3.upload(&file, "name", &progress).await;
+        assert_eq!(uploaded.is_ok(), is_retried, "{failure:?}: {uploaded:?}");
+        assert_eq!(state.lock().upload, None);
+    }
+    state.lock().truncated = 2;
+    s3.download("name", &file, &progress).await.unwrap();
+    assert_eq!(fs::read(&file).unwrap(), [7; 1500]);
+}
+
+#[tokio::test]
+async fn uploads_that_are_dropped_or_abandoned_are_aborted() {
+    let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
+    let mut s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
+    s3.backoff = s3.backoff.with_min_delay(Duration::from_secs(60));
+    let (file, progress) = (folder.path().join("file"), Progress::hidden());
+    fs::write(&file, [7; 1500]).unwrap();
+    state.lock().failing = ("partNumber=2", 1);
+    let has_part = async || !state.lock().parts.is_empty();
+    tokio::select! {
+        uploaded = s3.upload(&file, "name", &progress) => panic!("{uploaded:?}"),
+        has_part = harness::eventually_async(Duration::from_secs(30), has_part) => assert!(has_part),
+    }
+    assert_eq!(state.lock().upload, None);
+
+    let key = "site/a/pintle-20260102T150405.000Z-scheduled-c-m.snapshot";
+    state.lock().upload = Some(key.to_owned());
+    s3.abort_uploads(|name| name.member == "other")
+        .await
+        .unwrap();
+    assert!(state.lock().upload.is_some());
+    s3.abort_uploads(|name| name.member == "m").await.unwrap();
+    assert_eq!(state.lock().upload, None);
+}
+
+#[tokio::test]
+async fn an_endpoint_that_is_named_like_the_bucket_is_probed() {
+    for is_virtual_host in [true, false] {
+        let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
+        state.lock().is_virtual_host = is_virtual_host;
+        let address = endpoint.trim_start_matches("http://").parse().unwrap();
+        let endpoint = endpoint.replace("127.0.0.1", "backups.localhost");
+        let mut s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
+        let tls = tls::HttpsOptions::default().client_config().unwrap();
+        let http = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls)
+            .no_proxy();
+        s3.http = http.resolve("backups.localhost", address).build().unwrap();
+        let file = folder.path().join("credentials");
+        s3.upload(&file, "name", &Progress::hidden()).await.unwrap();
+        assert_eq!(Vec::from_iter(state.lock().objects.keys()), ["site/a/name"]);
+    }
+}
+
+#[test]
+fn the_address_follows_the_region_and_the_lookup_type() {
+    let folder = tempfile::tempdir().unwrap();
+    for (endpoint, region, bucket_lookup_type, expected) in [
+        (
+            None,
+            "eu-west-1",
+            None,
+            "https://backups.s3.eu-west-1.amazonaws.com/",
+        ),
+        (
+            None,
+            "cn-north-1",
+            None,
+            "https://backups.s3.cn-north-1.amazonaws.com.cn/",
+        ),
+        (
+            None,
+            "eu-west-1",
+            Some(Lookup::Path),
+            "https://s3.eu-west-1.amazonaws.com/backups/",
+        ),
+        (
+            Some("s3.example"),
+            "any",
+            None,
+            "https://s3.example/backups/",
+        ),
+        (
+            Some("s3.example"),
+            "any",
+            Some(Lookup::Dns),
+            "https://backups.s3.example/",
+        ),
+        (
+            Some("127.0.0.1"),
+            "any",
+            Some(Lookup::Dns),
+            "needs a host name",
+        ),
+        (None, "s3.example/", None, "not the name of a region"),
+    ] {
+        let flags = S3Flags {
+            endpoint: endpoint.map(str::to_owned),
+            region: Some(region.to_owned()),
+            bucket_lookup_type,
+            ..flags("", folder.path(), mock::CREDENTIALS)
+        };
+        let found = match flags.client() {
+            Ok(s3) => s3.unwrap().configured.base_url().to_string(),
+            Err(error) => error.to_string(),
+        };
+        assert!(found.contains(expected), "{found}");
+    }
 }
 
 #[test]
