@@ -1,5 +1,7 @@
 //! `pintle status`: the state of a cluster as one of its machines sees it. It shows what it can when parts are down.
 
+mod servers;
+
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,10 +16,12 @@ use serde_json::Value;
 use crate::admin::{self, Admin};
 use crate::certificates::{self, Expiry};
 use crate::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
-use crate::server::members::{self, Role, ServerState};
+use crate::health::disk;
+use crate::server::members::{self, ServerState};
 use crate::table::{self, Format};
 use crate::up::lock::Lock;
 use crate::{server, snapshot};
+use servers::Findings;
 
 const API_TIMEOUT: Duration = Duration::from_secs(10);
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
@@ -32,7 +36,7 @@ pub(crate) struct Status {
     output: Format,
 }
 
-/// What the command prints. On a worker node only the process and the certificates are known.
+/// What the command prints. On a worker node only the process, the disks and the certificates are known.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report {
@@ -53,6 +57,7 @@ struct Report {
 struct NodeState {
     name: String,
     is_ready: bool,
+    has_disk_pressure: bool,
     address: String,
     version: String,
 }
@@ -92,13 +97,22 @@ impl Status {
             certificates: certificates::list(data_dir)?,
             ..Report::default()
         };
+        let mut findings = Findings::default();
         if report.is_server {
-            report.last_backup = snapshot::latest(data_dir)?.map(|latest| Backup {
+            let latest = snapshot::latest(data_dir).unwrap_or_else(|error| {
+                report.problems.push(format!("{error:#}"));
+                None
+            });
+            report.last_backup = latest.map(|latest| Backup {
                 time: seconds(latest.time),
                 path: latest.path,
             });
-            let (servers, api) =
-                tokio::join!(members::list(&self.admin), self.read_api(&mut report));
+            let (servers, api, found) = tokio::join!(
+                members::list(&self.admin),
+                self.read_api(&mut report),
+                Findings::read(&self.admin)
+            );
+            findings = found;
             let errors = [servers.map(|servers| report.servers = servers), api];
             // A stopped server explains both.
             if report.pid.is_some() {
@@ -108,7 +122,7 @@ impl Status {
                     .extend(errors.map(|error| format!("{error:#}")));
             }
         }
-        report.find_problems();
+        report.find_problems(&findings, disk::problems(data_dir));
         Ok(report)
     }
 
@@ -129,37 +143,19 @@ impl Status {
 }
 
 impl Report {
-    fn find_problems(&mut self) {
+    fn find_problems(&mut self, findings: &Findings, disks: Vec<String>) {
         let problems = &mut self.problems;
         if self.pid.is_none() {
             problems.push("pintle is not running on this machine".to_owned());
         }
-        let has_leader = self
-            .servers
-            .iter()
-            .any(|server| server.role == Role::Leader);
-        if !self.servers.is_empty() && !has_leader {
-            problems.push("the store has no leader: start the missing servers, or see `pintle server recover`".to_owned());
-        }
-        for server in &self.servers {
-            let name = Some(&server.name).filter(|name| !name.is_empty());
-            let name = name.unwrap_or(&server.id);
-            match server.role {
-                Role::Unreachable => problems.push(format!(
-                    "server {name} is unreachable: start it, or run `pintle server remove {name}`"
-                )),
-                Role::Learner => problems.push(format!("server {name} has not finished joining")),
-                Role::Leader | Role::Follower | Role::Candidate => {}
-            }
-            problems.extend(
-                server
-                    .errors
-                    .iter()
-                    .map(|error| format!("server {name}: {error}")),
-            );
-        }
+        problems.extend(findings.problems(&self.servers, !disks.is_empty()));
+        problems.extend(disks);
         let not_ready = self.nodes.iter().filter(|node| !node.is_ready);
         problems.extend(not_ready.map(|node| format!("node {} is not ready", node.name)));
+        let short = self.nodes.iter().filter(|node| node.has_disk_pressure);
+        problems.extend(
+            short.map(|node| format!("node {} is short of disk space, and evicts pods", node.name)),
+        );
         let expired = self
             .certificates
             .iter()
@@ -231,10 +227,12 @@ impl NodeState {
         let of_type =
             |pointer: &str, kind: &str| array(node, pointer).iter().find(|it| it["type"] == kind);
         let address = of_type("/status/addresses", "InternalIP");
+        let has =
+            |kind| of_type("/status/conditions", kind).is_some_and(|it| it["status"] == "True");
         Self {
             name: text(node, "/metadata/name").to_owned(),
-            is_ready: of_type("/status/conditions", "Ready")
-                .is_some_and(|it| it["status"] == "True"),
+            is_ready: has("Ready"),
+            has_disk_pressure: has("DiskPressure"),
             address: address.map_or("", |it| text(it, "/address")).to_owned(),
             version: text(node, "/status/nodeInfo/kubeletVersion").to_owned(),
         }

@@ -81,6 +81,15 @@ impl Archive {
         })
     }
 
+    /// As [`Archive::continues_from`], if a span begins at `snapshot`. After a power cut none may: the entries that the
+    /// archive lost are written again with the time of the replay.
+    pub(super) fn continues_from_snapshot(&self, snapshot: &Local) -> anyhow::Result<Option<u64>> {
+        if self.spans(std::slice::from_ref(snapshot))?.is_empty() {
+            return Ok(None);
+        }
+        self.continues_from(snapshot.manifest.store.raft_index)
+    }
+
     /// The size of the files that begin after `index`.
     pub(super) fn bytes_after(&self, index: u64) -> anyhow::Result<u64> {
         let later = self.files()?.into_iter().filter(|it| it.0 > index);

@@ -3,13 +3,14 @@
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use apiserver::storage::Route;
 use jiff::Timestamp;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
-use proto::etcdserverpb::{ResponseHeader, SnapshotRequest, StatusRequest};
+use proto::etcdserverpb::{SnapshotRequest, StatusRequest, StatusResponse};
 use store::snapshot::{Digest, Import};
 use tokio::io::AsyncWriteExt as _;
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::directory::{self, Local};
 use super::file::{self, FORMAT, Manifest, Position};
@@ -62,7 +63,18 @@ impl Save {
         writeln!(out, "saved {}", saved.path.display())?;
         if let Some(s3) = s3 {
             let name = saved.manifest.name().to_string();
-            s3.upload(&saved.path, &name, &Progress::shown()).await?;
+            let (mut interrupt, mut terminate) = (
+                signal(SignalKind::interrupt())?,
+                signal(SignalKind::terminate())?,
+            );
+            let progress = Progress::shown();
+            // An upload that is dropped deletes its parts.
+            tokio::select! {
+                uploaded = s3.upload(&saved.path, &name, &progress) => uploaded?,
+                _ = interrupt.recv() => bail!("the upload was interrupted"),
+                _ = terminate.recv() => bail!("the upload was interrupted"),
+            }
+            drop(progress);
             writeln!(out, "uploaded {}", s3.url(&name))?;
         }
         Ok(())
@@ -80,7 +92,7 @@ pub(super) async fn save(
     let files = ClusterFiles::read(data_dir)?;
     let cluster = files.get("ca.crt").and_then(name::cluster_id);
     let cluster = cluster.context("pki/ca.crt holds no certificate")?;
-    let member = identify(store.clone()).await?;
+    let member = status(store.clone()).await?.header.unwrap_or_default();
     let dir = match &destination {
         Destination::File(path) => osutil::fs::parent(path).to_owned(),
         Destination::Directory(dir) => {
@@ -127,15 +139,15 @@ pub(super) async fn save(
     tokio::task::spawn_blocking(pack).await?
 }
 
-/// Gets the IDs of the store's member and cluster.
-pub(super) async fn identify(store: Route) -> anyhow::Result<ResponseHeader> {
+/// Gets the store's status, whose header has the IDs of its member and cluster.
+pub(super) async fn status(store: Route) -> anyhow::Result<StatusResponse> {
     let mut client = MaintenanceClient::new(store);
     let status = client.status(StatusRequest::default()).await;
     let status = status.map_err(|status| {
         let cause = status.message();
         anyhow!("failed to reach the store; is the server running? ({cause})")
     })?;
-    Ok(status.into_inner().header.unwrap_or_default())
+    Ok(status.into_inner())
 }
 
 /// Streams a store's snapshot into a file. Returns a time, in whole milliseconds, that is not before any write in it.

@@ -3,28 +3,51 @@
 //! Each round derives what to do from the files that exist, so that neither a restart nor a failed upload shifts the
 //! schedule or takes an extra snapshot. Every server of a cluster keeps snapshots of its own.
 
+mod ledger;
+
 use std::convert::Infallible;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use apiserver::storage::Route;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use prometheus::{GaugeVec, IntCounterVec};
+use reconcile::metrics::{self, NO_LABELS};
+use tokio::sync::watch;
 
 use super::directory::{self, Local};
 use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
 use super::progress::Progress;
-use super::s3::S3;
+use super::s3::{S3, Unavailable};
 use super::save::{self, Destination};
 use super::target::Target;
+use crate::health::Condition;
+use ledger::Ledger;
 
 /// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 /// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
 const ARCHIVE_BYTES_PER_SNAPSHOT: u64 = 1 << 30;
+/// An unfinished upload of a manual snapshot of this age belongs to a command that was killed.
+const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+static FAILURES: LazyLock<IntCounterVec> = LazyLock::new(|| {
+    let help = "Failed attempts to take, upload or prune scheduled snapshots.";
+    metrics::counter("pintle_snapshot_failures_total", help, NO_LABELS)
+});
+static LAST_SUCCESS: LazyLock<GaugeVec> = LazyLock::new(|| {
+    let help = "Creation time of this server's newest scheduled snapshot in each storage.";
+    metrics::gauge(
+        "pintle_snapshot_last_success_timestamp_seconds",
+        help,
+        &["storage"],
+    )
+});
 
 /// The flags that configure a server's backups.
 #[derive(clap::Args, Clone)]
@@ -52,10 +75,12 @@ struct Schedule<'a> {
     archived: u64,
     /// The snapshot that S3 is up to date with.
     uploaded: Option<Name>,
+    /// Whether the bucket has been listed since the start.
+    has_reached_s3: bool,
 }
 
 impl ScheduleFlags {
-    /// Checks the flags, and that S3 credentials can be read.
+    /// Checks the flags. Unreadable S3 credentials or CAs are only logged: they stop the uploads, not the server.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         let is_off = self.snapshot_interval.is_zero();
         ensure!(
@@ -66,7 +91,16 @@ impl ScheduleFlags {
             !(is_off && self.point_in_time_restore),
             "--point-in-time-restore needs scheduled snapshots: omit --snapshot-interval 0"
         );
-        self.target.s3().map(drop)
+        match self.target.s3() {
+            Err(error) if error.is::<Unavailable>() => {
+                tracing::warn!(
+                    error = format!("{error:#}"),
+                    "failed to set up the S3 client"
+                );
+                Ok(())
+            }
+            checked => checked.map(drop),
+        }
     }
 
     /// Records where snapshots are kept, for `pintle snapshot`.
@@ -79,28 +113,40 @@ impl ScheduleFlags {
         self.point_in_time_restore.then(|| data_dir.join(ARCHIVE))
     }
 
-    /// Takes snapshots for as long as it is polled. The store must be ready.
-    pub(crate) async fn run(&self, data_dir: &Path, store: Route) -> Infallible {
+    /// Takes snapshots for as long as it is polled, and publishes the result of each round. The store must be ready.
+    pub(crate) async fn run(
+        &self,
+        data_dir: &Path,
+        store: Route,
+        condition: watch::Sender<Condition>,
+    ) -> Infallible {
         if self.snapshot_interval.is_zero() {
+            condition.send_replace(Condition::Healthy);
             return std::future::pending().await;
         }
+        let failures = FAILURES.with_label_values(NO_LABELS);
         let mut schedule = Schedule {
             flags: self,
             data_dir,
             store,
             archived: 0,
             uploaded: None,
+            has_reached_s3: false,
         };
-        let mut backoff = FIRST_BACKOFF;
+        let (mut ledger, mut backoff) = (None, FIRST_BACKOFF);
         loop {
-            let wait = match schedule.round().await {
+            let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
+                    condition.send_replace(Condition::Healthy);
                     backoff = FIRST_BACKOFF;
                     wait
                 }
                 Err(error) => {
                     let error = format!("{error:#}");
                     tracing::warn!(error, retry_in = ?backoff, "failed to back up the cluster");
+                    failures.inc();
+                    let message = format!("the scheduled backup failed: {error}");
+                    condition.send_replace(Condition::Failing(message));
                     let wait = backoff;
                     backoff = (wait * 2).min(CHECK_INTERVAL).min(self.snapshot_interval);
                     wait
@@ -112,41 +158,68 @@ impl ScheduleFlags {
 }
 
 impl Schedule<'_> {
-    /// Does what is due, and returns the time until the next snapshot.
-    async fn round(&mut self) -> anyhow::Result<Duration> {
+    /// Does what is due, and returns the time until the next snapshot. The first round opens the ledger.
+    async fn round(&mut self, ledger: &mut Option<Ledger>) -> anyhow::Result<Duration> {
         let dir = self.flags.target.dir(self.data_dir);
-        let member = store_id(save::identify(self.store.clone()).await?.member_id);
+        let status = save::status(self.store.clone()).await?;
+        let member = store_id(status.header.unwrap_or_default().member_id);
         let cluster = name::cluster_of(self.data_dir)?.unwrap_or_default();
         let mut own = directory::list(&dir)?;
         own.retain(|it| {
             let name = Name::parse(&directory::file_name(&it.path));
             name.is_some_and(|name| name.is_scheduled_by(&cluster, &member))
         });
+        let ledger = match ledger {
+            Some(ledger) => ledger,
+            None => ledger.insert(Ledger::open(self.data_dir, &own, status.raft_index)?),
+        };
+        own.retain(|it| ledger.contains(&it.manifest.name()));
         // Snapshots from the future, after the clock was set back, must not delay the next one.
         let mut newest = own
             .iter()
             .rposition(|it| it.manifest.created <= Timestamp::now());
         let current = newest.map(|at| &own[at]);
+        if let Some(current) = current {
+            note_success("local", current.manifest.created);
+        }
         if self.remaining(current).is_zero() || self.archive_needs_snapshot(current).await? {
             let (store, to) = (self.store.clone(), Destination::Directory(dir));
             let hidden = Progress::hidden();
             let saved = save::save(self.data_dir, store, Kind::Scheduled, to, &hidden).await?;
             tracing::info!(path = %saved.path.display(), "saved a snapshot");
+            note_success("local", saved.manifest.created);
+            ledger.add(saved.manifest.name(), self.flags.snapshot_retention.into());
             newest = Some(own.len());
             own.push(saved);
         }
-        let Some(newest) = newest.map(|at| &own[at]) else {
-            return Ok(self.remaining(None));
-        };
-        self.prune(newest, &own)?;
-        let name = newest.manifest.name();
-        if self.uploaded.as_ref() != Some(&name)
-            && let Some(s3) = self.flags.target.s3()?
-        {
-            upload(&s3, newest, self.flags.snapshot_retention.into()).await?;
-            self.uploaded = Some(name);
+        // A store disk that is full must not keep the snapshot from the bucket.
+        let recorded = ledger.save();
+        let newest = newest.map(|at| &own[at]);
+        let pruned = newest.map_or(Ok(()), |newest| self.prune(newest, &own));
+        self.sync_bucket(newest, ledger)
+            .await
+            .and(recorded)
+            .and(pruned)?;
+        Ok(self.remaining(newest))
+    }
+
+    /// Uploads the newest snapshot. Until there is one, it only checks that the bucket can be listed.
+    async fn sync_bucket(&mut self, newest: Option<&Local>, ledger: &Ledger) -> anyhow::Result<()> {
+        let name = newest.map(|it| it.manifest.name());
+        if self.has_reached_s3 && self.uploaded == name {
+            return Ok(());
         }
-        Ok(self.remaining(Some(newest)))
+        let Some(s3) = self.flags.target.s3()? else {
+            return Ok(());
+        };
+        match newest {
+            Some(newest) => {
+                upload(&s3, newest, ledger, self.flags.snapshot_retention.into()).await?
+            }
+            None => drop(s3.list().await?),
+        }
+        (self.has_reached_s3, self.uploaded) = (true, name);
+        Ok(())
     }
 
     /// The time until the next snapshot is due. Without any, the interval counts from the creation of the store.
@@ -170,9 +243,14 @@ impl Schedule<'_> {
         if archive.bytes_after(index)? > ARCHIVE_BYTES_PER_SNAPSHOT {
             return Ok(true);
         }
-        let from = self.archived.max(index);
+        let (archived, path, manifest) =
+            (self.archived, newest.path.clone(), newest.manifest.clone());
+        let scan = move || match archived < index {
+            true => archive.continues_from_snapshot(&Local { path, manifest }),
+            false => archive.continues_from(archived),
+        };
         // A damaged file is a gap like any other.
-        let last = tokio::task::spawn_blocking(move || archive.continues_from(from).ok()?).await?;
+        let last = tokio::task::spawn_blocking(scan).await?.ok().flatten();
         self.archived = last.unwrap_or(0);
         Ok(last.is_none())
     }
@@ -197,15 +275,36 @@ impl Schedule<'_> {
 }
 
 /// Uploads a scheduled snapshot unless the bucket has it, and only then applies the retention there.
-async fn upload(s3: &S3, snapshot: &Local, keep: usize) -> anyhow::Result<()> {
+async fn upload(s3: &S3, snapshot: &Local, ledger: &Ledger, keep: usize) -> anyhow::Result<()> {
     let name = snapshot.manifest.name();
-    let names: Vec<Name> = s3.list().await?.into_iter().map(|it| it.0).collect();
+    let mut names: Vec<Name> = s3.list().await?.into_iter().map(|it| it.0).collect();
+    let is_abandoned = |other: &Name| match other.kind {
+        Kind::Scheduled => ledger.contains(other),
+        Kind::Manual => {
+            (&other.cluster, &other.member) == (&name.cluster, &name.member)
+                && Timestamp::now().duration_since(other.created) > ABANDONED_AFTER
+        }
+    };
+    // The credentials may not allow this.
+    if let Err(error) = s3.abort_uploads(is_abandoned).await {
+        tracing::info!(
+            error = format!("{error:#}"),
+            "failed to clean up unfinished uploads"
+        );
+    }
     if !names.contains(&name) {
         let (text, hidden) = (name.to_string(), Progress::hidden());
         s3.upload(&snapshot.path, &text, &hidden).await?;
     }
+    note_success("s3", name.created);
+    names.retain(|it| ledger.contains(it));
     for expired in name.expired(names, keep) {
         s3.delete(&expired.to_string()).await?;
     }
     Ok(())
+}
+
+fn note_success(storage: &str, created: Timestamp) {
+    let gauge = LAST_SUCCESS.with_label_values(&[storage]);
+    gauge.set(created.as_duration().as_secs_f64());
 }

@@ -93,6 +93,9 @@ fn a_span_reaches_from_a_snapshot_of_the_same_history_to_the_next_gap() {
     ] {
         assert_eq!(archive.continues_from(index).unwrap(), last, "{index}");
     }
+    let continues = |second| archive.continues_from_snapshot(&snapshot(65, second, CLUSTER));
+    assert_eq!(continues(65).unwrap(), Some(69));
+    assert_eq!(continues(64).unwrap(), None, "entry 65 was replayed later");
     let firsts = || Vec::from_iter(archive.files().unwrap().into_iter().map(|it| it.0));
     archive.prune(&snapshot(19, 19, CLUSTER), true).unwrap();
     assert_eq!(firsts(), [10, 20, 60]);

@@ -1,0 +1,67 @@
+//! A server's problems: what its monitor finds and `pintle status` lists.
+//!
+//! ```text
+//! disk, membership, backups ─▶ up::monitor ─▶ metrics, Events
+//!   │                               └─▶ record, in the store ─▶ `pintle status` on every server
+//!   └──────────────────────────────────────────────────────────▶ `pintle status` on this machine
+//! ```
+
+pub(crate) mod disk;
+pub(crate) mod membership;
+pub(crate) mod record;
+
+use std::time::Duration;
+
+use tonic::{Response, Status};
+
+/// For one request to a store member.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A kind of problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reason {
+    BackupFailed,
+    DiskFull,
+    SplitMembership,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Condition {
+    /// The check has not completed, so its last result still counts.
+    Unknown,
+    Healthy,
+    /// With a description for the operator.
+    Failing(String),
+}
+
+impl Reason {
+    pub(crate) const ALL: [Self; 3] = [Self::BackupFailed, Self::DiskFull, Self::SplitMembership];
+
+    /// Its name in Events, metrics and the store.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::BackupFailed => "BackupFailed",
+            Self::DiskFull => "DiskFull",
+            Self::SplitMembership => "SplitMembership",
+        }
+    }
+}
+
+impl Condition {
+    /// Failing if there is any message.
+    pub(crate) fn of(messages: &[String]) -> Self {
+        match messages {
+            [] => Self::Healthy,
+            _ => Self::Failing(messages.join("; ")),
+        }
+    }
+}
+
+/// Waits for a store member's response, but not for long.
+async fn within<T>(request: impl Future<Output = tonic::Result<Response<T>>>) -> tonic::Result<T> {
+    match tokio::time::timeout(REQUEST_TIMEOUT, request).await {
+        Ok(response) => response.map(Response::into_inner),
+        Err(_) => Err(Status::deadline_exceeded("request timed out")),
+    }
+}

@@ -1,0 +1,66 @@
+//! Split membership: a server in the store's member list that serves another cluster, because it was restored,
+//! recovered or founded again.
+
+use std::path::Path;
+
+use apiserver::storage::Route;
+use futures::future::join_all;
+use proto::etcdserverpb::cluster_client::ClusterClient;
+use proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use proto::etcdserverpb::{self as pb};
+
+use super::within;
+use crate::admin;
+
+/// A store member's view of its cluster.
+pub(crate) struct View {
+    pub(crate) member_id: u64,
+    pub(crate) members: Vec<pb::Member>,
+    cluster_id: u64,
+    /// 0 if it knows none.
+    leader: u64,
+}
+
+impl View {
+    /// Asks the member behind `route`, which needs no quorum to respond.
+    pub(crate) async fn read(route: Route) -> tonic::Result<Self> {
+        let status =
+            within(MaintenanceClient::new(route.clone()).status(pb::StatusRequest {})).await?;
+        let request = pb::MemberListRequest::default();
+        let list = within(ClusterClient::new(route).member_list(request)).await?;
+        let header = status.header.unwrap_or_default();
+        Ok(Self {
+            member_id: header.member_id,
+            members: list.members,
+            cluster_id: header.cluster_id,
+            leader: status.leader,
+        })
+    }
+
+    /// One message for each other member whose address serves another cluster.
+    pub(crate) async fn problems(&self, data_dir: &Path) -> Vec<String> {
+        let check = async |member: &pb::Member| {
+            let route = admin::store_at(data_dir, member.client_ur_ls.get(..1)?).ok()?;
+            let (other, name) = (Self::read(route).await.ok()?, &member.name);
+            self.is_split_from(&other).then(|| {
+                format!(
+                    "the membership is split: the address of server {name} serves a separate cluster. Stop the \
+                     servers whose data you do not want, and join them again"
+                )
+            })
+        };
+        let others = self.members.iter().filter(|it| it.id != self.member_id);
+        join_all(others.map(check))
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    fn is_split_from(&self, other: &Self) -> bool {
+        // A member that lags may not know this one yet, but has no leader of its own.
+        let has_own_leader = other.leader != 0 && other.leader != self.leader;
+        let knows_this = other.members.iter().any(|it| it.id == self.member_id);
+        other.cluster_id != self.cluster_id || (has_own_leader && !knows_this)
+    }
+}
