@@ -10,6 +10,7 @@ mod control_plane;
 mod data_dir;
 mod doctor;
 mod down;
+mod health;
 mod image;
 mod import;
 mod install;

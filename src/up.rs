@@ -26,6 +26,7 @@ pub(crate) mod imported;
 mod log;
 pub(crate) mod machine;
 pub(crate) mod memory;
+mod monitor;
 pub(crate) mod node;
 pub(crate) mod node_config;
 pub(crate) mod node_name;

@@ -44,9 +44,10 @@ impl Up {
             {
                 encryption::check_not_needed(&self.data_dir, route.clone()).await?;
             }
-            let backups = self.server.snapshots.run(&self.data_dir, route.clone());
+            let kv = kv.await.ok();
+            let (ready, backups) = self.back_up_and_monitor(route.clone(), kv.clone(), ready);
             let mut flags = self.api_flags(pki, node_config, peer)?;
-            flags.local_txn = kv.await.ok().map(|kv| {
+            flags.local_txn = kv.map(|kv| {
                 LocalTxn::new(move |request| {
                     let kv = kv.clone();
                     Box::pin(async move { kv.txn(request).await })
