@@ -79,8 +79,11 @@ impl Up {
         let (ca, pair) = (&pki.ca.cert_pem, &pki.admin);
         let text = pki::kubeconfig(&url, ca, &pair.cert_pem, &pair.key_pem, "kubernetes-admin");
         let path = self.data_dir.join("admin.kubeconfig");
-        osutil::fs::write_private(&path, text.as_bytes())
-            .with_context(|| format!("failed to write {}", path.display()))?;
+        // A start must also succeed on a full disk.
+        if !std::fs::read(&path).is_ok_and(|found| found == text.as_bytes()) {
+            osutil::fs::write_private(&path, text.as_bytes())
+                .with_context(|| format!("failed to write {}", path.display()))?;
+        }
         let greeting = format!(
             "Kubernetes is ready at {url}\n\n    export KUBECONFIG={}\n",
             path.display()
