@@ -1,8 +1,9 @@
-//! The eviction manager: under node pressure it garbage collects unused images first, then evicts pods one at a time.
+//! The eviction manager: under node pressure it garbage collects unused images first, then frees what the hooks can,
+//! then evicts pods one at a time.
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/eviction` and `pkg/kubelet/images/image_gc_manager.go`.
 
-mod disk_usage;
+pub(crate) mod disk_usage;
 mod disruption;
 mod images;
 mod rank;
@@ -54,16 +55,24 @@ pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
                 tracing::warn!(%error, "failed to garbage collect unused images");
             }
         }
-        // Removed images may have been enough.
-        let disk = disk
-            && Free::detect(&shared.settings.root_dir)
-                .short(least)
-                .contains(&Kind::Disk);
+        let disk = disk && !reclaim_disk(shared).await;
         if short.contains(&Kind::Memory) || disk {
             evict(shared, workers, &free, disk).await;
         }
         tokio::time::sleep(PERIOD).await;
     }
+}
+
+/// Has the hooks free disk space until the pressure is over, and returns whether it is.
+async fn reclaim_disk(shared: &Shared) -> bool {
+    let settings = &shared.settings;
+    let short = || Free::detect(&settings.root_dir).short(&settings.eviction_hard);
+    while short().contains(&Kind::Disk) {
+        if !shared.hooks.reclaim_disk().await {
+            return false;
+        }
+    }
+    true
 }
 
 /// Evicts the pod that exceeds its requests the most.

@@ -23,6 +23,17 @@ pub struct MountedClaim {
     pub volume: String,
     /// Where it is mounted on the node.
     pub path: PathBuf,
+    /// Its usage, if it shares a file system with other data.
+    pub usage: Option<VolumeUsage>,
+}
+
+/// The measured usage of a volume, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct VolumeUsage {
+    /// What its files take.
+    pub used: u64,
+    /// Its size.
+    pub capacity: u64,
 }
 
 /// The pods that this node runs, with the status that the kubelet knows, which is at least as new as what

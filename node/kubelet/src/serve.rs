@@ -218,7 +218,7 @@ fn share(
         trust_bundles: Collection::new(),
         nodes: Store::default(),
         services: Store::default(),
-        table: Arc::new(Table::default()),
+        table: Arc::new(Table::new(hooks.clone())),
         reports: Queue::new(Duration::from_secs(10)),
         failures: reconcile::FailureLog::default(),
         settings,

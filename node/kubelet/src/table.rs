@@ -9,12 +9,13 @@ use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
+use crate::hooks::Hooks;
 use crate::pod::PodExt;
 use crate::pods::{MountedClaim, Pods, Terminations};
 
 /// This node's pods and their latest statuses, by UID.
-#[derive(Debug, Default)]
 pub(crate) struct Table {
+    hooks: Arc<dyn Hooks>,
     entries: RwLock<BTreeMap<String, Entry>>,
     terminations: Mutex<Terminations>,
 }
@@ -32,6 +33,14 @@ struct Entry {
 }
 
 impl Table {
+    pub(crate) fn new(hooks: Arc<dyn Hooks>) -> Self {
+        Self {
+            hooks,
+            entries: RwLock::default(),
+            terminations: Mutex::default(),
+        }
+    }
+
     /// Stores the API server's pod, keeping the kubelet's own status if it has computed one.
     pub(crate) fn put(&self, pod: &Arc<Pod>) {
         let mut entries = self.entries.write();
@@ -140,7 +149,16 @@ impl Table {
 impl Pods for Table {
     fn claims(&self) -> Vec<MountedClaim> {
         let entries = self.entries.read();
-        entries.values().flat_map(|it| it.claims.clone()).collect()
+        let claims = entries.values().flat_map(|it| &it.claims);
+        let with_usage = |claim: &MountedClaim| {
+            // The mount point of a `local` PersistentVolume has its name.
+            let volume = claim.path.file_name().and_then(|it| it.to_str());
+            MountedClaim {
+                usage: volume.and_then(|it| self.hooks.volume_usage(it)),
+                ..claim.clone()
+            }
+        };
+        claims.map(with_usage).collect()
     }
 
     fn terminations(&self) -> Terminations {

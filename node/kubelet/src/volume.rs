@@ -4,12 +4,12 @@
 //! <root>/pods/<uid>/volumes/kubernetes.io~configmap/<name>   files of the API ([payload], [writer])
 //! <root>/pods/<uid>/volumes/kubernetes.io~empty-dir/<name>
 //! <root>/pods/<uid>/volumes/kubernetes.io~csi/<name>/mount   mounted by a driver ([external])
-//! <root>/pods/<uid>/volumes/kubernetes.io~local-volume/<pv>  a device, or a directory with mount options ([local])
+//! <root>/pods/<uid>/volumes/kubernetes.io~local-volume/<pv>  a `local` PersistentVolume ([local])
 //! <root>/pods/<uid>/etc-hosts, containers/<name>/<random>    what [mounts] adds
 //! ```
 //!
-//! Setup is idempotent and runs on every pod sync. Its disk I/O is brief, except for applying `fsGroup` to a large
-//! PersistentVolume.
+//! The volumes in the pod's directory are brought up to date on every pod sync. [External](external) ones are set up
+//! once per mount.
 
 pub(crate) mod external;
 mod local;
@@ -26,11 +26,14 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Volume};
+pub use local::is_mounted_by_a_pod;
 pub use mount::{remove, unmount_below};
 
+pub use crate::evict::disk_usage::disk_usage;
 use crate::pod::PodExt;
 use crate::pod_certificates::PodCertificates;
 use crate::resources;
+use owner::FsGroup;
 use payload::{Certificates, Payload, Sources};
 
 #[allow(deprecated, reason = "alias of a released name")]
@@ -79,7 +82,14 @@ pub fn prepare(
         bundles: &[],
         issued,
     };
-    prepare_with(folder, sources, none, claims, VolumeLocations::new(), now)
+    let mut places = VolumeLocations::new();
+    for (name, claim) in claims {
+        let path = claim.clone().map_err(|cause| unmounted(name, &cause))?;
+        let applied = FsGroup::of(sources.pod).map_or(Ok(()), |group| group.apply(&path));
+        applied.map_err(|error| unmounted(name, &text(error)))?;
+        places.insert(name.clone(), VolumeLocation::Path(path));
+    }
+    prepare_with(folder, sources, none, places, now)
 }
 
 /// Like [`prepare`], for a pod that may project certificates, and whose volumes in `places` are ready.
@@ -87,7 +97,6 @@ pub(crate) fn prepare_with(
     folder: &Path,
     sources: &Sources<'_>,
     certificates: Certificates<'_>,
-    claims: &BTreeMap<String, Result<PathBuf, String>>,
     mut places: VolumeLocations,
     now: Timestamp,
 ) -> Result<VolumeLocations, Unmounted> {
@@ -95,18 +104,18 @@ pub(crate) fn prepare_with(
         if places.contains_key(&volume.name) {
             continue;
         }
-        let place = one(folder, volume, sources, certificates, claims, now).map_err(|message| {
-            Unmounted {
-                volume: volume.name.clone(),
-                message: format!(
-                    "MountVolume.SetUp failed for volume {:?} : {message}",
-                    volume.name
-                ),
-            }
-        })?;
+        let place = one(folder, volume, sources, certificates, now)
+            .map_err(|cause| unmounted(&volume.name, &cause))?;
         places.insert(volume.name.clone(), place);
     }
     Ok(places)
+}
+
+fn unmounted(volume: &str, cause: &str) -> Unmounted {
+    Unmounted {
+        volume: volume.to_owned(),
+        message: format!("MountVolume.SetUp failed for volume {volume:?} : {cause}"),
+    }
 }
 
 fn one(
@@ -114,7 +123,6 @@ fn one(
     volume: &Volume,
     sources: &Sources<'_>,
     certificates: Certificates<'_>,
-    claims: &BTreeMap<String, Result<PathBuf, String>>,
     now: Timestamp,
 ) -> Result<VolumeLocation, String> {
     let context = sources.pod.spec().security_context.as_ref();
@@ -129,16 +137,6 @@ fn one(
             source.reference.clone().unwrap_or_default(),
         ));
     }
-    if let Some(claim) = claims.get(&volume.name) {
-        let path = claim.clone()?;
-        if let Some(group) = group {
-            let always = context
-                .and_then(|context| context.fs_group_change_policy.as_deref())
-                .is_none_or(|policy| policy != "OnRootMismatch");
-            owner::give(&path, group, always).map_err(text)?;
-        }
-        return Ok(VolumeLocation::Path(path));
-    }
     let kind = kind(volume).ok_or("volume type is not supported")?;
     let path = folder.join("volumes").join(kind).join(&volume.name);
     let is_new = !path.exists();
@@ -146,7 +144,7 @@ fn one(
     if let Some(source) = &volume.empty_dir {
         empty_dir(&path, source, sources, is_new)?;
         if let Some(group) = group.filter(|_| is_new) {
-            owner::give(&path, group, true).map_err(text)?;
+            owner::give(&path, group).map_err(text)?;
         }
         return Ok(VolumeLocation::Path(path));
     }

@@ -27,7 +27,7 @@ use crate::plugins::socket;
 use crate::pod::PodExt;
 use crate::shared::Shared;
 use crate::tokens::Tokens;
-use crate::volume::owner;
+use crate::volume::owner::FsGroup;
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
@@ -64,6 +64,7 @@ impl Mounter {
         shared: &Arc<Shared>,
         pod: &Arc<Pod>,
         spec: Spec,
+        fs_group: Option<FsGroup>,
         wake: &Arc<Notify>,
     ) -> Self {
         let signals = Arc::<Signals>::default();
@@ -71,6 +72,7 @@ impl Mounter {
             shared: shared.clone(),
             pod: pod.clone(),
             spec: spec.clone(),
+            fs_group,
             signals: signals.clone(),
         };
         Self {
@@ -100,6 +102,8 @@ pub(super) struct Mount {
     pub(super) shared: Arc<Shared>,
     pub(super) pod: Arc<Pod>,
     pub(super) spec: Spec,
+    /// `None` also if it was applied before a restart of the kubelet.
+    fs_group: Option<FsGroup>,
     signals: Arc<Signals>,
 }
 
@@ -326,10 +330,7 @@ impl Mount {
         let target = self.shared.settings.root_dir.join(volume.record.target());
         let applies = self.spec.takes_fs_group(&volume.driver)
             && !driver.supports(Capability::VolumeMountGroup);
-        let group = request::fs_group(&self.pod).filter(|_| applies);
-        let context = self.pod.spec().security_context.as_ref();
-        let policy = context.and_then(|it| it.fs_group_change_policy.as_deref());
-        let always = policy != Some("OnRootMismatch");
+        let group = self.fs_group.filter(|_| applies);
         blocking(move || {
             // Otherwise the runtime would create it, and the pod would write to the node's disk.
             if !record::exists(&target) {
@@ -339,7 +340,7 @@ impl Mount {
                     target.display()
                 )));
             }
-            let given = group.map_or(Ok(()), |group| owner::give(&target, group, always));
+            let given = group.map_or(Ok(()), |group| group.apply(&target));
             given.map_err(|error| std::io::Error::other(format!("failed to apply fsGroup: {error}")))
         })
         .await

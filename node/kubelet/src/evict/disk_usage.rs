@@ -19,8 +19,12 @@ const DIRECTORY: OFlags = OFlags::DIRECTORY
     .union(OFlags::NOFOLLOW)
     .union(OFlags::CLOEXEC);
 
-/// The bytes allocated below `path`, 0 if it does not exist. A tree deeper than [`DEPTH_MAX`] exceeds any limit.
-pub(super) fn disk_usage(path: &Path) -> io::Result<i64> {
+/// The bytes allocated below `path`, 0 if it does not exist. A tree more than 256 levels deep exceeds any limit.
+///
+/// # Errors
+///
+/// If a directory cannot be read.
+pub fn disk_usage(path: &Path) -> io::Result<i64> {
     let root = match rustix::fs::open(path, DIRECTORY, Mode::empty()) {
         Err(Errno::NOENT) => return Ok(0),
         opened => opened?,

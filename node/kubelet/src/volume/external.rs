@@ -10,7 +10,8 @@ use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 use tokio::sync::Notify;
 
-use super::local::LocalVolume;
+use super::local::{self, LocalVolume};
+use super::owner::FsGroup;
 use super::{VolumeLocation, VolumeLocations};
 use crate::csi::{self, Mounter, Spec};
 use crate::pod::PodExt;
@@ -29,24 +30,24 @@ pub(crate) struct ExternalVolumes {
 
 #[derive(Clone)]
 enum Source {
-    /// A local directory that takes the pod's `fsGroup`.
-    Directory(PathBuf),
-    /// A block device, a read-only directory, or one that the runtime is to create.
+    /// A mount point in the pod's directory.
+    Mounted(PathBuf),
+    /// A `hostPath`, or a block device.
     Plain(PathBuf),
     Csi(Box<Spec>),
 }
 
-/// Where the external volumes are.
-#[derive(Default)]
-pub(crate) struct Locations {
-    /// Local directories, to which `fsGroup` is still to be applied.
-    pub(crate) directories: BTreeMap<String, Result<PathBuf, String>>,
-    /// Those that are used as they are.
-    pub(crate) ready: VolumeLocations,
+impl Source {
+    /// Whether it has been unmounted since. Containers would get the empty directory below.
+    fn is_lost(&self) -> bool {
+        matches!(self, Self::Mounted(path) if sys::fs::is_mount_point(path).is_ok_and(|it| !it))
+    }
 }
 
 impl ExternalVolumes {
     /// Resolves claims and starts mounting. Returns `None` while a driver is at work; `wake` is notified then.
+    ///
+    /// A pod that `is_running` got its `fsGroup` before it started, perhaps from an earlier kubelet process.
     ///
     /// # Errors
     ///
@@ -55,40 +56,37 @@ impl ExternalVolumes {
         &mut self,
         shared: &Arc<Shared>,
         pod: &Arc<Pod>,
+        is_running: bool,
         wake: &Arc<Notify>,
-    ) -> Result<Option<Locations>, String> {
+    ) -> Result<Option<VolumeLocations>, String> {
         if !std::mem::replace(&mut self.is_root_checked, true) {
             warn_of_other_root(shared, pod);
         }
-        let (mut locations, mut is_complete) = (Locations::default(), true);
+        let (mut locations, mut is_complete) = (VolumeLocations::new(), true);
+        let fs_group = FsGroup::of(pod).filter(|_| !is_running);
         let mut claims = Vec::new();
         for volume in pod.spec().volumes.as_deref().unwrap_or_default() {
             let name = volume.name.clone();
             let fail =
                 |cause: &str| format!("MountVolume.SetUp failed for volume {name:?} : {cause}");
             let source = match (
-                self.resolved.get(&name),
+                self.resolved.get(&name).filter(|it| !it.is_lost()),
                 &volume.csi,
                 claim_name(pod, volume),
             ) {
                 (Some(source), ..) => source.clone(),
                 (_, Some(inline), _) => Source::Csi(Box::new(Spec::inline(pod, &name, inline))),
                 (.., Some(claim)) => {
-                    let resolved = resolve(shared, pod, volume, &claim).await;
+                    let resolved = resolve(shared, pod, volume, &claim, fs_group).await;
                     resolved.map_err(|cause| fail(&cause))?
                 }
                 _ => continue,
             };
             self.resolved.insert(name.clone(), source.clone());
             let path = match source {
-                Source::Directory(path) => {
-                    claims.extend(mounted_claim(pod, volume, &path));
-                    locations.directories.insert(name, Ok(path));
-                    continue;
-                }
-                Source::Plain(path) => Some(path),
+                Source::Mounted(path) | Source::Plain(path) => Some(path),
                 Source::Csi(spec) => {
-                    let start = || Mounter::start(shared, pod, Spec::clone(&spec), wake);
+                    let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
                     let mounter = self.mounters.entry(spec.name.clone()).or_insert_with(start);
                     if mounter.spec != *spec {
                         return Err(fail(
@@ -101,7 +99,7 @@ impl ExternalVolumes {
             claims.extend(path.iter().filter_map(|it| mounted_claim(pod, volume, it)));
             is_complete &= path.is_some();
             let location = path.map(|path| (name, VolumeLocation::Path(path)));
-            locations.ready.extend(location);
+            locations.extend(location);
         }
         shared.table.set_claims(pod.uid(), claims);
         Ok(is_complete.then_some(locations))
@@ -143,6 +141,7 @@ fn mounted_claim(pod: &Pod, volume: &Volume, path: &Path) -> Option<MountedClaim
         pod_uid: pod.uid().to_owned(),
         volume: volume.name.clone(),
         path: path.to_owned(),
+        usage: None,
     })
 }
 
@@ -151,6 +150,7 @@ async fn resolve(
     pod: &Pod,
     volume: &Volume,
     name: &str,
+    fs_group: Option<FsGroup>,
 ) -> Result<Source, String> {
     let (client, namespace) = (&shared.client, pod.namespace());
     let claims: Api<Lenient<PersistentVolumeClaim>> = Api::namespaced(client.clone(), namespace);
@@ -183,40 +183,42 @@ async fn resolve(
     if let Some(csi) = Spec::persistent(&bound, &spec, name, is_read_only) {
         return Ok(Source::Csi(Box::new(csi)));
     }
-    if spec.local.is_some()
-        && let Some(path) = shared.hooks.prepare_volume(pod, &found.0).await?
-    {
-        return Ok(Source::Directory(path));
-    }
-    let path = match (spec.local, spec.host_path) {
-        (Some(local), _) if !Path::new(&local.path).exists() => {
-            return Err(format!("path {:?} does not exist", local.path));
-        }
-        (Some(local), _) if is_block => PathBuf::from(local.path),
-        (Some(local), _) => {
-            let volume = LocalVolume {
-                path: Path::new(&local.path),
-                fs_type: local.fs_type.as_deref().unwrap_or_default(),
-                mount_options: spec.mount_options.as_deref().unwrap_or_default(),
-                is_read_only,
-            };
-            let directory = super::pod_folder(&shared.settings.root_dir, pod.uid());
-            let target = directory.join("volumes/kubernetes.io~local-volume");
-            let path = volume.set_up(&target.join(&bound)).await;
-            path.map_err(|error| error.to_string())?
-        }
-        (_, Some(host)) => super::host_path(&host).map(|()| PathBuf::from(host.path))?,
-        _ => {
-            return Err(
-                "PersistentVolume type is not supported: only csi, local and hostPath are"
-                    .to_owned(),
-            );
-        }
+    let Some(local) = spec.local else {
+        let unsupported =
+            "PersistentVolume type is not supported: only csi, local and hostPath are";
+        let host = spec.host_path.ok_or(unsupported)?;
+        return super::host_path(&host).map(|()| Source::Plain(host.path.into()));
     };
-    Ok(match !is_block && !is_read_only && path.exists() {
-        true => Source::Directory(path),
-        false => Source::Plain(path),
-    })
+    let root = &shared.settings.root_dir;
+    let target = local::target(root, pod.uid(), &bound);
+    if !sys::fs::is_mount_point(&target).map_err(super::text)? {
+        let path = shared.hooks.prepare_volume(pod, &found.0).await?;
+        let path = path.unwrap_or(local.path.into());
+        if !path.exists() {
+            return Err(format!("path {path:?} does not exist"));
+        }
+        if is_block || path.is_file() {
+            return Ok(Source::Plain(path));
+        }
+        let volume = LocalVolume {
+            path: &path,
+            fs_type: local.fs_type.as_deref().unwrap_or_default(),
+            mount_options: spec.mount_options.as_deref().unwrap_or_default(),
+            is_read_only,
+        };
+        volume.set_up(&target).await.map_err(super::text)?;
+    }
+    if let Some(group) = fs_group.filter(|_| !is_read_only) {
+        let is_shared = local::mounts(root, &bound).any(|it| it != target);
+        let path = target.clone();
+        let applying = tokio::task::spawn_blocking(move || match is_shared {
+            true => group.apply_shared(&path),
+            false => group.apply(&path),
+        });
+        let applied = applying.await.unwrap_or_else(|error| Err(error.into()));
+        applied.map_err(|error| format!("failed to apply fsGroup: {error}"))?;
+    }
+    Ok(Source::Mounted(target))
 }
 
 /// A block volume belongs in `volumeDevices`, any other in `volumeMounts`.

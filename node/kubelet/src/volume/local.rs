@@ -1,4 +1,6 @@
 //! `local` PersistentVolumes in `Filesystem` mode: a directory, or a block device that is formatted at its first use.
+//!
+//! Each is mounted in the directory of every pod that uses it, where backup agents look for it.
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -12,6 +14,26 @@ use tokio::sync::Mutex;
 /// Two pods that start together must not both find a device blank.
 static FORMATTING: Mutex<()> = Mutex::const_new(());
 
+/// Where a pod mounts a PersistentVolume. `root` is the kubelet's directory.
+pub(super) fn target(root: &Path, pod_uid: &str, volume: &str) -> PathBuf {
+    let volumes = super::pod_folder(root, pod_uid).join("volumes");
+    volumes.join("kubernetes.io~local-volume").join(volume)
+}
+
+/// The [targets](target) at which a PersistentVolume is mounted.
+pub(super) fn mounts(root: &Path, volume: &str) -> impl Iterator<Item = PathBuf> {
+    let pods = fs::read_dir(root.join("pods")).into_iter().flatten();
+    pods.flatten()
+        .map(move |pod| target(root, &pod.file_name().to_string_lossy(), volume))
+        .filter(|target| sys::fs::is_mount_point(target).unwrap_or(true))
+}
+
+/// Whether a pod of the kubelet with the directory `root` has mounted the `local` PersistentVolume named `volume`.
+#[must_use]
+pub fn is_mounted_by_a_pod(root: &Path, volume: &str) -> bool {
+    mounts(root, volume).next().is_some()
+}
+
 pub(super) struct LocalVolume<'a> {
     pub(super) path: &'a Path,
     /// Empty means ext4 for a blank device, and whatever it has for another.
@@ -21,16 +43,18 @@ pub(super) struct LocalVolume<'a> {
 }
 
 impl LocalVolume<'_> {
-    /// The directory with the volume's files. It is `target` if a mount is needed, which goes with the pod's directory.
-    pub(super) async fn set_up(&self, target: &Path) -> io::Result<PathBuf> {
+    /// Mounts it at `target`, unless something is mounted there.
+    pub(super) async fn set_up(&self, target: &Path) -> io::Result<()> {
         let source = self.path.canonicalize()?;
         let is_device = fs::metadata(&source)?.file_type().is_block_device();
-        if !is_device && self.mount_options.is_empty() {
-            return Ok(source);
-        }
         fs::create_dir_all(target)?;
         if sys::fs::is_mount_point(target)? {
-            return Ok(target.to_owned());
+            return Ok(());
+        }
+        if !is_device && self.mount_options.is_empty() {
+            return rustix::mount::mount_bind_recursive(&source, target).map_err(|error| {
+                io::Error::other(format!("failed to mount {}: {error}", source.display()))
+            });
         }
         let mut mount = command("mount");
         if is_device {
@@ -41,8 +65,7 @@ impl LocalVolume<'_> {
         if !self.mount_options.is_empty() {
             mount.arg("-o").arg(self.mount_options.join(","));
         }
-        run(mount.arg(&source).arg(target)).await?;
-        Ok(target.to_owned())
+        run(mount.arg(&source).arg(target)).await
     }
 
     /// Returns the type to mount the device as.

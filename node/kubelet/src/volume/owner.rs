@@ -2,43 +2,80 @@
 //!
 //! Source of the modes: Kubernetes, `pkg/volume/volume_linux.go`.
 
+#[cfg(test)]
+mod tests;
+
 use std::fs;
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
 use std::path::Path;
 
-/// What the group may do with files.
-const FILE: u32 = 0o660;
-/// What it may do with folders, whose new files are the group's, too.
-const FOLDER: u32 = 0o2770;
+use k8s_openapi::api::core::v1::Pod;
 
-/// Gives all of a folder to a group. Unless `always`, nothing is done if the folder itself is the group's.
-pub(crate) fn give(path: &Path, group: u32, always: bool) -> io::Result<()> {
-    let top = fs::symlink_metadata(path)?;
-    let is_given = top.gid() == group && top.mode() & FOLDER == FOLDER;
-    if is_given && !always {
-        return Ok(());
-    }
-    walk(path, group)
+use crate::pod::PodExt as _;
+
+/// The permissions that files gain.
+const FILE: u32 = 0o660;
+/// The permissions that directories gain.
+const DIRECTORY: u32 = SETGID | 0o770;
+const SETGID: u32 = 0o2000;
+
+/// A pod's `fsGroup` and `fsGroupChangePolicy`.
+#[derive(Clone, Copy)]
+pub(crate) struct FsGroup {
+    group: u32,
+    always: bool,
 }
 
-fn walk(path: &Path, group: u32) -> io::Result<()> {
+impl FsGroup {
+    pub(crate) fn of(pod: &Pod) -> Option<Self> {
+        let context = pod.spec().security_context.as_ref()?;
+        Some(Self {
+            group: context.fs_group?.try_into().ok()?,
+            always: context.fs_group_change_policy.as_deref() != Some("OnRootMismatch"),
+        })
+    }
+
+    /// Applies it to a PersistentVolume or a CSI volume, as its policy says.
+    pub(crate) fn apply(self, path: &Path) -> io::Result<()> {
+        let root = fs::symlink_metadata(path)?;
+        let matches = root.gid() == self.group && root.mode() & DIRECTORY == DIRECTORY;
+        match matches && !self.always {
+            true => Ok(()),
+            false => give(path, self.group),
+        }
+    }
+
+    /// Applies it to a volume that another pod has mounted, unless the volume already has an `fsGroup`: that pod relies
+    /// on the modes that it has set since.
+    pub(crate) fn apply_shared(self, path: &Path) -> io::Result<()> {
+        let root = fs::symlink_metadata(path)?;
+        match root.gid() == self.group || root.mode() & SETGID != 0 {
+            true => Ok(()),
+            false => give(path, self.group),
+        }
+    }
+}
+
+/// Changes a whole tree. The root comes last, so that it matches only once the walk is complete.
+pub(super) fn give(path: &Path, group: u32) -> io::Result<()> {
     let metadata = fs::symlink_metadata(path)?;
+    if metadata.is_dir() {
+        for entry in fs::read_dir(path)? {
+            match give(&entry?.path(), group) {
+                // Another pod has removed it.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                given => given?,
+            }
+        }
+    }
     if metadata.gid() != group {
         lchown(path, None, Some(group))?;
     }
-    if metadata.is_symlink() {
-        return Ok(());
-    }
-    let more = if metadata.is_dir() { FOLDER } else { FILE };
+    let more = if metadata.is_dir() { DIRECTORY } else { FILE };
     let mode = metadata.mode() & 0o7777;
-    if mode | more != mode {
+    if mode | more != mode && !metadata.is_symlink() {
         fs::set_permissions(path, fs::Permissions::from_mode(mode | more))?;
-    }
-    if metadata.is_dir() {
-        for entry in fs::read_dir(path)? {
-            walk(&entry?.path(), group)?;
-        }
     }
     Ok(())
 }

@@ -61,8 +61,9 @@ impl Worker {
             self.fail(pod, "FailedMount", &error.to_string());
             after(INITIAL_BACKOFF)
         })?;
-        let external = self.volumes.sync(&self.shared, pod, &self.wake).await;
-        let external = external.map_err(|message| {
+        let is_running = observed.is_alive();
+        let external = self.volumes.sync(&self.shared, pod, is_running, &self.wake);
+        let external = external.await.map_err(|message| {
             self.fail(pod, "FailedMount", &message);
             after(INITIAL_BACKOFF)
         })?;
@@ -82,8 +83,7 @@ impl Worker {
             bundles: &bundles,
             issued: &self.certificates,
         };
-        let (claims, ready) = (&external.directories, external.ready);
-        match volume::prepare_with(&folder, &sources, certificates, claims, ready, now) {
+        match volume::prepare_with(&folder, &sources, certificates, external, now) {
             Ok(places) => Ok(Setup {
                 values,
                 places,

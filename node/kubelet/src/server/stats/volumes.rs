@@ -18,7 +18,11 @@ pub(super) type Usage = (MountedClaim, Disk);
 pub(super) async fn measure(server: &Server) -> Vec<Usage> {
     let measuring = server.pods.claims().into_iter().map(|claim| async {
         let task = tokio::task::spawn_blocking(move || {
-            let disk = claim.path.is_dir().then(|| Disk::of(&claim.path).ok())??;
+            let mut disk = claim.path.is_dir().then(|| Disk::of(&claim.path).ok())??;
+            if let Some(usage) = claim.usage {
+                (disk.total, disk.used) = (usage.capacity, usage.used);
+                disk.available = disk.available.min(disk.total.saturating_sub(disk.used));
+            }
             Some((claim, disk))
         });
         tokio::time::timeout(TIMEOUT, task).await.ok()?.ok()?

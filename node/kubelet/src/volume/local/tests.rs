@@ -39,7 +39,9 @@ fn set_up(volume: &LocalVolume<'_>, target: &Path) -> Result<PathBuf, String> {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = builder.enable_all().build().unwrap();
     let result = runtime.block_on(volume.set_up(target));
-    result.map_err(|error| error.to_string())
+    result
+        .map(|()| target.to_owned())
+        .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -49,7 +51,7 @@ fn a_blank_device_is_formatted_once_and_shared_by_pods() {
         let mut volume = volume(&device.0);
         let first = set_up(&volume, &root.join("a/v")).unwrap();
         fs::write(first.join("file"), "data").unwrap();
-        assert_eq!(set_up(&volume, &root.join("a/v")).unwrap(), first);
+        set_up(&volume, &first).unwrap();
         let second = set_up(&volume, &root.join("b/v")).unwrap();
         assert_eq!(fs::read(second.join("file")).unwrap(), b"data");
         remove(&root.join("a")).unwrap();
@@ -90,16 +92,24 @@ fn a_device_is_not_formatted_if_it_is_read_only_or_partitioned() {
 }
 
 #[test]
-fn a_directory_is_resolved_and_gets_its_mount_options() {
+fn a_directory_is_mounted_for_the_pod_and_gets_its_mount_options() {
     in_mount_namespace(|root| {
-        let (real, link, target) = (root.join("real"), root.join("link"), root.join("v"));
+        let (real, link, target) = (
+            root.join("real"),
+            root.join("link"),
+            target(root, "uid", "pv"),
+        );
         fs::create_dir(&real).unwrap();
         std::os::unix::fs::symlink("real", &link).unwrap();
         let mut volume = volume(&link);
-        assert_eq!(set_up(&volume, &target).unwrap(), real);
+        set_up(&volume, &target).unwrap();
+        fs::write(target.join("kept"), "").unwrap();
+        assert!(is_mounted_by_a_pod(root, "pv") && !is_mounted_by_a_pod(root, "other"));
+        remove(&target).unwrap();
+        assert!(real.join("kept").exists() && !is_mounted_by_a_pod(root, "pv"));
         let options = ["ro".to_owned()];
         volume.mount_options = &options;
-        assert_eq!(set_up(&volume, &target).unwrap(), target);
+        set_up(&volume, &target).unwrap();
         let error = fs::write(target.join("file"), "").unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::ReadOnlyFilesystem);
         remove(&target).unwrap();
