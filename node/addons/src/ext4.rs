@@ -1,7 +1,7 @@
-//! ext4 file systems in sparse files, mounted through loop devices. All functions block.
+//! ext4 file systems in image files, mounted through loop devices. All functions block.
 
 use std::fs::{self, File, Permissions};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
@@ -15,6 +15,15 @@ const SPARSE_PROBE: u64 = 16 << 20;
 /// # Errors
 /// If the disk has no sparse files, or `mkfs.ext4` is missing or fails.
 pub fn create(image: &Path, staged: &Path, size: u64) -> anyhow::Result<()> {
+    create_sparse(image, staged, size, 16384)
+}
+
+pub(crate) fn create_sparse(
+    image: &Path,
+    staged: &Path,
+    size: u64,
+    bytes_per_inode: u32,
+) -> anyhow::Result<()> {
     let format = || {
         let file = File::create(staged)?;
         file.set_permissions(Permissions::from_mode(0o600))?;
@@ -23,11 +32,7 @@ pub fn create(image: &Path, staged: &Path, size: u64) -> anyhow::Result<()> {
             bail!("the file system has no sparse files");
         }
         file.set_len(size)?;
-        // The defaults for small file systems would stay when it grows.
-        let mut mkfs = command("mkfs.ext4");
-        mkfs.args(["-q", "-F", "-m0", "-b4096", "-i16384", "-I256"]);
-        mkfs.args(["-E", "lazy_itable_init=1,lazy_journal_init=1"]);
-        run(mkfs.arg(staged))?;
+        mkfs(staged, bytes_per_inode)?;
         file.sync_all()?;
         fs::rename(staged, image)?;
         Ok(osutil::fs::sync_name(image)?)
@@ -35,17 +40,31 @@ pub fn create(image: &Path, staged: &Path, size: u64) -> anyhow::Result<()> {
     format().inspect_err(|_| drop(fs::remove_file(staged)))
 }
 
+/// Creates an empty file system in an existing file, and keeps the file's blocks.
+pub(crate) fn mkfs(image: &Path, bytes_per_inode: u32) -> anyhow::Result<()> {
+    // The defaults for small file systems would stay when it grows.
+    let mut mkfs = command("mkfs.ext4");
+    mkfs.args(["-q", "-F", "-m0", "-b4096", "-I256"]);
+    mkfs.arg(format!("-i{bytes_per_inode}"));
+    mkfs.args(["-E", "lazy_itable_init=1,lazy_journal_init=1,nodiscard"]);
+    run(mkfs.arg(image)).map(drop)
+}
+
 /// Mounts the image at an existing directory, unless something is mounted there.
 ///
 /// # Errors
 /// If `mount` fails.
 pub fn mount(image: &Path, target: &Path) -> anyhow::Result<()> {
+    mount_with(image, target, "discard")
+}
+
+pub(crate) fn mount_with(image: &Path, target: &Path, options: &str) -> anyhow::Result<()> {
     if sys::fs::is_mount_point(target)? {
         return Ok(());
     }
     // mount(8) reuses the file's loop device if another mount namespace has one, and frees it with the last unmount.
     let mut mount = command("mount");
-    mount.args(["-t", "ext4", "-o", "loop,discard,noinit_itable"]);
+    mount.args(["-t", "ext4", "-o", &format!("loop,noinit_itable,{options}")]);
     run(mount.arg(image).arg(target))
         .map(drop)
         .with_context(|| format!("failed to mount {}", image.display()))
@@ -63,16 +82,49 @@ pub(crate) fn grow(image: &Path, size: u64) -> anyhow::Result<()> {
         run(command("losetup").arg("--set-capacity").arg(&device))?;
         return run(command("resize2fs").arg(&device)).map(drop);
     }
-    let checked = output(command("e2fsck").args(["-f", "-p"]).arg(image))?;
-    // 1 means that it has repaired something.
-    if !matches!(checked.status.code(), Some(0 | 1)) {
-        bail!("e2fsck failed with {}", checked.status);
-    }
+    check(image, &["-f"])?;
     run(command("resize2fs").arg(image)).map(drop)
 }
 
+/// Replays the journal of an image that is not mounted anywhere, and repairs it if it is marked as having errors.
+pub(crate) fn check(image: &Path, options: &[&str]) -> anyhow::Result<()> {
+    let checked = output(command("e2fsck").arg("-p").args(options).arg(image))?;
+    match checked.status.code() {
+        Some(0) => {}
+        Some(1) => tracing::warn!(image = %image.display(), "e2fsck has repaired a file system"),
+        _ => bail!(
+            "e2fsck failed with {}: if its disk is full, free some space; otherwise copy the image and run \
+             `e2fsck -f {}`",
+            checked.status,
+            image.display()
+        ),
+    }
+    Ok(())
+}
+
+/// Whether the superblock of an image is marked as having errors.
+pub(crate) fn is_marked_with_errors(image: &Path) -> bool {
+    /// The offset of `s_state`, and its bit `EXT4_ERROR_FS`.
+    const STATE: (u64, u8) = (1024 + 58, 2);
+    let mut state = [0];
+    let read = File::open(image).and_then(|file| file.read_exact_at(&mut state, STATE.0));
+    read.is_ok() && state[0] & STATE.1 != 0
+}
+
+/// Whether the kernel has found errors in a mounted file system.
+pub(crate) fn has_errors(mount_point: &Path) -> bool {
+    let count = || {
+        let device = fs::metadata(mount_point).ok()?.dev();
+        let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+        let link = fs::read_link(format!("/sys/dev/block/{major}:{minor}")).ok()?;
+        let directory = Path::new("/sys/fs/ext4").join(link.file_name()?);
+        fs::read_to_string(directory.join("errors_count")).ok()
+    };
+    count().is_some_and(|it| it.trim() != "0")
+}
+
 /// The loop device of an image, which exists while it is mounted in any namespace.
-fn loop_device(image: &Path) -> anyhow::Result<Option<String>> {
+pub(crate) fn loop_device(image: &Path) -> anyhow::Result<Option<String>> {
     let listed = run(command("losetup")
         .args(["-n", "-O", "NAME", "-j"])
         .arg(image))?;

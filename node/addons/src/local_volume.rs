@@ -1,15 +1,26 @@
-//! Dynamically provisioned local volumes. Each is an ext4 file system in a sparse file, so its size limit holds.
+//! Dynamically provisioned local volumes: directories, or ext4 images where the size is a hard limit.
 //!
 //! ```text
-//! PVC with a selected node ─▶ Provisioner ─▶ PV ─▶ kubelet ─▶ VolumeAgent::prepare: create, mount
-//! PVC grown, PV released ───▶ Provisioner ◀── report ◀─────── VolumeAgent: grow, delete
+//! PVC with a selected node ─▶ Provisioner ─▶ pending PV ─▶ VolumeAgent: create
+//! PV no longer pending ◀───── Provisioner ◀── report ◀──────┘
+//!   └─▶ kubelet ─▶ VolumeAgent::prepare: check, mount
+//! PVC grown, PV released ───▶ Provisioner ◀── report ◀──── VolumeAgent: grow, move to the trash
 //! ```
-//! Data is deleted only for a PV that is released and has the reclaim policy `Delete`, never because a PV is missing.
+//! Storage is created only for a pending PV, which no pod can use, so an empty volume never replaces a lost one. Data is
+//! deleted only for a PV that is released and has the reclaim policy `Delete`, never because a PV is missing.
 
 mod agent;
 mod disk;
+mod error;
+mod image;
 mod objects;
 mod provisioner;
+mod record;
+#[cfg(test)]
+mod tests;
+mod trash;
+mod volumes;
+mod worker;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -20,7 +31,14 @@ use serde_json::json;
 use crate::class::Class;
 
 pub use agent::VolumeAgent;
+pub use disk::{Disk, Locked};
+pub use error::VolumeError;
+pub use objects::{Placement, SELECTED_NODE, Volume, manifest};
 pub use provisioner::Provisioner;
+pub use record::{ReclaimPolicy, Record, VolumeType};
+pub use trash::{Trash, Trashed};
+pub use volumes::Volumes;
+pub use worker::AgentSettings;
 
 /// The `provisioner` of StorageClasses.
 pub const PROVISIONER: &str = "pintle.io/local";
@@ -31,6 +49,7 @@ pub const CLASS: Class = Class {
         json!({
             "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "local"},
             "provisioner": PROVISIONER, "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
+            "parameters": {"type": "directory"},
         })
     },
     implementation: "/provisioner",
@@ -41,13 +60,16 @@ const LABEL: &str = "pintle.io/local-volume";
 /// The Node annotation with a [`Report`].
 const ANNOTATION: &str = "pintle.io/local-volumes";
 
-/// What a node reports.
+/// What a node reports. Servers of earlier releases read it too, so it can gain fields but no [`State`].
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Report {
     /// Where its volumes are.
     directory: PathBuf,
     /// The size of the disk, which no volume may exceed.
     capacity: u64,
+    /// Nodes of release a2a9516 create sparse images, whatever a PV asks for.
+    #[serde(default, rename = "supportsTypes")]
+    supports_types: bool,
     /// By the name of the PV.
     volumes: BTreeMap<String, State>,
 }
@@ -55,9 +77,9 @@ struct Report {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum State {
-    /// It has this size, or will be created with it.
+    /// It exists with this size.
     Size(u64),
-    /// Growing or deleting it has failed.
+    /// It is missing, or creating, growing or deleting it has failed.
     Failed(String),
     Deleted,
 }

@@ -1,45 +1,89 @@
-//! Creates, grows and deletes the volumes of one node.
+//! The agent of one node: runs a [worker](super::worker) for each volume, reports on them, and empties the trash.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::time::Duration;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::PersistentVolume;
-use kube::{Api, Client, ResourceExt as _};
-use reconcile::{Controller, Error, informer, run::until};
-use tokio::sync::Mutex;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume};
+use kube::{Api, Client};
+use parking_lot::Mutex;
+use reconcile::{Controller, Error, FailureLog, informer, run::until};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::disk::Disk;
+use super::error::VolumeError;
 use super::objects::Volume;
+use super::record::{ReclaimPolicy, Record};
+use super::volumes::Volumes;
+use super::worker::{AgentSettings, RESYNC_INTERVAL, Shared, Status};
 use super::{ANNOTATION, LABEL, Report, State};
 use crate::annotations::NodeAnnotations;
 use crate::blocking;
 use crate::informer::Changes;
+use crate::warnings::Warnings;
 
-const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a pod's sync waits for a new volume before it reports a failure.
+const CREATION_TIMEOUT: Duration = Duration::from_secs(30);
+/// Events expire after an hour, so a lasting problem is recorded again.
+const WARNING_INTERVAL: Duration = Duration::from_secs(30 * 60);
+/// Up to this age, in seconds, a PV that appears without the pending annotation may be new.
+const MAX_LEGACY_AGE: u64 = 300;
+
+/// The directories of the pods that each PV was prepared for.
+type Users = Arc<Mutex<BTreeMap<String, BTreeSet<PathBuf>>>>;
 
 /// The agent of one node.
 pub struct VolumeAgent {
     node: String,
-    directory: PathBuf,
     annotations: NodeAnnotations,
-    changes: Changes,
-    /// The kubelet's directories of the pods that each volume was prepared for. Held during all work on a disk.
-    users: Mutex<BTreeMap<String, BTreeSet<PathBuf>>>,
+    shared: Shared,
+    /// Only if no settings say what is mounted.
+    users: Option<Users>,
 }
 
 impl VolumeAgent {
-    /// `directory` holds the volumes, and is created with the first one.
+    /// An agent that keeps deleted volumes for a day and measures none. `directory` holds the volumes, and is created
+    /// with the first one.
     #[must_use]
     pub fn new(node: String, directory: PathBuf, annotations: NodeAnnotations) -> Self {
+        let users = Users::default();
+        let known = users.clone();
+        let settings = AgentSettings {
+            trash_retention: Duration::from_secs(24 * 60 * 60),
+            is_mounted: Arc::new(move |name| {
+                let pods = known.lock().get(name).cloned().unwrap_or_default();
+                pods.iter().any(|it| it.exists())
+            }),
+            disk_usage: |_| Err(std::io::ErrorKind::Unsupported.into()),
+        };
+        Self {
+            users: Some(users),
+            ..Self::with_settings(node, directory, annotations, settings)
+        }
+    }
+
+    /// As [`new`](Self::new), with settings.
+    #[must_use]
+    pub fn with_settings(
+        node: String,
+        directory: PathBuf,
+        annotations: NodeAnnotations,
+        settings: AgentSettings,
+    ) -> Self {
+        let shared = Shared {
+            volumes: Volumes::new(directory),
+            settings,
+            statuses: watch::Sender::default(),
+        };
         Self {
             node,
-            directory,
             annotations,
-            changes: Changes::default(),
-            users: Mutex::default(),
+            shared,
+            users: None,
         }
     }
 
@@ -52,80 +96,172 @@ impl VolumeAgent {
         volume: &PersistentVolume,
         user: PathBuf,
     ) -> Result<Option<PathBuf>, String> {
-        let Some(Volume { node, size, .. }) = Volume::of(volume.clone()) else {
+        let Some(volume) = Volume::of(volume.clone()) else {
             return Ok(None);
         };
-        if node != self.node {
-            return Err(format!("the volume is on node {node}"));
+        if volume.node != self.node {
+            return Err(format!("the volume is on node {}", volume.node));
         }
-        let name = volume.name_any();
-        let mut users = self.users.lock().await;
-        let users = users.entry(name.clone()).or_default();
-        users.retain(|it| it.exists() && *it != user);
-        let (disk, is_unused) = (Disk::new(&self.directory, &name), users.is_empty());
-        let mounted = blocking(move || {
-            // The reconcile loop reports a failure.
-            _ = disk.grow(size, is_unused);
-            disk.mount(size).map(|()| disk.data())
+        let (directory, name) = (
+            volume.directory.clone(),
+            volume.record.persistent_volume.clone(),
+        );
+        if volume.is_pending {
+            self.await_creation(&directory)
+                .await
+                .map_err(|error| error.to_string())?;
+        }
+        let shared = self.shared.clone();
+        let prepared = blocking(move || {
+            let disk = shared.volumes.disk(&volume.directory).lock()?;
+            disk.prepare(volume.record.size, shared.is_used(&volume))
         });
-        let path = mounted.await.map_err(|error| format!("{error:#}"))?;
-        users.insert(user);
-        self.changes.notify();
+        let path = prepared.await.map_err(|error| error.to_string())?;
+        self.shared.update(&directory, |status| status.mounts += 1);
+        if let Some(users) = &self.users {
+            let mut users = users.lock();
+            users.retain(|_, pods| pods.iter().any(|it| it.exists()));
+            users.entry(name).or_default().insert(user);
+        }
         Ok(Some(path))
     }
 
+    /// The used bytes and the size of a PV that is a directory, once it has been measured.
+    #[must_use]
+    pub fn usage(&self, name: &str) -> Option<(u64, u64)> {
+        self.shared.statuses.borrow().values().find_map(|status| {
+            let record = &status.volume.as_ref()?.record;
+            let used = status.used.filter(|_| record.persistent_volume == name)?;
+            Some((used, record.size))
+        })
+    }
+
+    /// Purges the oldest volume of the trash if that is on the file system of `path`. Returns whether it has.
+    pub async fn reclaim(&self, path: &Path) -> bool {
+        let (trash, path) = (self.shared.volumes.trash(), path.to_owned());
+        blocking(move || {
+            let device = |path: &Path| path.metadata().map(|it| it.dev()).ok();
+            let entries = trash.list().unwrap_or_default();
+            device(&trash.0) == device(&path)
+                && entries.iter().any(|it| trash.purge_early(it).is_ok())
+        })
+        .await
+    }
+
+    /// Waits until the PV records that the volume exists. Data written earlier could be replaced by an empty volume.
+    async fn await_creation(&self, directory: &str) -> Result<(), VolumeError> {
+        let outcome = |all: &BTreeMap<String, Status>| {
+            let status = all.get(directory)?;
+            match &status.state {
+                _ if !status.volume.as_ref()?.is_pending => Some(Ok(())),
+                Some(State::Failed(cause)) => Some(Err(cause.clone())),
+                _ => None,
+            }
+        };
+        let mut statuses = self.shared.statuses.subscribe();
+        let waiting = statuses.wait_for(|all| outcome(all).is_some());
+        drop(tokio::time::timeout(CREATION_TIMEOUT, waiting).await);
+        let outcome = outcome(&statuses.borrow());
+        let waiting = || Err("waiting for the provisioner".to_owned());
+        outcome
+            .unwrap_or_else(waiting)
+            .map_err(VolumeError::NotCreated)
+    }
+
     async fn reconcile(&self, client: Client) -> Result<(), Error> {
-        let config = informer::config().labels(LABEL);
-        let volumes = self.changes.watch(Api::all(client), config, Volume::of);
-        volumes.synced().await;
+        let (changes, config) = (Changes::default(), informer::config().labels(LABEL));
+        let cache = changes.watch(Api::all(client.clone()), config, Volume::of);
+        cache.synced().await;
+        let own = || {
+            let all = cache.all().into_iter().filter_map(|(_, it)| (*it).clone());
+            all.filter(|it| it.node == self.node).collect::<Vec<_>>()
+        };
+        let mut workers = Workers::new(&own());
+        let mut statuses = self.shared.statuses.subscribe();
+        let (mut warnings, mut warned) = (Warnings::new(&client, self.name()), Instant::now());
         loop {
-            let mut report = Report {
-                directory: self.directory.clone(),
-                capacity: self.capacity(),
-                volumes: BTreeMap::new(),
+            let volumes = own();
+            workers.update(&volumes, &self.shared, &client);
+            let current = statuses.borrow_and_update().clone();
+            let (disk, known) = (
+                self.shared.volumes.clone(),
+                current.keys().cloned().collect(),
+            );
+            let (capacity, is_overcommitted, is_used) = blocking(move || {
+                retain_orphans(&disk, &known);
+                (
+                    disk.capacity(),
+                    disk.is_overcommitted(),
+                    disk.path().exists(),
+                )
+            })
+            .await;
+            let report = Report {
+                directory: self.shared.volumes.path().to_owned(),
+                capacity,
+                supports_types: true,
+                volumes: volumes
+                    .iter()
+                    .filter_map(|it| state(it, &current))
+                    .collect(),
             };
-            for (key, volume) in volumes.all() {
-                if let Some(volume) = Option::as_ref(&volume).filter(|it| it.node == self.node) {
-                    let state = self.sync(&key.name, volume).await;
-                    report.volumes.insert(key.name, state);
-                }
-            }
             self.annotations.set(ANNOTATION, Some(&report));
-            let has_failed = report
-                .volumes
-                .values()
-                .any(|it| matches!(it, State::Failed(_)));
-            self.changes
-                .wait(has_failed.then_some(RETRY_INTERVAL))
-                .await;
-        }
-    }
-
-    async fn sync(&self, name: &str, volume: &Volume) -> State {
-        let mut users = self.users.lock().await;
-        if volume.is_finished {
-            users.remove(name);
-        }
-        let is_unused = users
-            .get(name)
-            .is_none_or(|pods| !pods.iter().any(|it| it.exists()));
-        let (disk, volume) = (Disk::new(&self.directory, name), volume.clone());
-        let synced = blocking(move || {
-            if volume.is_deletable {
-                return disk.delete().map(|()| State::Deleted);
+            if warned.elapsed() >= WARNING_INTERVAL {
+                warnings.finish();
+                warned = Instant::now();
             }
-            disk.grow(volume.size, is_unused)
-                .map(|()| State::Size(volume.size))
-        });
-        synced
-            .await
-            .unwrap_or_else(|error| State::Failed(format!("{error:#}")))
+            self.warn(&mut warnings, &current, is_overcommitted);
+            tokio::select! {
+                () = changes.wait(is_used.then_some(RESYNC_INTERVAL)) => {}
+                _ = statuses.changed() => {}
+            }
+        }
     }
 
-    fn capacity(&self) -> u64 {
-        let mut existing = self.directory.ancestors();
-        let disk = existing.find_map(|path| rustix::fs::statvfs(path).ok());
-        disk.map_or(0, |it| it.f_blocks.saturating_mul(it.f_frsize))
+    fn warn(
+        &self,
+        warnings: &mut Warnings,
+        statuses: &BTreeMap<String, Status>,
+        is_overcommitted: bool,
+    ) {
+        for status in statuses.values() {
+            let Some(volume) = &status.volume else {
+                continue;
+            };
+            let claim = volume.claim.as_ref();
+            let claim = claim.filter(|it| it.uid.is_some() && !volume.is_released);
+            for (reason, message) in status.warnings() {
+                warnings.add(claim.unwrap_or(&volume.reference), reason, message);
+            }
+        }
+        if is_overcommitted {
+            let node = ObjectReference {
+                kind: Some("Node".to_owned()),
+                name: Some(self.node.clone()),
+                uid: Some(self.node.clone()),
+                ..ObjectReference::default()
+            };
+            let message = "Sparse volume images may grow by more than the disk has free, and lose writes if it fills \
+                           up: see `pintle volume list`";
+            warnings.add(&node, "VolumesOvercommitted", message.to_owned());
+        }
+        warnings.finish();
+    }
+
+    /// Runs also while the API server is unreachable, which a full disk may be the cause of.
+    async fn empty_trash(&self) -> Result<(), Error> {
+        let failures = FailureLog::default();
+        loop {
+            let volumes = &self.shared.volumes;
+            if !tokio::fs::try_exists(volumes.path()).await.unwrap_or(true) {
+                let mut statuses = self.shared.statuses.subscribe();
+                drop(statuses.wait_for(|all| !all.is_empty()).await);
+            }
+            let (trash, retention) = (volumes.trash(), self.shared.settings.trash_retention);
+            let swept = blocking(move || trash.sweep(retention, Timestamp::now())).await;
+            failures.track("empty the trash of", volumes.path().display(), &swept);
+            tokio::time::sleep(RESYNC_INTERVAL).await;
+        }
     }
 }
 
@@ -135,8 +271,87 @@ impl Controller for VolumeAgent {
         "local-volumes"
     }
 
-    /// `client` must be allowed to list and watch PersistentVolumes.
+    /// `client` must be allowed to list and watch PersistentVolumes, and to create Events.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, self.reconcile(client)).await
+        let both = async { tokio::try_join!(self.reconcile(client), self.empty_trash()).map(drop) };
+        until(&stop, both).await
+    }
+}
+
+/// The channels to the workers, by the names of their directories. A worker ends when its channel is dropped.
+pub(super) struct Workers {
+    channels: BTreeMap<String, watch::Sender<Volume>>,
+    /// The directories of all PVs without a type that this agent has seen.
+    legacy: BTreeSet<String>,
+}
+
+impl Workers {
+    pub(super) fn new(existing: &[Volume]) -> Self {
+        Self {
+            channels: BTreeMap::new(),
+            legacy: existing.iter().map(|it| it.directory.clone()).collect(),
+        }
+    }
+
+    /// Whether a server of release a2a9516 has just provisioned a PV, as the leader during an upgrade does.
+    pub(super) fn is_new(&mut self, volume: &Volume, now: Timestamp) -> bool {
+        volume.legacy_creation.is_some_and(|created| {
+            self.legacy.insert(volume.directory.clone())
+                && now.as_second().abs_diff(created) <= MAX_LEGACY_AGE
+        })
+    }
+
+    fn update(&mut self, volumes: &[Volume], shared: &Shared, client: &Client) {
+        // Of several PVs with one directory, the one that most needs the data comes last and wins.
+        let mut sorted: Vec<&Volume> = volumes.iter().collect();
+        sorted.sort_by_key(|it| (!it.is_deletable, !it.is_released));
+        let wanted: BTreeMap<&String, &Volume> =
+            sorted.into_iter().map(|it| (&it.directory, it)).collect();
+        self.channels.retain(|name, _| wanted.contains_key(name));
+        shared.statuses.send_if_modified(|all| {
+            all.retain(|name, _| wanted.contains_key(name));
+            for name in wanted.keys() {
+                all.entry((*name).clone()).or_default();
+            }
+            false
+        });
+        for (name, volume) in wanted {
+            if let Some(channel) = self.channels.get(name).filter(|it| !it.is_closed()) {
+                channel.send_if_modified(|old| std::mem::replace(old, volume.clone()) != *volume);
+                continue;
+            }
+            let (channel, desired) = watch::channel(volume.clone());
+            let is_new = self.is_new(volume, Timestamp::now());
+            tokio::spawn(shared.clone().work(client.clone(), desired, is_new));
+            self.channels.insert(name.clone(), channel);
+        }
+    }
+}
+
+/// A PV's entry in the report.
+fn state(volume: &Volume, statuses: &BTreeMap<String, Status>) -> Option<(String, State)> {
+    let (name, status) = (
+        &volume.record.persistent_volume,
+        statuses.get(&volume.directory)?,
+    );
+    let is_superseded = status.volume.as_ref()?.record.persistent_volume != *name;
+    let state = match is_superseded && volume.is_deletable {
+        true => State::Deleted,
+        false => status.state.clone()?,
+    };
+    Some((name.clone(), state))
+}
+
+/// Records `Retain` for the volumes without a PV. Its last edit may have been missed, and nobody has asked for deletion.
+fn retain_orphans(volumes: &Volumes, known: &BTreeSet<String>) {
+    for (disk, record) in volumes.readable() {
+        if record.reclaim_policy == ReclaimPolicy::Delete && !known.contains(disk.name()) {
+            let retained = Record {
+                reclaim_policy: ReclaimPolicy::Retain,
+                ..record
+            };
+            // The next pass tries again.
+            _ = disk.try_lock().and_then(|it| it.update(&retained));
+        }
     }
 }

@@ -1,39 +1,63 @@
 //! PVs and PVCs, reduced to what provisioning needs.
 
-use api::quantity::Quantity;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use api::quantity::{Format, Quantity};
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::api::resource;
 use kube::{Resource as _, ResourceExt as _};
-use std::collections::BTreeMap;
+use serde_json::{Value, json};
 
-use super::PROVISIONER;
+use super::disk::Disk;
+use super::record::{ReclaimPolicy, Record, VolumeType};
+use super::{LABEL, PROVISIONER};
 
-pub(super) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
-pub(super) const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
-/// The annotation of a PV with the name of its node.
-pub(super) const NODE: &str = "pintle.io/node";
+/// The annotation of a PVC with the node for which it is provisioned.
+pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const CLAIM_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
+/// The annotation of a PV with the name of its node.
+const NODE: &str = "pintle.io/node";
+/// The annotation of a PV with its [`VolumeType`]. Those of release a2a9516 lack it.
+const TYPE: &str = "pintle.io/volume-type";
+/// The annotation of a PV whose node has not yet reported its creation.
+pub(super) const PENDING: &str = "pintle.io/pending-creation";
+/// Keeps a PV until its data is deleted.
+pub(super) const FINALIZER: &str = "pintle.io/local-volume";
 
 /// A provisioned PV.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Volume {
-    pub(super) reference: ObjectReference,
-    pub(super) node: String,
-    pub(super) size: u64,
+pub struct Volume {
+    /// The name of its node.
+    pub node: String,
+    /// The name of its directory there, which is the PV's unless the PV was recreated under another.
+    pub directory: String,
+    /// What the node records about it.
+    pub record: Record,
+    /// Its claim is gone.
+    pub is_released: bool,
+    /// It is finished, and its data is not to be retained.
+    pub is_deletable: bool,
+    /// Its storage may not exist yet.
+    pub is_pending: bool,
     /// No claim is bound to it any more, and the user has deleted it or its policy is `Delete`.
     pub(super) is_finished: bool,
-    /// It is finished, and its data is not to be retained.
-    pub(super) is_deletable: bool,
+    /// When a server of release a2a9516 provisioned it, in Unix seconds.
+    pub(super) legacy_creation: Option<i64>,
+    pub(super) reference: ObjectReference,
+    pub(super) claim: Option<ObjectReference>,
 }
 
 impl Volume {
     /// `None` for the volumes of others.
-    pub(super) fn of(volume: PersistentVolume) -> Option<Self> {
+    #[must_use]
+    pub fn of(volume: PersistentVolume) -> Option<Self> {
         let annotations = volume.annotations();
         annotations
             .get(PROVISIONED_BY)
             .filter(|it| *it == PROVISIONER)?;
-        let spec = volume.spec.as_ref()?;
+        let (name, spec) = (volume.name_any(), volume.spec.as_ref()?);
         let phase = volume.status.as_ref().and_then(|it| it.phase.as_deref());
         let is_deleted = volume.metadata.deletion_timestamp.is_some();
         let deletes = spec.persistent_volume_reclaim_policy.as_deref() == Some("Delete");
@@ -42,14 +66,79 @@ impl Volume {
             Some("Available" | "Failed") => is_deleted,
             _ => false,
         };
+        let claim = spec.claim_ref.as_ref();
+        let claim_name = |claim: &ObjectReference| {
+            Some(format!(
+                "{}/{}",
+                claim.namespace.as_ref()?,
+                claim.name.as_ref()?
+            ))
+        };
+        let is_original = name.strip_prefix("pvc-") == claim.and_then(|it| it.uid.as_deref());
+        let created = volume.creation_timestamp().map(|it| it.0.as_second());
+        let volume_type = annotations.get(TYPE).and_then(|it| VolumeType::parse(it));
+        let path = spec.local.as_ref().map(|it| Path::new(&it.path));
         Some(Self {
-            reference: volume.object_ref(&()),
             node: annotations.get(NODE)?.clone(),
-            size: storage(spec.capacity.as_ref()),
-            is_finished,
+            directory: path.and_then(Disk::name_in).unwrap_or(&name).to_owned(),
+            record: Record {
+                persistent_volume: name,
+                claim: claim.and_then(claim_name).unwrap_or_default(),
+                reclaim_policy: match deletes {
+                    true => ReclaimPolicy::Delete,
+                    false => ReclaimPolicy::Retain,
+                },
+                volume_type: volume_type.unwrap_or(VolumeType::SparseImage),
+                size: storage(spec.capacity.as_ref()),
+                storage_class: spec.storage_class_name.clone().unwrap_or_default(),
+                access_modes: spec.access_modes.clone().unwrap_or_default(),
+            },
+            is_released: phase == Some("Released"),
             is_deletable: is_finished && deletes,
+            is_pending: annotations.contains_key(PENDING),
+            is_finished,
+            legacy_creation: created.filter(|_| is_original && !annotations.contains_key(TYPE)),
+            reference: volume.object_ref(&()),
+            claim: spec.claim_ref.clone(),
         })
     }
+}
+
+/// Where a volume is.
+pub struct Placement<'a> {
+    /// The name of the Node.
+    pub node: &'a str,
+    /// Its label `kubernetes.io/hostname`.
+    pub host_name: &'a str,
+    /// The volume's directory on it.
+    pub disk: &'a Disk,
+}
+
+/// The PV of a volume that exists, reserved for or bound to `claim`.
+#[must_use]
+pub fn manifest(record: &Record, placement: &Placement<'_>, claim: &ObjectReference) -> Value {
+    let on_node =
+        json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [placement.host_name]});
+    json!({
+        "apiVersion": "v1", "kind": "PersistentVolume",
+        "metadata": {
+            "name": record.persistent_volume, "finalizers": [FINALIZER], "labels": {LABEL: "true"},
+            "annotations": {PROVISIONED_BY: PROVISIONER, NODE: placement.node, TYPE: record.volume_type},
+        },
+        "spec": {
+            "capacity": {"storage": quantity(record.size)},
+            "accessModes": record.access_modes,
+            "claimRef": claim,
+            "storageClassName": record.storage_class,
+            "persistentVolumeReclaimPolicy": record.reclaim_policy,
+            "local": {"path": placement.disk.data(record.volume_type).to_string_lossy()},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
+        },
+    })
+}
+
+pub(super) fn quantity(bytes: u64) -> String {
+    Quantity::new(bytes.try_into().unwrap_or(i64::MAX), Format::BinarySi).to_string()
 }
 
 /// A PVC that was handed to this provisioner.

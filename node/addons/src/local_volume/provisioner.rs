@@ -1,30 +1,42 @@
 //! Creates, resizes and deletes the PersistentVolumes of local claims.
 
-use api::quantity::{Format, Quantity};
+use api::quantity::Quantity;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::{Api, Client};
 use reconcile::call::{self, Propagation};
 use reconcile::informer::Key;
 use reconcile::{Controller, Error, FailureLog, run::until};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::disk::Disk;
-use super::objects::{Claim, NODE, PROVISIONED_BY, SELECTED_NODE, Volume};
+use super::objects::{
+    Claim, FINALIZER, PENDING, Placement, SELECTED_NODE, Volume, manifest, quantity,
+};
+use super::record::{ReclaimPolicy, Record, VolumeType};
 use super::{ANNOTATION, CLASS, LABEL, PROVISIONER, Report, State};
 use crate::informer::{Changes, Informer, RETRY_INTERVAL, in_process, on_demand};
 use crate::nodes::NodeInfo;
 use crate::warnings::Warnings;
 
 const VOLUMES: &str = "/api/v1/persistentvolumes";
-/// Keeps a PV until its data is deleted.
-const FINALIZER: &str = "pintle.io/local-volume";
 /// Smaller file systems have no room for a journal.
 const MIN_SIZE: u64 = 16 << 20;
 
-/// The controller, which runs on the leader.
+/// The controller, which runs on the leader. It gives sparse images to classes without a `type`, as clusters that
+/// release a2a9516 created expect.
 pub struct Provisioner;
+
+impl Provisioner {
+    /// The controller for a cluster whose classes without a `type` give directories.
+    #[must_use]
+    pub fn defaulting_to_directories() -> impl Controller {
+        DirectoryProvisioner
+    }
+}
+
+struct DirectoryProvisioner;
 
 #[async_trait]
 impl Controller for Provisioner {
@@ -33,11 +45,22 @@ impl Controller for Provisioner {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, reconcile(client)).await
+        until(&stop, reconcile(client, VolumeType::SparseImage)).await
     }
 }
 
-async fn reconcile(client: Client) -> Result<(), Error> {
+#[async_trait]
+impl Controller for DirectoryProvisioner {
+    fn name(&self) -> &'static str {
+        Provisioner.name()
+    }
+
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        until(&stop, reconcile(client, VolumeType::Directory)).await
+    }
+}
+
+async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error> {
     let changes = Changes::default();
     let claims = changes.watch(Api::all(client.clone()), in_process(), Claim::of);
     let volumes = changes.watch(
@@ -58,6 +81,7 @@ async fn reconcile(client: Client) -> Result<(), Error> {
             nodes.synced().await;
             let mut pass = Pass {
                 client: &client,
+                default_type,
                 nodes,
                 volumes: &volumes,
                 warnings: &mut warnings,
@@ -69,12 +93,17 @@ async fn reconcile(client: Client) -> Result<(), Error> {
                 has_failed |= synced.is_err();
             }
             for (key, volume) in volumes.all() {
-                let Some(volume) = Option::as_ref(&volume).filter(|it| it.is_finished) else {
-                    continue;
+                let (action, synced) = match &*volume {
+                    Some(it) if it.is_finished => {
+                        ("delete PersistentVolume", pass.delete(&key.name, it).await)
+                    }
+                    Some(it) if it.is_pending => {
+                        ("update PersistentVolume", pass.confirm(&key.name, it).await)
+                    }
+                    _ => continue,
                 };
-                let deleted = pass.delete(&key.name, volume).await;
-                failures.track("delete PersistentVolume", key, &deleted);
-                has_failed |= deleted.is_err();
+                failures.track(action, key, &synced);
+                has_failed |= synced.is_err();
             }
         }
         warnings.finish();
@@ -85,6 +114,7 @@ async fn reconcile(client: Client) -> Result<(), Error> {
 /// One reconcile of all objects.
 struct Pass<'a> {
     client: &'a Client,
+    default_type: VolumeType,
     nodes: &'a Informer<NodeInfo>,
     volumes: &'a Informer<Option<Volume>>,
     warnings: &'a mut Warnings,
@@ -116,13 +146,8 @@ impl Pass<'_> {
         if class["provisioner"] != PROVISIONER {
             return Ok(());
         }
-        let has_options = class
-            .get("parameters")
-            .or(class.get("mountOptions"))
-            .is_some();
-        let unsupported = claim
-            .unsupported
-            .or(has_options.then_some("parameters or mountOptions"));
+        let volume_type = volume_type(&class, self.default_type);
+        let unsupported = claim.unsupported.or(volume_type.err());
         let immediate = claim
             .selected_node
             .is_none()
@@ -140,7 +165,12 @@ impl Pass<'_> {
             claim.selected_node.as_deref().unwrap_or_default(),
             round(claim.request),
         );
+        let volume_type = volume_type.unwrap_or(self.default_type);
         let report = match self.report(node) {
+            Some(report) if !report.supports_types && volume_type != VolumeType::SparseImage => {
+                let message = format!("Node {node} needs a newer Pintle for volumes of this class");
+                return self.reschedule(path, claim, message).await;
+            }
             Some(report) if size <= report.capacity => report,
             Some(report) => return self.reschedule(path, claim, too_large(node, &report)).await,
             None => {
@@ -148,27 +178,46 @@ impl Pass<'_> {
                 return self.reschedule(path, claim, message).await;
             }
         };
-        let on_node = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [self.host_name(node).await?]});
-        let volume = json!({
-            "apiVersion": "v1", "kind": "PersistentVolume",
-            "metadata": {
-                "name": name, "finalizers": [FINALIZER], "labels": {LABEL: "true"},
-                "annotations": {PROVISIONED_BY: PROVISIONER, NODE: node},
+        let (namespace, claim_name) = (&claim.reference.namespace, &claim.reference.name);
+        let record = Record {
+            persistent_volume: name.to_owned(),
+            claim: [namespace, claim_name]
+                .map(|it| it.as_deref().unwrap_or_default())
+                .join("/"),
+            reclaim_policy: match class["reclaimPolicy"] == "Delete" {
+                true => ReclaimPolicy::Delete,
+                false => ReclaimPolicy::Retain,
             },
-            "spec": {
-                "capacity": {"storage": quantity(size)},
-                "accessModes": claim.access_modes,
-                "claimRef": claim.reference,
-                "storageClassName": claim.class,
-                "persistentVolumeReclaimPolicy": class["reclaimPolicy"],
-                "local": {"path": Disk::new(&report.directory, name).data()},
-                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
-            },
-        });
+            volume_type,
+            size,
+            storage_class: claim.class.clone(),
+            access_modes: claim.access_modes.clone(),
+        };
+        let placement = Placement {
+            node,
+            host_name: &self.host_name(node).await?,
+            disk: &Disk::at(report.directory.join(name)),
+        };
+        let mut volume = manifest(&record, &placement, &claim.reference);
+        volume["metadata"]["annotations"][PENDING] = "true".into();
         match call::create(self.client, VOLUMES, &volume).await {
             Err(error) if error.is_already_exists() => Ok(()),
             created => created.map(drop),
         }
+    }
+
+    /// Records in a PV that its node has created it. From then on pods can use it, and it is never created again.
+    async fn confirm(&self, name: &str, volume: &Volume) -> Result<(), Error> {
+        let report = self.report(&volume.node).unwrap_or_default();
+        if !matches!(report.volumes.get(name), Some(State::Size(_))) {
+            return Ok(());
+        }
+        let confirm = |object: &mut Value| {
+            let annotations = object["metadata"]["annotations"].as_object_mut();
+            Ok(annotations.and_then(|it| it.remove(PENDING)).is_some())
+        };
+        let path = format!("{VOLUMES}/{name}");
+        call::edit(self.client, &path, confirm).await.map(drop)
     }
 
     /// Has the scheduler choose a node again.
@@ -206,18 +255,16 @@ impl Pass<'_> {
                 .add(&claim.reference, "VolumeResizeFailed", message)
         };
         let (path, target, field, size) = match report.volumes.get(name) {
-            _ if volume.size < size && size > report.capacity => {
+            _ if volume.record.size < size && size > report.capacity => {
                 warn(too_large(&volume.node, &report));
                 return Ok(());
             }
-            _ if volume.size < size => (format!("{VOLUMES}/{name}"), "", "spec", size),
+            _ if volume.record.size < size => (format!("{VOLUMES}/{name}"), "", "spec", size),
             Some(&State::Size(grown)) if grown >= size => {
                 (path.to_owned(), "/status", "status", grown)
             }
             Some(State::Failed(cause)) => {
-                warn(format!(
-                    "Failed to grow the volume while it is mounted; it grows when no pod uses it: {cause}"
-                ));
+                warn(format!("Failed to grow the volume: {cause}"));
                 return Ok(());
             }
             _ => return Ok(()),
@@ -266,7 +313,11 @@ impl Pass<'_> {
             deleted => deleted?,
         };
         let release = |object: &mut Value| {
-            let finalizers = object["metadata"]["finalizers"].as_array_mut();
+            // The PV may have been created again meanwhile.
+            let is_same = object["metadata"]["uid"] == uid;
+            let finalizers = object["metadata"]["finalizers"]
+                .as_array_mut()
+                .filter(|_| is_same);
             Ok(finalizers.is_some_and(|all| all.extract_if(.., |it| it == FINALIZER).count() > 0))
         };
         call::edit(self.client, &path, release).await.map(drop)
@@ -276,9 +327,25 @@ impl Pass<'_> {
         self.nodes.get(&cluster_scoped(node))?.report(ANNOTATION)
     }
 
-    async fn host_name(&self, node: &str) -> Result<Value, Error> {
-        let mut node = call::get_metadata(self.client, &format!("/api/v1/nodes/{node}")).await?;
-        Ok(node["metadata"]["labels"]["kubernetes.io/hostname"].take())
+    async fn host_name(&self, node: &str) -> Result<String, Error> {
+        let node = call::get_metadata(self.client, &format!("/api/v1/nodes/{node}")).await?;
+        Ok(call::text(&node, "/metadata/labels/kubernetes.io~1hostname").to_owned())
+    }
+}
+
+/// The type of a class's volumes, or else the feature of the class that is not supported.
+pub(super) fn volume_type(class: &Value, default: VolumeType) -> Result<VolumeType, &'static str> {
+    let parameters = class["parameters"].as_object();
+    if class.get("mountOptions").is_some() {
+        return Err("mountOptions");
+    }
+    if parameters.is_some_and(|all| all.keys().any(|key| key != "type")) {
+        return Err("parameters other than type");
+    }
+    match class["parameters"]["type"].as_str().map(VolumeType::parse) {
+        None => Ok(default),
+        Some(Some(chosen @ (VolumeType::Directory | VolumeType::Image))) => Ok(chosen),
+        Some(_) => Err("a type other than directory or image"),
     }
 }
 
@@ -292,10 +359,6 @@ fn cluster_scoped(name: &str) -> Key {
 /// Up to whole MiB.
 fn round(request: u64) -> u64 {
     request.max(MIN_SIZE).next_multiple_of(1 << 20)
-}
-
-fn quantity(bytes: u64) -> String {
-    Quantity::new(bytes.try_into().unwrap_or(i64::MAX), Format::BinarySi).to_string()
 }
 
 fn too_large(node: &str, report: &Report) -> String {

@@ -1,0 +1,75 @@
+//! The errors of operations on a node's volumes.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Why an operation on a volume failed. The text includes the cause, as it becomes an Event.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum VolumeError {
+    /// It was created, and is gone.
+    #[error(
+        "the volume's data is missing at {}: mount its disk, or put a backup there with `pintle volume import`; to \
+         start with an empty volume, delete the claim",
+        .0.display()
+    )]
+    Missing(PathBuf),
+    /// Its PV is still pending.
+    #[error("the volume has not been created yet: {0}")]
+    NotCreated(String),
+    /// Another operation holds its lock.
+    #[error("{} is busy with a check, an export or an import", .0.display())]
+    Busy(PathBuf),
+    /// Its file system takes no writes, and cannot be unmounted.
+    #[error(
+        "the file system in {} is read-only after an error, and is repaired once no other pod uses it",
+        .0.display()
+    )]
+    ReadOnly(PathBuf),
+    /// Its files are not where pods get them.
+    #[error("{} is missing: a file system check has moved files to lost+found beside it", .0.display())]
+    LostAndFound(PathBuf),
+    /// An image cannot be allocated.
+    #[error(
+        "failed to allocate {}Mi for an image: the disk has {}Mi free; `pintle volume list` shows what is in the trash",
+        needed >> 20,
+        available >> 20
+    )]
+    NoSpace {
+        /// In bytes.
+        needed: u64,
+        /// In bytes.
+        available: u64,
+    },
+    /// Its record has an unknown version.
+    #[error("{} was written by a newer Pintle", .0.display())]
+    NewerFormat(PathBuf),
+    /// A system call failed.
+    #[error("failed to {action} {}: {cause}", path.display())]
+    Io {
+        /// What was tried.
+        action: &'static str,
+        /// On what.
+        path: PathBuf,
+        /// The system's error.
+        cause: io::Error,
+    },
+    /// Growing a mounted image failed.
+    #[error("it grows when no pod uses it: {0:#}")]
+    OnlineGrowth(anyhow::Error),
+    /// `mount` or a program of e2fsprogs failed.
+    #[error("{0:#}")]
+    Ext4(anyhow::Error),
+}
+
+/// For `map_err`.
+pub(super) fn failed_to<E: Into<io::Error>>(
+    action: &'static str,
+    path: &Path,
+) -> impl FnOnce(E) -> VolumeError {
+    move |cause| VolumeError::Io {
+        action,
+        path: path.to_owned(),
+        cause: cause.into(),
+    }
+}
