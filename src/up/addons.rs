@@ -11,6 +11,8 @@ use clap::ValueEnum;
 
 /// Marks a cluster whose add-ons are enabled by default. Those of release 565fbf1 and imported ones lack it.
 const MARKER: &str = "pki/addons";
+/// A line of the marker. Clusters of release a2a9516 lack it, and their StorageClasses keep giving sparse images.
+const DIRECTORY_VOLUMES: &str = "local volumes are directories by default";
 
 /// A feature that a third-party program can replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -49,6 +51,8 @@ pub(crate) struct Enabled {
     addons: BTreeSet<Addon>,
     /// Whether the built-in classes may be the default ones. Otherwise objects without a class would change meaning.
     has_defaults: bool,
+    /// Whether a local StorageClass without a `type` gives directories.
+    has_directory_volumes: bool,
 }
 
 impl Enabled {
@@ -67,12 +71,14 @@ impl AddonFlags {
 
     pub(crate) fn enabled(&self, data_dir: &Path) -> Enabled {
         let has_defaults = data_dir.join(MARKER).exists();
+        let marker = std::fs::read_to_string(data_dir.join(MARKER)).unwrap_or_default();
         let mut addons: BTreeSet<Addon> = Addon::value_variants().iter().copied().collect();
         addons
             .retain(|it| (has_defaults || self.enable.contains(it)) && !self.disable.contains(it));
         Enabled {
             addons,
             has_defaults,
+            has_directory_volumes: marker.lines().any(|line| line == DIRECTORY_VOLUMES),
         }
     }
 
@@ -100,7 +106,8 @@ pub(super) fn settle(data_dir: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     let path = data_dir.join(MARKER);
+    let text = format!("enabled by default\n{DIRECTORY_VOLUMES}\n");
     osutil::fs::create_private_dir(osutil::fs::parent(&path))
-        .and_then(|()| osutil::fs::write_private(&path, b"enabled by default\n"))
+        .and_then(|()| osutil::fs::write_private(&path, text.as_bytes()))
         .with_context(|| format!("failed to write {}", path.display()))
 }

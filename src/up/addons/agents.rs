@@ -2,14 +2,16 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use addons::annotations::NodeAnnotations;
 use addons::load_balancer::PortHolder;
-use addons::local_volume::VolumeAgent;
+use addons::local_volume::{AgentSettings, VolumeAgent};
 use addons::network_policy::{self, Enforcer};
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use kube::Client;
+use kubelet::pods::VolumeUsage;
 use reconcile::{Controller, supervise};
 use tokio_util::sync::CancellationToken;
 
@@ -18,6 +20,14 @@ use crate::up::service_cidr::ServiceCidr;
 
 /// The directory of local volumes, in the data directory.
 pub(crate) const VOLUMES: &str = "volumes";
+
+/// The flags that configure a node's local volumes.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct VolumeFlags {
+    /// How long deleted local volumes stay in this node's trash, unless its disk runs short of space
+    #[arg(long, default_value = "24h", value_parser = gocompat::duration::parse_non_negative)]
+    volume_trash_retention: Duration,
+}
 
 /// The client and settings of a node's agents.
 pub(crate) struct Context {
@@ -51,11 +61,18 @@ pub(crate) fn start(
         may_enforce_policies,
         reserved_ports,
     } = context;
-    let directory = node.data_dir.join(VOLUMES);
-    let volumes = Arc::new(VolumeAgent::new(
+    let kubelet_root = node.data_dir.join("kubelet");
+    let root = kubelet_root.clone();
+    let settings = AgentSettings {
+        trash_retention: node.volumes.volume_trash_retention,
+        is_mounted: Arc::new(move |name| kubelet::volume::is_mounted_by_a_pod(&root, name)),
+        disk_usage: kubelet::volume::disk_usage,
+    };
+    let volumes = Arc::new(VolumeAgent::with_settings(
         node.name.clone(),
-        directory,
+        node.data_dir.join(VOLUMES),
         annotations.clone(),
+        settings,
     ));
     let ports = PortHolder {
         address: node.address,
@@ -81,7 +98,7 @@ pub(crate) fn start(
         client,
         enforcer,
         volumes,
-        kubelet_root: node.data_dir.join("kubelet"),
+        kubelet_root,
     })
 }
 
@@ -102,5 +119,14 @@ impl kubelet::Hooks for Agents {
         let uid = pod.metadata.uid.as_deref().unwrap_or_default();
         let user = kubelet::volume::pod_folder(&self.kubelet_root, uid);
         self.volumes.prepare(volume, user).await
+    }
+
+    fn volume_usage(&self, volume: &str) -> Option<VolumeUsage> {
+        let (used, capacity) = self.volumes.usage(volume)?;
+        Some(VolumeUsage { used, capacity })
+    }
+
+    async fn reclaim_disk(&self) -> bool {
+        self.volumes.reclaim(&self.kubelet_root).await
     }
 }

@@ -92,10 +92,12 @@ impl Controllers {
         });
         // Also when they are disabled: existing volumes are still resized and deleted, and addresses are withdrawn.
         let is_enabled = self.enabled.has(Addon::LoadBalancer);
-        let controllers: Vec<Arc<dyn Controller>> = vec![
-            Arc::new(Provisioner),
-            Arc::new(LoadBalancers { is_enabled }),
-        ];
+        let provisioner: Arc<dyn Controller> = match self.enabled.has_directory_volumes {
+            true => Arc::new(Provisioner::defaulting_to_directories()),
+            false => Arc::new(Provisioner),
+        };
+        let controllers: Vec<Arc<dyn Controller>> =
+            vec![provisioner, Arc::new(LoadBalancers { is_enabled })];
         let controlling = supervise(controllers, self.client.clone(), term.clone());
         tokio::join!(term.run_until_cancelled(publishing), controlling);
         self.leading.send_replace(false);
