@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use tokio::sync::watch;
 
+use super::addons::agents::VolumeFlags;
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::role_args::NodeArgs;
@@ -39,6 +40,8 @@ pub(crate) struct NodeConfig {
     pub(crate) manifests: Option<PathBuf>,
     /// The directory of image archives.
     pub(crate) images: Option<PathBuf>,
+    /// The settings of its local volumes.
+    pub(crate) volumes: VolumeFlags,
     /// The user's flags for the kubelet and kube-proxy.
     pub(crate) roles: NodeArgs,
     /// How long pods may take to stop when the machine shuts down.
@@ -79,6 +82,8 @@ pub(crate) struct NodeFlags {
     /// Under systemd, the longest time that pods get to stop when the machine shuts down; 0 skips their preStop hooks
     #[arg(long, default_value = "30s", value_parser = gocompat::duration::parse_non_negative)]
     shutdown_grace_period: Duration,
+    #[command(flatten)]
+    volumes: VolumeFlags,
     #[command(flatten)]
     pub(crate) roles: NodeArgs,
 }
@@ -194,6 +199,7 @@ impl NodeFlags {
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
             cni_conf_dir,
+            volumes: self.volumes.clone(),
             roles: self.roles.clone(),
             shutdown_grace_period: self.shutdown_grace_period,
             shutdown: watch::Sender::new(None),
