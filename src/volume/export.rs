@@ -1,0 +1,59 @@
+//! `pintle volume export`.
+
+use std::io::{IsTerminal as _, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+
+use super::archive;
+use super::inventory::{Inventory, Status, with_files};
+
+#[derive(clap::Args)]
+pub(super) struct Export {
+    /// The volume's name, or its claim as NAMESPACE/NAME
+    volume: String,
+    /// The archive to create, or - for standard output
+    file: PathBuf,
+    /// Export it although a pod uses it; files that change meanwhile may be inconsistent, as a database's are
+    #[arg(long)]
+    live: bool,
+}
+
+impl Export {
+    pub(super) fn run(&self, node: &Inventory, out: &mut dyn Write) -> anyhow::Result<()> {
+        // A backup of a claim must not quietly get the data that the claim once had.
+        let is_current = |it| !matches!(it, Status::Orphaned | Status::Released | Status::Trashed);
+        let entry = node.find(&self.volume, is_current)?;
+        let (disk, name) = (entry.disk.lock()?, entry.disk.name());
+        let is_used = node.is_used(&disk, &entry.record);
+        ensure!(
+            self.live || !is_used,
+            "a pod uses {name}: stop it first, for example by scaling its workload to 0, or pass --live"
+        );
+        let write =
+            |to: &mut dyn Write| with_files(&disk, |files| archive::create(files, to, is_used));
+        if self.file == Path::new("-") {
+            ensure!(
+                !std::io::stdout().is_terminal(),
+                "standard output is a terminal: redirect it, or name a file"
+            );
+            return write(out);
+        }
+        let shown = self.file.display();
+        ensure!(
+            self.file.symlink_metadata().is_err(),
+            "{shown} already exists"
+        );
+        let failed = || format!("failed to write {shown}");
+        let mut partial = tempfile::Builder::new()
+            .prefix(&format!("{name}."))
+            .suffix(".partial")
+            .tempfile_in(osutil::fs::parent(&self.file))
+            .with_context(failed)?;
+        write(&mut partial)?;
+        partial.as_file().sync_all().with_context(failed)?;
+        partial.persist(&self.file).with_context(failed)?;
+        osutil::fs::sync_name(&self.file).with_context(failed)?;
+        Ok(writeln!(out, "Exported {name} to {shown}.")?)
+    }
+}

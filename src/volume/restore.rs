@@ -1,0 +1,89 @@
+//! `pintle volume restore`.
+
+use std::io::Write;
+
+use addons::local_volume::Record;
+use anyhow::{bail, ensure};
+
+use super::cluster::split_claim;
+use super::inventory::{Entry, Inventory, Status};
+
+#[derive(clap::Args)]
+pub(super) struct Restore {
+    /// The volume's name, or its former claim as NAMESPACE/NAME
+    volume: String,
+    /// The claim to reserve it for, as NAMESPACE/NAME [default: its former claim]
+    #[arg(long, value_name = "CLAIM")]
+    claim: Option<String>,
+    /// Replace a volume of the same name that is not empty; its files go to the trash
+    #[arg(long)]
+    replace: bool,
+    /// If its PersistentVolume is on another node, replace it with one on this node; the data there stays
+    #[arg(long = "move")]
+    moves: bool,
+}
+
+impl Restore {
+    pub(super) async fn run(&self, node: &Inventory, out: &mut dyn Write) -> anyhow::Result<()> {
+        let cluster = node.cluster()?;
+        let is_lost = |it| matches!(it, Status::Trashed | Status::Orphaned | Status::Released);
+        let entry = node.find(&self.volume, is_lost)?;
+        match entry.status {
+            Status::Missing | Status::Pending => bail!(
+                "{} has no data on this node: name a volume in the trash, or use `pintle volume import`",
+                self.volume
+            ),
+            status => ensure!(
+                is_lost(status),
+                "{} has its PersistentVolume and needs no restore",
+                self.volume
+            ),
+        }
+        let name = entry
+            .trashed
+            .as_ref()
+            .map_or(entry.disk.name(), |it| &it.name);
+        let existing = cluster.find(name);
+        ensure!(
+            existing.is_none_or(|it| !it.is_deletable),
+            "the PersistentVolume of {name} is being deleted: try again when it is gone"
+        );
+        let moved = cluster.find_elsewhere(name);
+        let is_claimed = existing.is_some_and(|it| !it.is_released);
+        ensure!(
+            !is_claimed || self.claim.is_none(),
+            "the PersistentVolume of {name} already has a claim"
+        );
+        let record = self.record(entry, existing.map(|it| &it.record));
+        let needs_adoption = !is_claimed || moved.is_some();
+        if needs_adoption {
+            cluster.check_admin()?;
+            ensure!(
+                !record.claim.is_empty(),
+                "the claim of {name} is not recorded: pass --claim"
+            );
+            split_claim(&record.claim)?;
+        }
+        if let Some(volume) = moved {
+            cluster.check_move(volume, self.moves).await?;
+        }
+        if entry.trashed.is_some() {
+            let restored = entry.disk.lock()?;
+            let old = node.lock_for_replacement(name, self.replace)?;
+            node.replace(name, restored, old, self.replace, out)?;
+        }
+        let next = match needs_adoption {
+            true => cluster.adopt(&node.volumes.disk(name), &record).await?,
+            false => format!("The claim {} has it.", record.claim),
+        };
+        Ok(writeln!(out, "Restored {name}. {next}")?)
+    }
+
+    /// The settings of its new PV: those of its current one, or else the recorded ones.
+    fn record(&self, entry: &Entry, current: Option<&Record>) -> Record {
+        let mut record = current.unwrap_or(&entry.record).clone();
+        record.volume_type = entry.record.volume_type;
+        record.claim = self.claim.clone().unwrap_or(record.claim);
+        record
+    }
+}
