@@ -23,6 +23,7 @@ mod status;
 mod table;
 mod token;
 mod up;
+mod volume;
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -71,6 +72,8 @@ enum Command {
     Image(image::Image),
     /// Back up the cluster, and restore it from a snapshot or to a point in time
     Snapshot(snapshot::Snapshot),
+    /// List, export, import, restore and delete the local volumes of this machine's node
+    Volume(volume::Volume),
     /// Take over a kubeadm cluster from its etcd data and PKI
     Import(import::Import),
 }
@@ -106,6 +109,7 @@ fn main() -> ExitCode {
         Command::Doctor(doctor) => end("doctor", doctor.run(&mut std::io::stdout())),
         Command::Down(down) => end("down", down.run(&mut std::io::stdout())),
         Command::Snapshot(snapshot) => end("snapshot", snapshot.run(&mut std::io::stdout())),
+        Command::Volume(volume) => end("volume", volume.run(&mut std::io::stdout())),
         Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
     }
