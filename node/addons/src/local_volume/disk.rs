@@ -253,9 +253,15 @@ impl Locked {
             record.claim = found.claim;
         }
         let path = self.path().join(RECORD);
-        match Record::read(&path)?.as_ref() == Some(&record) {
-            true => Ok(()),
-            false => record.write(&path),
+        if Record::read(&path)?.as_ref() == Some(&record) {
+            return Ok(());
+        }
+        let is_newly_retained = (found.reclaim_policy, record.reclaim_policy)
+            == (ReclaimPolicy::Delete, ReclaimPolicy::Retain);
+        match record.write(&path) {
+            // On a full disk, no record is safer than one that permits deletion, and its block may be enough.
+            Err(_) if is_newly_retained && fs::remove_file(&path).is_ok() => record.write(&path),
+            written => written,
         }
     }
 

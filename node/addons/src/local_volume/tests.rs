@@ -228,6 +228,13 @@ fn an_image_is_allocated_and_takes_writes_on_a_full_disk() {
         assert_eq!(sync(agent, &volume).unwrap().problem, None);
         sync(agent, &pv("b", VolumeType::Image, pending)).unwrap_err();
         assert_eq!(agent.volumes.list().unwrap().len(), 1);
+        let mut retained = volume;
+        retained.record.reclaim_policy = ReclaimPolicy::Retain;
+        sync(agent, &retained).unwrap();
+        assert_eq!(
+            agent.volumes.disk("a").record().unwrap(),
+            Some(retained.record)
+        );
     });
 }
 
