@@ -13,8 +13,8 @@ use tempfile::TempDir;
 
 use super::Error;
 
-/// The prefix of temporary directories.
-const STAGING: &str = ".restore-";
+/// The prefix of temporary directories. Whatever has it is deleted, so no other program may be likely to use it.
+const STAGING: &str = ".pintle-restore-";
 /// What a new ext4 volume holds.
 const LOST_AND_FOUND: &str = "lost+found";
 

@@ -191,7 +191,14 @@ fn an_existing_directory_is_filled_in_place() {
         directory.path().join("link"),
     );
     fs::create_dir_all(volume.join("lost+found")).unwrap();
-    fs::create_dir_all(volume.join(".restore-interrupted/sled")).unwrap();
+    fs::create_dir_all(volume.join(".pintle-restore-interrupted/sled")).unwrap();
+    let foreign = volume.join(".restore-backup");
+    fs::create_dir(&foreign).unwrap();
+    assert!(matches!(
+        restore(&file, &volume, 0),
+        Err(Error::NotEmpty(_))
+    ));
+    fs::remove_dir(&foreign).unwrap();
     std::os::unix::fs::symlink(&volume, &link).unwrap();
     let identity = || {
         fs::metadata(&volume)
