@@ -16,11 +16,12 @@ use serde_json::Value;
 use crate::admin::{self, Admin};
 use crate::certificates::{self, Expiry};
 use crate::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
+use crate::data_dir::lifecycle::Lifecycle;
+use crate::data_dir::lock::Lock;
 use crate::health::disk;
 use crate::server::members::{self, ServerState};
 use crate::table::{self, Format};
-use crate::up::lock::Lock;
-use crate::{server, snapshot};
+use crate::{data_dir, snapshot};
 use servers::Findings;
 
 const API_TIMEOUT: Duration = Duration::from_secs(10);
@@ -92,7 +93,7 @@ impl Status {
     async fn collect(&self) -> anyhow::Result<Report> {
         let data_dir = &self.admin.data_dir;
         let mut report = Report {
-            is_server: server::is_server(data_dir),
+            is_server: data_dir::is_server(data_dir),
             pid: Lock::holder(data_dir),
             certificates: certificates::list(data_dir)?,
             ..Report::default()
@@ -123,6 +124,9 @@ impl Status {
             }
         }
         report.find_problems(&findings, disk::problems(data_dir));
+        if let Err(error) = Lifecycle::read(data_dir).and_then(|it| it.check_intact()) {
+            report.problems.push(format!("{error:#}"));
+        }
         Ok(report)
     }
 
