@@ -15,10 +15,10 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Error;
+use serde_json::Result;
 
 #[expect(dead_code, reason = "a static is compiled even if it is unused")]
-static INSTANCES: &[fn(&str) -> Result<(), Error>] = &[
+static INSTANCES: &[fn(&str) -> Result<()>] = &[
     instantiate::<CertificateSigningRequest>,
     instantiate::<ConfigMap>,
     instantiate::<CSIDriver>,
@@ -38,7 +38,7 @@ static INSTANCES: &[fn(&str) -> Result<(), Error>] = &[
     instantiate::<StorageClass>,
 ];
 
-fn instantiate<K: DeserializeOwned + Serialize>(text: &str) -> Result<(), Error> {
+fn instantiate<K: DeserializeOwned + Serialize>(text: &str) -> Result<()> {
     let object: K = super::object(text)?;
     // An optimized build would not share these.
     if cfg!(debug_assertions) {
