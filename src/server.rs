@@ -23,7 +23,6 @@ use std::net::{SocketAddr, TcpListener};
 use anyhow::Context;
 
 use crate::admin::{self, Admin};
-pub(crate) use crate::data_dir::is_server;
 use crate::table::{self, Format};
 pub(crate) use join::Joining;
 

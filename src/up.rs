@@ -54,11 +54,11 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::data_dir;
 use crate::data_dir::lifecycle::Lifecycle;
-pub(crate) use crate::data_dir::{self, cluster_files, lock, membership};
+use crate::data_dir::lock::Lock;
 use address::Exit;
 use flags::ServerFlags;
-use lock::Lock;
 use log::LogFlags;
 use node_config::{NodeConfig, NodeFlags};
 

@@ -18,7 +18,7 @@ use super::name::{self, Kind, store_id};
 use super::progress::Progress;
 use super::target::Target;
 use crate::admin::Admin;
-use crate::up::cluster_files::ClusterFiles;
+use crate::data_dir::cluster_files::ClusterFiles;
 use crate::up::machine;
 
 /// The flags of `pintle snapshot save`.

@@ -10,7 +10,7 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 use super::s3::{S3, S3Flags};
-use crate::up::data_dir::SNAPSHOT_TARGET;
+use crate::data_dir::SNAPSHOT_TARGET;
 
 /// The flags that say where snapshots are kept.
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,11 @@
 //! The problems of a cluster's servers, for `pintle status`.
 
 use crate::admin::{self, Admin};
+use crate::data_dir::membership::Membership;
 use crate::health::Reason;
 use crate::health::membership::View;
 use crate::health::record::{self, Records};
 use crate::server::members::{Role, ServerState};
-use crate::up::membership::Membership;
 
 /// What is known about the servers besides their roles.
 #[derive(Default)]

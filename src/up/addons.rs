@@ -102,7 +102,7 @@ pub(crate) fn check_directory(flag: &str, path: Option<&Path>) -> anyhow::Result
 
 /// Enables the add-ons by default if the cluster is new.
 pub(super) fn settle(data_dir: &Path) -> anyhow::Result<()> {
-    if !super::data_dir::is_new_cluster(data_dir) {
+    if !crate::data_dir::is_new_cluster(data_dir) {
         return Ok(());
     }
     let path = data_dir.join(MARKER);

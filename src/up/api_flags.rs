@@ -5,10 +5,10 @@ use std::path::Path;
 use apiserver::flags::Options;
 
 use super::addons::Addon;
-use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, encryption, imported};
+use crate::data_dir::membership::Peer;
 
 impl Up {
     pub(super) fn api_flags(

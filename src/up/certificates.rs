@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 use std::time::SystemTime;
 
-use super::membership::Membership;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, imported, machine};
 use crate::data_dir::lifecycle::Lifecycle;
+use crate::data_dir::membership::Membership;
 
 impl Up {
     pub(super) fn certificates(

@@ -14,12 +14,12 @@ use tokio_util::sync::CancellationToken;
 use super::addons::controllers::Controllers;
 use super::addons::{Addon, agents};
 use super::cluster_cidr::ClusterCidr;
-use super::membership::Peer;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, memory, rbac, say, usage};
 use crate::control_plane;
+use crate::data_dir::membership::Peer;
 use crate::service::notify;
 
 /// Handles of the components that start after the store and the API server.

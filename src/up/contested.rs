@@ -9,9 +9,9 @@ use tokio::sync::watch;
 
 use super::Up;
 use super::address::Exit;
-use super::membership::{Membership, Peer};
 use super::store::Store;
 use crate::data_dir::lifecycle;
+use crate::data_dir::membership::{Membership, Peer};
 use crate::server::register;
 
 impl Up {

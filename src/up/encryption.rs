@@ -16,7 +16,7 @@ const FILE: &str = "pki/encryption.yaml";
 
 /// Generates the EncryptionConfiguration if the cluster is new.
 pub(super) fn settle(data_dir: &Path) -> anyhow::Result<()> {
-    if !super::data_dir::is_new_cluster(data_dir) || data_dir.join(FILE).exists() {
+    if !crate::data_dir::is_new_cluster(data_dir) || data_dir.join(FILE).exists() {
         return Ok(());
     }
     let path = data_dir.join(FILE);

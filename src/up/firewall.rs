@@ -11,9 +11,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use url::{Host, Url};
 
 use super::cluster_cidr::ClusterCidr;
-use super::membership::{Membership, Peer};
 use super::node;
 use super::node_config::NodeConfig;
+use crate::data_dir::membership::{Membership, Peer};
 
 /// How often the record of the other servers is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

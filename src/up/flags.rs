@@ -4,9 +4,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use super::cluster_cidr::ClusterCidrFlags;
-use super::membership::{DEFAULT_STORE_PORT, Peer};
 use super::role_args::ServerArgs;
 use super::service_cidr::ServiceCidr;
+use crate::data_dir::membership::{DEFAULT_STORE_PORT, Peer};
 
 /// The flags that configure this machine's server.
 #[derive(clap::Args)]

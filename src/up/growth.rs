@@ -5,8 +5,8 @@ use std::time::Duration;
 use kube::Client;
 
 use super::Up;
-use super::membership::{Membership, Peer};
 use super::shared_flags::SharedFlags;
+use crate::data_dir::membership::{Membership, Peer};
 use crate::server::store_url;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);

@@ -6,11 +6,11 @@ use apiserver::storage::route::{self, LocalTxn};
 use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
-use super::membership::Peer;
 use super::node_config::NodeConfig;
 use super::store::Store;
 use super::{Up, encryption};
 use crate::data_dir::lifecycle::{self, Lifecycle};
+use crate::data_dir::membership::Peer;
 use crate::server::register;
 
 impl Up {

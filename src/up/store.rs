@@ -9,7 +9,7 @@ use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
 use super::Up;
-use super::membership::{self, Membership, Peer};
+use crate::data_dir::membership::{self, Membership, Peer};
 
 /// A store member that is starting.
 pub(crate) struct Store {
