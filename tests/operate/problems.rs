@@ -76,10 +76,15 @@ fn a_full_store_starts_behind_a_closed_webhook_and_recovers() {
     }
     await_problem(&server, "NOSPACE");
 
+    let kubeconfig = server.data_dir().join("admin.kubeconfig");
+    let kubeconfig_written = || kubeconfig.metadata().unwrap().modified().unwrap();
+    let written = kubeconfig_written();
     server.kill();
     server.respawn();
     server.wait_until_ready();
     server.await_kubectl("get --raw /readyz", "ok");
+    assert!(!server.log().contains("found invalid file"));
+    assert_eq!(kubeconfig_written(), written);
     assert!(eventually(LIMIT, || server
         .try_kubectl("get --raw /apis/metrics.k8s.io/v1beta1/nodes")
         .is_ok()));
