@@ -196,10 +196,12 @@ fn a_server_with_a_full_disk_is_not_ready_and_a_separate_one_is_reported() {
     await_problem(&two, "");
 
     three.stop();
-    three.cut_off();
-    three.pintle(&["server", "recover"]);
-    three.start(&UP);
-    three.reconnect();
+    let url = format!("https://{}:2379", three.address);
+    let another_store = format!(
+        "etcd --data-dir=another --listen-client-urls={url} --advertise-client-urls={url} \
+         --cert-file=pintle-data/pki/etcd/server.crt --key-file=pintle-data/pki/etcd/server.key"
+    );
+    three.spawn(&Vec::from_iter(another_store.split(' ')));
     await_problem(
         &two,
         "the address of server three serves a separate cluster",
