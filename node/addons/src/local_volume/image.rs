@@ -133,11 +133,11 @@ impl Image<'_> {
 
     pub(super) fn unmount(&self) -> Result<(), VolumeError> {
         let target = self.mount_point();
-        if !self.is_mounted() {
+        if !self.file().exists() {
             return Ok(());
         }
         sys::mount::detach(&target).map_err(failed_to("unmount", &target))?;
-        // This also detaches the copies of the mount that other pods' shims have inherited.
+        // This also detaches the copies of the mount that other namespaces have inherited, even after `pintle down`.
         _ = fs::remove_dir(&target);
         for _ in 0..RELEASE_POLLS {
             if !matches!(ext4::loop_device(&self.file()), Ok(Some(_))) {

@@ -192,6 +192,8 @@ async fn resolve(
     let root = &shared.settings.root_dir;
     let target = local::target(root, pod.uid(), &bound);
     if !sys::fs::is_mount_point(&target).map_err(super::text)? {
+        // Other mount namespaces may have copies of an earlier mount, which keep a device busy. This detaches them.
+        _ = std::fs::remove_dir(&target);
         let path = shared.hooks.prepare_volume(pod, &found.0).await?;
         let path = path.unwrap_or(local.path.into());
         if !path.exists() {
