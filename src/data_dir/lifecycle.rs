@@ -145,6 +145,8 @@ impl Lifecycle {
                 join,
                 command("down --purge", &self.path)
             ),
+            // It asks its peers again: the one that rejected it may have been a minority that was recovered by mistake.
+            State::Removed if self.has_store && self.peer.is_some() => self.check_keys(),
             _ => self.check_intact(),
         }
     }
@@ -244,7 +246,11 @@ impl Lifecycle {
 
     /// Records the state that the files show, once a server or a node has started.
     pub(crate) fn confirm(&self) -> anyhow::Result<()> {
-        match record(&self.path, self.state) {
+        let state = match self.state {
+            State::Removed => State::Server,
+            state => state,
+        };
+        match record(&self.path, state) {
             // A directory of an earlier release starts on a full disk, too, and is adopted by a later start.
             Err(error) if self.recorded.is_none() => {
                 tracing::warn!("{error:#}");

@@ -152,6 +152,21 @@ fn a_first_start_that_failed_can_be_repeated_and_an_unfinished_join_founds_nothi
 }
 
 #[test]
+fn a_removed_server_starts_if_its_peers_accept_it_but_never_without_its_store() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    start(directory);
+    write(directory, "pintle.server", FIRST_OF_TWO);
+    drop(lifecycle::record_removal(directory));
+    start(directory);
+    read(directory).check_server().unwrap();
+
+    drop(lifecycle::record_removal(directory));
+    fs::remove_dir_all(directory.join("store")).unwrap();
+    refused(directory, "was removed from its cluster");
+}
+
+#[test]
 fn a_reset_sets_the_membership_aside_and_keeps_the_rest() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
@@ -160,7 +175,8 @@ fn a_reset_sets_the_membership_aside_and_keeps_the_rest() {
     let kept = ["volumes/pvc-1/data/rows", "snapshots/a", "runtime/images/b"];
     touch(directory, &kept);
     drop(lifecycle::record_removal(directory));
-    refused(directory, "was removed from its cluster");
+    let error = read(directory).check_intact().unwrap_err().to_string();
+    assert!(error.contains("was removed from its cluster"), "{error}");
     read(directory).check_server_join(None).unwrap_err();
 
     let replaced = removal::reset(directory).unwrap().unwrap();
