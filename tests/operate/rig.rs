@@ -276,7 +276,11 @@ impl Machine {
 
     /// Imports [`IMAGE`] into the machine's node, once its runtime listens.
     pub(crate) fn import_image(&self) {
-        let archive = harness::image::write(&self.directory, IMAGE).unwrap();
+        self.import_archive(&harness::image::write(&self.directory, IMAGE).unwrap());
+    }
+
+    /// Imports the images of an archive in the same way.
+    pub(crate) fn import_archive(&self, archive: &Path) {
         let arguments = ["image", "import", archive.to_str().unwrap()];
         let mut last = Ok(String::new());
         let is_imported = eventually(LIMIT, || {
@@ -301,7 +305,8 @@ impl Drop for Machine {
     }
 }
 
-fn result(output: Output) -> Result<String, String> {
+/// The stdout of a command, or its stderr if it has failed.
+pub(crate) fn result(output: Output) -> Result<String, String> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     match output.status.success() {
         true => Ok(text(&output.stdout)),
