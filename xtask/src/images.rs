@@ -94,4 +94,19 @@ impl Image {
             blobs: self.layers.iter().cloned().chain([config]).collect(),
         }
     }
+
+    /// The image as `docker save` writes it, with this name.
+    pub(crate) fn archive(&self, name: &str) -> anyhow::Result<Blob> {
+        let blobs = self.manifest().blobs;
+        let mut layers: Vec<String> = blobs.iter().map(|it| it.digest.replace(':', "/")).collect();
+        let files = layers.iter().zip(&blobs);
+        let files = files.fold(Layer::default(), |files, (path, blob)| {
+            files.file(path, 0o644, blob.data.as_slice())
+        });
+        let config = layers.pop();
+        let manifest = json!([{"Config": config, "RepoTags": [name], "Layers": layers}]);
+        files
+            .file("manifest.json", 0o644, manifest.to_string())
+            .build()
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde_json::json;
@@ -11,10 +11,9 @@ use super::stand_ins::{self, StandIns};
 use super::{Blob, Image, Layer};
 
 /// Files that the images are made of, and the Debian package each comes from.
-pub(crate) const PACKAGES: [(&str, &str); 2] = [
-    ("/usr/bin/redis-server", "redis-server"),
-    ("/usr/bin/pg_createcluster", "postgresql"),
-];
+pub(crate) const PACKAGES: [(&str, &str); 2] =
+    [("/usr/bin/redis-server", "redis-server"), POSTGRES_PACKAGE];
+const POSTGRES_PACKAGE: (&str, &str) = ("/usr/bin/pg_createcluster", "postgresql");
 
 const NGINX_CONF: &str = "\
 pid /tmp/nginx.pid;
@@ -50,19 +49,35 @@ pub(crate) fn stand_ins() -> anyhow::Result<StandIns> {
     let web = [base, shell, tools, &stand_ins::nginx()?, &web.build()?];
     let redis = Layer::default().program("usr/bin/redis-server", 0o755, "/usr/bin/redis-server");
     let run_redis = json!({"Cmd": ["redis-server", "--protected-mode", "no"]});
-    let run_postgres = json!({"Cmd": ["sh", "-c", START_POSTGRES], "StopSignal": "SIGINT"});
     let images = HashMap::from([
         (
             "nginx",
             Image::new(&web, json!({"Cmd": ["nginx", "-g", "daemon off;"]})),
         ),
         ("redis", Image::new(&[base, &redis.build()?], run_redis)),
-        ("postgres", Image::new(&[base, &postgres()?], run_postgres)),
+        ("postgres", postgres(base)?),
     ]);
     Ok(StandIns::new(&["docker.io"], images))
 }
 
-fn postgres() -> anyhow::Result<Blob> {
+/// Installs Debian's PostgreSQL, and writes an archive of its image, named as in the manual's examples. Returns its path.
+pub(crate) fn write_postgres(workspace: &Path) -> anyhow::Result<PathBuf> {
+    crate::peers::install(&[POSTGRES_PACKAGE])?;
+    let archive = postgres(&stand_ins::base()?)?.archive("postgres:17")?;
+    let directory = workspace.join("target/peers");
+    let path = directory.join("postgres.tar");
+    fs::create_dir_all(&directory)
+        .and_then(|()| fs::write(&path, archive.data.as_slice()))
+        .with_context(|| format!("failed to write {}", path.display()))?;
+    Ok(path)
+}
+
+fn postgres(base: &Blob) -> anyhow::Result<Image> {
+    let config = json!({"Cmd": ["sh", "-c", START_POSTGRES], "StopSignal": "SIGINT"});
+    Ok(Image::new(&[base, &postgres_files()?], config))
+}
+
+fn postgres_files() -> anyhow::Result<Blob> {
     let version = fs::read_dir("/usr/lib/postgresql")?
         .next()
         .context("PostgreSQL is not installed")??;
