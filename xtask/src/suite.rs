@@ -75,7 +75,8 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
         }
         Suite::Drills => {
             peers::api_server(workspace)?;
-            run_visibly(&mut test("drills")?)
+            let postgres = crate::images::applications::write_postgres(workspace)?;
+            run_visibly(test("drills")?.env("PINTLE_TEST_POSTGRES_IMAGE", postgres))
         }
         Suite::Kubeadm => run_visibly(test("kubeadm")?.env(
             "PATH",
