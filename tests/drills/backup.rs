@@ -7,7 +7,7 @@ use crate::rig::{IMAGE, LIMIT, Machine, Network};
 const RESTARTS: &str =
     "get pod web -o jsonpath={.status.phase}/{.status.containerStatuses[0].restartCount}";
 
-fn token(server: &Machine, role: &str) -> String {
+pub(crate) fn token(server: &Machine, role: &str) -> String {
     let token = server.pintle(&["token", "create", "--role", role]);
     token.trim().to_owned()
 }

@@ -1,7 +1,5 @@
 //! The drills of docs/high-availability.md.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use harness::eventually;
 use serde_json::Value;
 
@@ -38,7 +36,7 @@ fn three_servers(network: &Network) -> [Machine; 3] {
 }
 
 /// Waits until exactly these servers, in alphabetical order, are members, and all are healthy voters.
-fn await_voters(machine: &Machine, names: &[&str]) {
+pub(crate) fn await_voters(machine: &Machine, names: &[&str]) {
     let mut last = Ok(String::new());
     let is_met = eventually(LIMIT, || {
         last = machine.try_pintle(&["server", "list", "-o", "json"]);
@@ -55,7 +53,7 @@ fn has_the_secret(machine: &Machine) {
 }
 
 /// The controllers create every namespace's ServiceAccount.
-fn controllers_run(machine: &Machine, namespace: &str) {
+pub(crate) fn controllers_run(machine: &Machine, namespace: &str) {
     machine.kubectl(&format!("create namespace {namespace}"));
     let get = format!("-n {namespace} get serviceaccount default -o name");
     machine.await_kubectl(&get, "serviceaccount/default");
@@ -160,48 +158,6 @@ fn a_server_follows_its_new_address() {
     await_voters(&one, &["one", "three", "two"]);
     one.await_kubectl(ENDPOINTS, "10.99.0.1 10.99.0.20 10.99.1.3");
     controllers_run(&two, "moved");
-}
-
-/// No release before this one can run as one of several servers, so the new binary is a copy of the old one.
-#[test]
-fn three_servers_are_upgraded_one_by_one() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut servers = three_servers(&network);
-    let upgraded = network.directory().join("pintle");
-    std::fs::copy(&servers[0].program, &upgraded).unwrap();
-    let mut written = 0;
-    for _ in 0..servers.len() {
-        servers.rotate_left(1);
-        let [server, other, _] = &mut servers;
-        let (other, is_done) = (&*other, AtomicBool::new(false));
-        std::thread::scope(|scope| {
-            // Every write must succeed: a stopping leader hands over first.
-            scope.spawn(|| {
-                while !is_done.load(Ordering::Relaxed) {
-                    other.kubectl(&format!("create configmap write-{written}"));
-                    written += 1;
-                }
-            });
-            let upgrading = scope.spawn(|| {
-                server.stop();
-                server.program.clone_from(&upgraded);
-                server.respawn();
-                server.wait_until_ready();
-                await_voters(server, &["one", "three", "two"]);
-            });
-            let upgraded = upgrading.join();
-            is_done.store(true, Ordering::Relaxed);
-            upgraded.unwrap();
-        });
-    }
-    assert!(written > 0);
-    for server in &servers {
-        let names = server.kubectl("get configmaps -o name");
-        assert_eq!(names.matches("/write-").count(), written);
-    }
-    controllers_run(&servers[0], "upgraded");
 }
 
 #[test]

@@ -1,11 +1,11 @@
-//! `cargo xtask upgrade`: the upgrade tests with real binaries of earlier releases. The gate runs the same tests with
-//! the current build in that role, since building a release takes as long as building everything else.
+//! `cargo xtask upgrade`: the upgrade tests with real binaries of earlier releases. The gate and the drills run the same
+//! tests with the current build in that role, since building a release takes as long as building everything else.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
-/// The last released commit. Three members of its store are upgraded one by one.
+/// The last released commit. Three members of its store, and three of its servers, are upgraded one by one.
 const LAST_RELEASE: &str = "a2a95164ad9acca8463e4aa3806f632593ee3097";
 /// The release whose running pods are adopted. That test expects its data directory, which has no node ID.
 const FIRST_RELEASE: &str = "565fbf1b2f91e7d25a528c05f032db57a3298838";
@@ -25,6 +25,7 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
         None => build_release(workspace, LAST_RELEASE)?,
     };
     test(workspace, "e2e", "rolling::upgrade", &last)?;
+    test(workspace, "drills", "upgrade::", &last)?;
     let first = build_release(workspace, FIRST_RELEASE)?;
     test(workspace, "node", "host::an_upgrade", &first)
 }
