@@ -9,9 +9,11 @@
 mod backup;
 mod import;
 mod network;
+mod postgres;
 #[path = "../operate/rig.rs"]
 mod rig;
 mod servers;
+mod upgrade;
 
 mod certificates;
 mod failover;
