@@ -89,3 +89,12 @@ fn a_released_data_directory_opens_whole() {
     let text = include_str!("host/released.txt");
     run("a_released_data_directory_opens_whole", text);
 }
+
+#[test]
+fn a_released_node_opens_with_its_volume_image_and_secret() {
+    let text = include_str!("host/released-node.txt");
+    run(
+        "a_released_node_opens_with_its_volume_image_and_secret",
+        text,
+    );
+}
