@@ -18,6 +18,8 @@ pub(crate) enum Unit {
     PercentOfCore,
     /// Of disk writes.
     MegabytesPerDay,
+    /// Of two times.
+    Ratio,
 }
 
 /// One line of the table.
@@ -53,6 +55,7 @@ impl Figure {
             Unit::Mebibytes => "MiB",
             Unit::PercentOfCore => "% of a core",
             Unit::MegabytesPerDay => "MB a day",
+            Unit::Ratio => "times",
         };
         let verdict = match self.bar {
             None => "",

@@ -9,9 +9,10 @@ mod cluster;
 mod figure;
 mod pods;
 mod services;
+mod volume;
 
 use std::io::{Write as _, stderr, stdout};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -48,6 +49,12 @@ struct Cli {
     /// Number of Service updates whose propagation is timed
     #[arg(long, default_value_t = 300)]
     changes: usize,
+    /// Measure only the writes to a volume
+    #[arg(long)]
+    only_volume: bool,
+    /// What the volume benchmark runs in its pod
+    #[arg(long, hide = true)]
+    time_writes: bool,
     /// Directory for temporary data directories; must be on a disk
     #[arg(long, default_value = "target/load")]
     dir: PathBuf,
@@ -69,6 +76,10 @@ fn main() -> ExitCode {
 
 fn run() -> anyhow::Result<ExitCode> {
     let cli = Cli::parse();
+    if cli.time_writes {
+        volume::time_writes(&mut stdout())?;
+        return Ok(ExitCode::SUCCESS);
+    }
     if !netns::is_alone() {
         let status = netns::again()?.args(std::env::args_os().skip(1)).status()?;
         return Ok(match status.success() {
@@ -95,16 +106,32 @@ async fn measure(cli: &Cli, figures: &mut Vec<Figure>) -> anyhow::Result<()> {
     ensure!(cli.starts > 0, "at least one start is needed");
     let program = std::fs::canonicalize(&cli.program)
         .with_context(|| format!("failed to find {}", cli.program.display()))?;
+    if !cli.only_volume {
+        measure_cluster(cli, &program, figures).await?;
+    }
+    progress("volume")?;
+    let mut cluster = Cluster::new(&program, &cli.dir)?;
+    cluster.start()?;
+    import_image(&cluster)?;
+    volume::synced_writes(&cluster, figures).await?;
+    cluster.down()
+}
+
+async fn measure_cluster(
+    cli: &Cli,
+    program: &Path,
+    figures: &mut Vec<Figure>,
+) -> anyhow::Result<()> {
     let (mut ready, mut again) = (Vec::new(), Vec::new());
     for start in 1..cli.starts {
         progress(&format!("start {start}"))?;
-        let mut cluster = Cluster::new(&program, &cli.dir)?;
+        let mut cluster = Cluster::new(program, &cli.dir)?;
         ready.push(cluster.start()?);
         cluster.stop()?;
         again.push(cluster.start()?);
         cluster.down()?;
     }
-    let mut cluster = Cluster::new(&program, &cli.dir)?;
+    let mut cluster = Cluster::new(program, &cli.dir)?;
     ready.push(cluster.start()?);
     figures.push(
         Figure::new(
@@ -136,8 +163,7 @@ async fn measure(cli: &Cli, figures: &mut Vec<Figure>) -> anyhow::Result<()> {
         Figure::new("idle: CPU", percent, Unit::PercentOfCore).at_most(0.5),
         Figure::new("idle: disk writes", daily, Unit::MegabytesPerDay).at_most(20.0),
     ]);
-    let image = harness::image::write(cluster.folder(), pods::IMAGE)?;
-    cluster.pintle(&["image", "import", &image.to_string_lossy()])?;
+    import_image(&cluster)?;
     let client = cluster.client().await?;
     progress("pods")?;
     pods::one_by_one(&client, cli.pods, figures).await?;
@@ -145,6 +171,11 @@ async fn measure(cli: &Cli, figures: &mut Vec<Figure>) -> anyhow::Result<()> {
     progress("services")?;
     services::changes(&client, cli.services, cli.changes, figures).await?;
     cluster.down()
+}
+
+fn import_image(cluster: &Cluster) -> anyhow::Result<()> {
+    let image = harness::image::write(cluster.folder(), pods::IMAGE)?;
+    cluster.pintle(&["image", "import", &image.to_string_lossy()])
 }
 
 fn progress(what: &str) -> anyhow::Result<()> {
