@@ -8,7 +8,7 @@ const BYTES: usize = 5000;
 
 #[test]
 fn lists_that_nobody_reads_cost_a_piece() {
-    let scene = Scene::new();
+    let scene = Scene::within("60s");
     let value = "x".repeat(BYTES);
     let mut wire = scene.admin.connect().unwrap();
     for number in 0..OBJECTS {

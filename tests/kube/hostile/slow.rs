@@ -121,7 +121,8 @@ fn bodies_and_headers_without_end_are_ended() {
 
 #[test]
 fn large_bodies_that_come_slowly_are_not_all_waited_for() {
-    let scene = Scene::new();
+    // The first bodies must not time out before the others have arrived.
+    let scene = Scene::within("10s");
     let most = vec![b' '; 3 * 1024 * 1024 - 1];
     let head = format!(
         "POST {MAPS} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
