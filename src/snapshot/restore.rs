@@ -15,6 +15,7 @@ use super::target::Target;
 use super::{directory, history, name};
 use crate::admin::{self, Admin};
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::membership::Membership;
 
 /// The flags of `pintle snapshot restore`.
 #[derive(clap::Args)]
@@ -73,6 +74,9 @@ impl Restore {
         progress.step("restoring the store");
         let database = Import::open(&source.database, Digest::Required);
         let database = database.context("the snapshot's store.db is invalid")?;
+        // Servers may have joined since the snapshot.
+        let peer = Membership::read(data_dir).ok().and_then(|it| it.peer);
+        let has_others = peer.is_some_and(|peer| !peer.others.is_empty());
         let replaced = installer.install(&database, source.files, &|_| false)?;
         drop(progress);
         writeln!(out, "restored the cluster as it was at {:.3}", source.time)?;
@@ -84,7 +88,7 @@ impl Restore {
             out,
             "\nStart the server with its service, or with `{start}`."
         )?;
-        if database.description().members.len() > 1 {
+        if has_others || database.description().members.len() > 1 {
             writeln!(
                 out,
                 "It is the cluster's only server. On each of the others, run `pintle server reset` first, which \
