@@ -17,6 +17,7 @@ mod enroll;
 mod failover;
 pub(crate) mod network;
 mod node;
+pub(crate) mod own_node;
 mod rotation;
 mod server;
 mod server_flags;

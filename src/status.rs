@@ -1,5 +1,6 @@
 //! `pintle status`: the state of a cluster as one of its machines sees it. It shows what it can when parts are down.
 
+mod nodes;
 mod servers;
 
 use std::io::{self, Write};
@@ -9,9 +10,8 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use jiff::Timestamp;
 use kube::Client;
-use reconcile::call::{self, array, text};
+use reconcile::call::{self, text};
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::admin::{self, Admin};
 use crate::certificates::{self, Expiry};
@@ -19,9 +19,11 @@ use crate::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
 use crate::data_dir::lifecycle::Lifecycle;
 use crate::data_dir::lock::Lock;
 use crate::health::disk;
+use crate::join::own_node;
 use crate::server::members::{self, ServerState};
 use crate::table::{self, Format};
 use crate::{data_dir, snapshot};
+use nodes::NodeState;
 use servers::Findings;
 
 const API_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +39,7 @@ pub(crate) struct Status {
     output: Format,
 }
 
-/// What the command prints. On a worker node only the process, the disks and the certificates are known.
+/// What the command prints. On a worker node only the process, the disks, the certificates and its Node are known.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report {
@@ -51,16 +53,6 @@ struct Report {
     certificates: Vec<Expiry>,
     last_backup: Option<Backup>,
     problems: Vec<String>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct NodeState {
-    name: String,
-    is_ready: bool,
-    has_disk_pressure: bool,
-    address: String,
-    version: String,
 }
 
 #[derive(Serialize)]
@@ -122,6 +114,12 @@ impl Status {
                     .problems
                     .extend(errors.map(|error| format!("{error:#}")));
             }
+        } else if report.pid.is_some() {
+            match own_node::read(data_dir, API_TIMEOUT).await {
+                Ok((_, Some(node))) => report.nodes.push(NodeState::of(&node)),
+                Ok((name, None)) => report.problems.push(nodes::unregistered(&name)),
+                Err(error) => report.problems.push(format!("{error:#}")),
+            }
         }
         report.find_problems(&findings, disk::problems(data_dir));
         if let Err(error) = Lifecycle::read(data_dir).and_then(|it| it.check_intact()) {
@@ -133,8 +131,11 @@ impl Status {
     async fn read_api(&self, report: &mut Report) -> anyhow::Result<()> {
         let client = self.admin.api().await?;
         let read = async {
+            let volumes = call::list(&client, "/api/v1/persistentvolumes").await?;
             let nodes = call::list(&client, "/api/v1/nodes").await?;
             report.nodes = nodes.iter().map(NodeState::of).collect();
+            let missing = nodes::missing(&report.nodes, volumes);
+            report.problems.extend(missing);
             report.controller_manager = holder(&client, CONTROLLER_MANAGER).await?;
             report.scheduler = holder(&client, SCHEDULER).await?;
             Ok::<(), reconcile::Error>(())
@@ -154,12 +155,7 @@ impl Report {
         }
         problems.extend(findings.problems(&self.servers, !disks.is_empty()));
         problems.extend(disks);
-        let not_ready = self.nodes.iter().filter(|node| !node.is_ready);
-        problems.extend(not_ready.map(|node| format!("node {} is not ready", node.name)));
-        let short = self.nodes.iter().filter(|node| node.has_disk_pressure);
-        problems.extend(
-            short.map(|node| format!("node {} is short of disk space, and evicts pods", node.name)),
-        );
+        problems.extend(self.nodes.iter().flat_map(NodeState::problems));
         let expired = self
             .certificates
             .iter()
@@ -223,23 +219,6 @@ impl Report {
             writeln!(out, "\nProblems:\n- {}", self.problems.join("\n- "))?;
         }
         Ok(())
-    }
-}
-
-impl NodeState {
-    fn of(node: &Value) -> Self {
-        let of_type =
-            |pointer: &str, kind: &str| array(node, pointer).iter().find(|it| it["type"] == kind);
-        let address = of_type("/status/addresses", "InternalIP");
-        let has =
-            |kind| of_type("/status/conditions", kind).is_some_and(|it| it["status"] == "True");
-        Self {
-            name: text(node, "/metadata/name").to_owned(),
-            is_ready: has("Ready"),
-            has_disk_pressure: has("DiskPressure"),
-            address: address.map_or("", |it| text(it, "/address")).to_owned(),
-            version: text(node, "/status/nodeInfo/kubeletVersion").to_owned(),
-        }
     }
 }
 

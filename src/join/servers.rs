@@ -63,25 +63,34 @@ impl Known {
         Self::new(vec![url.to_owned()]).write(data_dir)
     }
 
-    /// Reads the record and takes in the flags. A node of release 565fbf1 has only the URL in its kubeconfig.
+    /// Reads the record. A node of release 565fbf1 has only the URL in its kubeconfig.
+    pub(super) fn read(data_dir: &Path) -> anyhow::Result<Self> {
+        let recorded = Self::recorded(data_dir);
+        Ok(match recorded.urls.is_empty() {
+            true => Self::new(vec![credentials::url(data_dir)?]),
+            false => recorded,
+        })
+    }
+
+    fn recorded(data_dir: &Path) -> Self {
+        let text = credentials::read(&path(data_dir)).unwrap_or_default();
+        serde_json::from_str(&text).unwrap_or_default()
+    }
+
+    /// Reads the record and takes in the flags.
     pub(super) fn settle(
         data_dir: &Path,
         token: Option<&Token>,
         server: Option<&str>,
     ) -> anyhow::Result<Self> {
-        let text = credentials::read(&path(data_dir)).unwrap_or_default();
-        let recorded: Self = serde_json::from_str(&text).unwrap_or_default();
-        let mut known = match recorded.urls.is_empty() {
-            true => Self::new(vec![credentials::url(data_dir)?]),
-            false => recorded.clone(),
-        };
+        let mut known = Self::read(data_dir)?;
         if let Some(token) = token {
             known.take_in(&token.id, &token.urls);
         }
         if let Some(server) = server {
             known.prefer(server);
         }
-        if known != recorded {
+        if known != Self::recorded(data_dir) {
             known.write(data_dir)?;
         }
         Ok(known)

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::class::Class;
 
@@ -72,6 +72,18 @@ struct Report {
     supports_types: bool,
     /// By the name of the PV.
     volumes: BTreeMap<String, State>,
+    /// What is wrong with volumes that are missing, damaged or otherwise unhealthy, by the name of the PV.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    problems: BTreeMap<String, String>,
+}
+
+/// One message for each volume that a Node, given as JSON, reports as missing, damaged or otherwise unhealthy.
+#[must_use]
+pub fn reported_problems(node: &Value) -> Vec<String> {
+    let text = node["metadata"]["annotations"][ANNOTATION].as_str();
+    let report: Report = serde_json::from_str(text.unwrap_or_default()).unwrap_or_default();
+    let describe = |(name, problem)| format!("volume {name}: {problem}");
+    report.problems.into_iter().map(describe).collect()
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

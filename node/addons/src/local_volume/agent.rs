@@ -204,6 +204,7 @@ impl VolumeAgent {
                     .iter()
                     .filter_map(|it| state(it, &current))
                     .collect(),
+                problems: current.values().filter_map(problem).collect(),
             };
             self.annotations.set(ANNOTATION, Some(&report));
             if warned.elapsed() >= WARNING_INTERVAL {
@@ -340,6 +341,13 @@ fn state(volume: &Volume, statuses: &BTreeMap<String, Status>) -> Option<(String
         false => status.state.clone()?,
     };
     Some((name.clone(), state))
+}
+
+/// A volume's entry among the report's problems. Nothing needs a released one.
+fn problem(status: &Status) -> Option<(String, String)> {
+    let volume = status.volume.as_ref().filter(|it| !it.is_released)?;
+    let (_, message) = status.problem.clone()?;
+    Some((volume.record.persistent_volume.clone(), message))
 }
 
 /// Records `Retain` for the volumes without a PV. Its last edit may have been missed, and nobody has asked for deletion.

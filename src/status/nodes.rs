@@ -1,0 +1,77 @@
+//! The problems of a cluster's nodes and of their local volumes, for `pintle status`.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use addons::local_volume::{self, Volume};
+use reconcile::call::{array, text};
+use serde::Serialize;
+use serde_json::Value;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct NodeState {
+    pub(super) name: String,
+    pub(super) is_ready: bool,
+    has_disk_pressure: bool,
+    pub(super) address: String,
+    pub(super) version: String,
+    #[serde(skip)]
+    volume_problems: Vec<String>,
+}
+
+impl NodeState {
+    pub(super) fn of(node: &Value) -> Self {
+        let of_type =
+            |pointer: &str, kind: &str| array(node, pointer).iter().find(|it| it["type"] == kind);
+        let address = of_type("/status/addresses", "InternalIP");
+        let has =
+            |kind| of_type("/status/conditions", kind).is_some_and(|it| it["status"] == "True");
+        Self {
+            name: text(node, "/metadata/name").to_owned(),
+            is_ready: has("Ready"),
+            has_disk_pressure: has("DiskPressure"),
+            address: address.map_or("", |it| text(it, "/address")).to_owned(),
+            version: text(node, "/status/nodeInfo/kubeletVersion").to_owned(),
+            volume_problems: local_volume::reported_problems(node),
+        }
+    }
+
+    pub(super) fn problems(&self) -> impl Iterator<Item = String> {
+        let name = &self.name;
+        let not_ready = (!self.is_ready).then(|| format!("node {name} is not ready"));
+        let short = (self.has_disk_pressure)
+            .then(|| format!("node {name} is short of disk space, and evicts pods"));
+        let volumes = self.volume_problems.iter();
+        let volumes = volumes.map(move |problem| format!("node {name}: {problem}"));
+        not_ready.into_iter().chain(short).chain(volumes)
+    }
+}
+
+/// The problem of a running node whose Node was deleted. A kubelet registers only when it starts.
+pub(super) fn unregistered(name: &str) -> String {
+    format!("node {name} is not registered: restart pintle on it")
+}
+
+/// One problem for each missing Node that claims are bound to. Their pods can run nowhere.
+pub(super) fn missing(nodes: &[NodeState], volumes: Vec<Value>) -> Vec<String> {
+    let volumes = volumes.into_iter().map(serde_json::from_value);
+    let stranded = volumes.flatten().filter_map(Volume::of).filter(|volume| {
+        let is_claimed = !volume.is_released && !volume.record.claim.is_empty();
+        is_claimed && nodes.iter().all(|node| node.name != volume.node)
+    });
+    let stranded = Vec::from_iter(stranded);
+    let problem = |name: &String| {
+        let own = stranded.iter().filter(|volume| volume.node == *name);
+        let claims = Vec::from_iter(own.map(|volume| &*volume.record.claim));
+        format!(
+            "{}; if it is gone for good, move or delete the claims that have their volumes there: {}",
+            unregistered(name),
+            claims.join(", ")
+        )
+    };
+    let names = BTreeSet::from_iter(stranded.iter().map(|volume| &volume.node));
+    names.into_iter().map(problem).collect()
+}
