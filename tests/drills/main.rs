@@ -9,6 +9,7 @@
 mod backup;
 mod import;
 mod network;
+mod operator;
 mod postgres;
 #[path = "../operate/rig.rs"]
 mod rig;

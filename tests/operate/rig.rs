@@ -189,6 +189,44 @@ impl Machine {
         }
     }
 
+    /// Whether the latest `pintle up` or `pintle join` has printed that it serves.
+    pub(crate) fn has_been_ready(&self) -> bool {
+        let log = self.log();
+        READY.iter().any(|line| log.contains(line))
+    }
+
+    /// Leaves the machine as after a power cut and a boot: without processes, cgroups, state in `/run`, firewall rules
+    /// or mounts in and on its data directory. Unsynced writes survive.
+    pub(crate) fn cut_power(&mut self) -> Result<(), Box<dyn std::error::Error>> {
+        self.kill();
+        let id = fs::read_to_string(self.data_dir().join("pintle.id"));
+        let id = id.as_deref().map_or("none", str::trim);
+        let (link, address, subnet) = (&self.namespace, self.address, self.address.octets()[2]);
+        // The shims go first, so that they record no exit.
+        netns::script(&format!(
+            r#"cgroups() {{ find /sys/fs/cgroup/pintle-{id} /sys/fs/cgroup/*/pintle-{id} "$@" 2>/dev/null || true; }}
+            ip link delete {link}
+            while pids=$(ip netns pids {link}; cgroups -name cgroup.procs -exec cat {{}} +)
+                [ -n "$pids$(cgroups -maxdepth 0)" ]
+            do
+                for pid in $pids; do [ "$pid" = 0 ] || kill -KILL "$pid" 2>/dev/null || true; done
+                cgroups -depth -type d -delete
+            done
+            ip netns delete {link}
+            ip netns add {link}
+            ip link add {link} type veth peer name eth0 netns {link}
+            ip link set {link} master subnet{subnet} up
+            ip -n {link} link set lo up
+            ip -n {link} link set eth0 up"#
+        ))?;
+        self.set_address(address);
+        let state = Path::new("/run/pintle").join(id);
+        sys::mount::unmount_below(&state)?;
+        sys::fs::remove_tree(&state)?;
+        sys::mount::unmount_below(&self.data_dir())?;
+        Ok(sys::mount::detach(&self.data_dir())?)
+    }
+
     /// Silently drops all of the machine's traffic.
     pub(crate) fn cut_off(&self) {
         netns::script(&format!("ip link set {} nomaster", self.namespace)).unwrap();

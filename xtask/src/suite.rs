@@ -35,6 +35,8 @@ pub(crate) enum Suite {
     Kubeadm,
     /// Three servers and two nodes under load while servers fail, for `PINTLE_HA_SECONDS` or 20 minutes (as root)
     Ha,
+    /// Random commands and faults on three servers and a node: 20 seeds of 30 steps (as root)
+    Operator,
     /// The store's load generator, in its shortest form
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
@@ -83,6 +85,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             conda::path_with(workspace, KUBEADM_PACKAGE, "kubeadm")?,
         )),
         Suite::Ha => ha(workspace),
+        Suite::Operator => operator(workspace),
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
@@ -94,6 +97,22 @@ fn ha(workspace: &Path) -> anyhow::Result<()> {
     let mut operate = cargo_test(workspace, "operate")?;
     operate.args(["--", "chaos::", "--nocapture"]);
     run_visibly(operate.env(SECONDS, seconds))
+}
+
+fn operator(workspace: &Path) -> anyhow::Result<()> {
+    let mut drills = cargo_test(workspace, "drills")?;
+    drills.args(["--", "operator::", "--nocapture"]);
+    let is_replay = std::env::var_os("PINTLE_OPERATOR_SEED").is_some();
+    for (name, default) in [
+        ("PINTLE_OPERATOR_SEEDS", if is_replay { "1" } else { "20" }),
+        ("PINTLE_OPERATOR_STEPS", "30"),
+    ] {
+        drills.env(
+            name,
+            std::env::var_os(name).unwrap_or_else(|| default.into()),
+        );
+    }
+    run_visibly(&mut drills)
 }
 
 fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {

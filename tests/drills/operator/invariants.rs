@@ -1,0 +1,132 @@
+//! What must hold after every step. That printed advice leads back to health is checked by [the repair](super::repair).
+
+use std::process::Command;
+use std::time::Duration;
+
+use harness::eventually;
+use kube::Client;
+use reconcile::call;
+
+use super::app::Response;
+use super::cluster::{CONFIG_MAPS, Cluster};
+use super::disks::Disk;
+use super::host::{Host, RETENTION};
+use super::plan::{NAMES, SERVERS};
+use crate::rig::LIMIT;
+
+const STATUS_INTERVAL: Duration = Duration::from_secs(2);
+
+impl Cluster {
+    pub(super) fn check_invariants(&mut self, step: usize) {
+        self.check_data();
+        self.check_single_cluster();
+        self.check_status(step);
+        self.check_data();
+    }
+
+    /// The checks that only read files.
+    pub(super) fn check_data(&mut self) {
+        for (index, app) in self.apps.iter().enumerate() {
+            let (name, lost) = (app.name, self.rows_missing_on_disk(index));
+            assert!(lost.is_empty(), "{name} has lost the synced {lost:?}");
+            assert!(
+                !app.take_empty_start(),
+                "a pod on {name} has started on an empty volume"
+            );
+        }
+        self.hosts.iter_mut().for_each(check_snapshots);
+    }
+
+    /// Searches the bytes of a machine's volumes, since an image may not be mounted. The trash does not count.
+    pub(super) fn rows_missing_on_disk(&self, index: usize) -> Vec<&String> {
+        let mut grep = Command::new("grep");
+        grep.args(["-rhoazE", "--exclude-dir=.trash", r"row-[a-z0-9]+-[0-9]+\."]);
+        grep.env("LC_ALL", "C");
+        let volumes = self.hosts[index].disks.files(Disk::Volumes);
+        let found = harness::output(grep.arg(volumes), LIMIT).unwrap().stdout;
+        self.apps[index].missing_from(&String::from_utf8_lossy(&found))
+    }
+
+    /// Reads are linearizable, so a server with the cluster's CA that lacks another's write is in a second cluster.
+    fn check_single_cluster(&mut self) {
+        let servers = self.running_servers();
+        let writer = (servers.len() > 1).then(|| self.writer(None));
+        let Some(writer) = writer.flatten() else {
+            return;
+        };
+        let find = async |client: &Client| call::find(client, CONFIG_MAPS, &writer.marker).await;
+        for index in servers.into_iter().filter(|index| *index != writer.index) {
+            assert!(
+                !matches!(self.request(index, find), Ok(None)),
+                "{} and {} serve two clusters with the same CA",
+                NAMES[writer.index],
+                NAMES[index]
+            );
+        }
+    }
+
+    /// A pod takes a while to start, and a silent node to be noticed. So one of the two must come about: `status` on a
+    /// machine fails, or the applications answer at its address. The machines take turns, and the worker's status
+    /// vouches for its own application only.
+    fn check_status(&mut self, step: usize) {
+        let mut machines = self.running_servers();
+        machines.extend((!self.is_foreign(SERVERS)).then_some(SERVERS));
+        let Some(&index) = machines.get(step % machines.len().max(1)) else {
+            return;
+        };
+        let apps = &mut self.apps[if index < SERVERS { 0 } else { SERVERS }..];
+        let (host, mut silent) = (&self.hosts[index], Vec::from_iter(apps));
+        let holds = eventually(LIMIT, || {
+            silent.retain_mut(|app| app.append(host.machine.address) == Response::None);
+            silent.is_empty() || host.status().is_err() || {
+                std::thread::sleep(STATUS_INTERVAL);
+                false
+            }
+        });
+        let silent = Vec::from_iter(silent.iter().map(|app| app.name));
+        assert!(
+            holds,
+            "status on {} exits with 0, but the applications on {silent:?} do not answer\n{}",
+            NAMES[index],
+            self.describe(index % SERVERS)
+        );
+    }
+
+    /// The cluster as a server sees it, for the message of a failure.
+    pub(super) fn describe(&self, server: usize) -> String {
+        let get = |what| {
+            let arguments = format!("--request-timeout=10s get {what}");
+            let done = self.hosts[server].machine.try_kubectl(&arguments);
+            done.unwrap_or_else(|error| error)
+        };
+        let warnings = "events --field-selector=type=Warning --sort-by=.lastTimestamp";
+        ["nodes,pods,endpointslices,pv -o wide", warnings]
+            .map(get)
+            .concat()
+    }
+}
+
+/// A snapshot may go only once the store that took it has taken as many newer ones as it retains.
+fn check_snapshots(host: &mut Host) {
+    let present = host.list_snapshots();
+    for gone in host.snapshots.difference(&present) {
+        let owner = gone.split_once("-scheduled-").map(|it| it.1);
+        let is_newer = |it: &&String| *it > gone && owner.is_some_and(|owner| it.ends_with(owner));
+        let is_expired = present.iter().filter(is_newer).count() >= RETENTION;
+        assert!(
+            is_expired && !host.orphaned_snapshots.contains(gone),
+            "{} has deleted {gone}, and has {present:?}",
+            host.machine.name
+        );
+    }
+    // While the store's disk is absent, no store has a claim to them.
+    if host.disks.absent() == Some(Disk::Store) {
+        let gone = Vec::from_iter(host.snapshots_at_boot.difference(&present));
+        assert!(
+            gone.is_empty(),
+            "{} has deleted {gone:?}",
+            host.machine.name
+        );
+    }
+    host.snapshots = present;
+}
