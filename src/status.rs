@@ -16,7 +16,7 @@ use serde::Serialize;
 use crate::admin::{self, Admin};
 use crate::certificates::{self, Expiry};
 use crate::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
-use crate::data_dir::lifecycle::Lifecycle;
+use crate::data_dir::lifecycle::{Lifecycle, State};
 use crate::data_dir::lock::Lock;
 use crate::health::disk;
 use crate::join::own_node;
@@ -90,6 +90,16 @@ impl Status {
             certificates: certificates::list(data_dir)?,
             ..Report::default()
         };
+        let lifecycle = Lifecycle::read(data_dir);
+        let state = lifecycle.as_ref().map(Lifecycle::state).ok();
+        if report.pid.is_some() && state == Some(State::JoiningServer) {
+            // All else would fail, with advice that is meant for an interrupted join.
+            let joining =
+                "this server is still joining its cluster: its log says what it waits for";
+            report.problems.push(joining.to_owned());
+            report.problems.extend(disk::problems(data_dir));
+            return Ok(report);
+        }
         let mut findings = Findings::default();
         if report.is_server {
             let latest = snapshot::latest(data_dir).unwrap_or_else(|error| {
@@ -122,7 +132,7 @@ impl Status {
             }
         }
         report.find_problems(&findings, disk::problems(data_dir));
-        if let Err(error) = Lifecycle::read(data_dir).and_then(|it| it.check_intact()) {
+        if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {
             report.problems.push(format!("{error:#}"));
         }
         Ok(report)
