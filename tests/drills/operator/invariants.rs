@@ -88,7 +88,7 @@ impl Cluster {
             holds,
             "status on {} exits with 0, but the applications on {silent:?} do not answer\n{}",
             NAMES[index],
-            self.describe(index % SERVERS)
+            self.describe(machines[0])
         );
     }
 
