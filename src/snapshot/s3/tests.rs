@@ -112,10 +112,11 @@ async fn uploads_that_are_dropped_or_abandoned_are_aborted() {
     let (file, progress) = (folder.path().join("file"), Progress::hidden());
     fs::write(&file, [7; 1500]).unwrap();
     state.lock().failing = ("partNumber=2", 1);
-    let has_part = async || !state.lock().parts.is_empty();
+    // The mock serves one connection at a time, so the upload is dropped while it backs off, not within a request.
+    let backs_off = async || state.lock().failing.1 == 0;
     tokio::select! {
         uploaded = s3.upload(&file, "name", &progress) => panic!("{uploaded:?}"),
-        has_part = harness::eventually_async(Duration::from_secs(30), has_part) => assert!(has_part),
+        held = harness::eventually_async(Duration::from_secs(30), backs_off) => assert!(held),
     }
     assert_eq!(state.lock().upload, None);
 

@@ -76,10 +76,12 @@ fn caller(from: &Path, target: &str, server: &Path) -> Option<String> {
     listener.set_nonblocking(true).unwrap();
     let target: SocketAddr = target.parse().unwrap();
     let call = move || TcpStream::connect_timeout(&target, Duration::from_secs(3));
-    let _stream = within(from, call).ok()?;
+    let stream = within(from, call).ok();
     // The connection stands, so it is there.
-    let (_, caller) = listener.accept().unwrap();
-    Some(caller.ip().to_canonical().to_string())
+    let caller = stream.as_ref().map(|_| listener.accept().unwrap().1);
+    // Closing would not free the port while a child that another test has forked holds a copy of the descriptor.
+    rustix::net::shutdown(&listener, rustix::net::Shutdown::Read).unwrap();
+    caller.map(|caller| caller.ip().to_canonical().to_string())
 }
 
 fn pod(id: &str, namespace: &Namespace) -> Pod {
