@@ -24,8 +24,9 @@ use crate::health::{Condition, Reason, disk, record};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Longer, since it connects to every other server.
 const MEMBERSHIP_INTERVAL: Duration = Duration::from_secs(30);
-/// How often the Event of a lasting problem is repeated. Events expire, and a full store rejects them.
-const EVENT_INTERVAL: Duration = Duration::from_secs(5 * 60);
+/// The Event of a lasting problem is repeated at doubling intervals, up to this one. Events expire, and the problem
+/// itself may keep them from being written.
+const MAX_EVENT_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 static PROBLEM: LazyLock<GaugeVec> = LazyLock::new(|| {
     let help = "Whether this server has a problem of this kind.";
@@ -39,8 +40,8 @@ struct Monitor<'a> {
     events: Recorder,
     /// The name of the server's Node, which its Events are about.
     node: String,
-    /// The current problems, with the time of their last Event.
-    reported: BTreeMap<Reason, Instant>,
+    /// The current problems, with the time of their last Event and the interval to the next.
+    reported: BTreeMap<Reason, (Instant, Duration)>,
 }
 
 impl Up {
@@ -144,14 +145,12 @@ impl Monitor<'_> {
             Condition::Failing(message) => message,
         };
         gauge().set(1.0);
-        if self
-            .reported
-            .get(&reason)
-            .is_some_and(|at| at.elapsed() < EVENT_INTERVAL)
-        {
-            return;
-        }
-        self.reported.insert(reason, Instant::now());
+        let interval = match self.reported.get(&reason) {
+            Some((at, interval)) if at.elapsed() < *interval => return,
+            Some((_, interval)) => MAX_EVENT_INTERVAL.min(*interval * 2),
+            None => CHECK_INTERVAL,
+        };
+        self.reported.insert(reason, (Instant::now(), interval));
         // `kubectl describe node` finds Events whose UID is the node's name.
         let node = ObjectReference {
             kind: Some("Node".to_owned()),
