@@ -11,6 +11,7 @@ mod import;
 mod network;
 mod operator;
 mod postgres;
+mod problems;
 #[path = "../operate/rig.rs"]
 mod rig;
 mod servers;
