@@ -94,7 +94,7 @@ pub(crate) async fn usage(server: &Arc<Server>, stop: &CancellationToken) -> Cli
     client(server, USAGE, &[])
 }
 
-/// Creates a ClusterRole or ClusterRoleBinding unless it exists, perhaps as somebody has changed it. `plural` is its
+/// Creates a ClusterRole or ClusterRoleBinding unless it exists; an edited one is left as it is. `plural` is its
 /// resource.
 pub(super) async fn create_if_missing(
     server: &Arc<Server>,

@@ -350,7 +350,7 @@ fn problem(status: &Status) -> Option<(String, String)> {
     Some((volume.record.persistent_volume.clone(), message))
 }
 
-/// Records `Retain` for the volumes without a PV. Its last edit may have been missed, and nobody has asked for deletion.
+/// Records `Retain` for the volumes without a PV. Its last edit may have been missed, and no deletion was requested.
 fn retain_orphans(volumes: &Volumes, known: &BTreeSet<String>) {
     for (disk, record) in volumes.readable() {
         if record.reclaim_policy == ReclaimPolicy::Delete && !known.contains(disk.name()) {

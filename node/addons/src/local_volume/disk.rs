@@ -4,7 +4,7 @@
 //! <name>/volume.json  its record
 //! <name>/data         what pods get, or else the files of an image
 //! ```
-//! Whoever changes a volume holds an exclusive `flock` on its directory, so the agent and `pintle volume` take turns.
+//! A change of a volume requires an exclusive `flock` on its directory, so the agent and `pintle volume` take turns.
 
 use std::fs::{self, File, TryLockError};
 use std::io;

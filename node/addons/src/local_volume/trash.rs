@@ -3,7 +3,7 @@
 //! ```text
 //! .trash/<name>@<time>           a deleted volume; it returns if its PV does
 //! .trash/<name>@<time>.replaced  data that was replaced; it returns only on request
-//! .trash/.<anything>             a volume that is being created or purged; removed when nobody holds its lock
+//! .trash/.<anything>             a volume that is being created or purged; removed once it is unlocked
 //! ```
 
 use std::io;
