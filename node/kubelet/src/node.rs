@@ -110,6 +110,12 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
     let mut last: Option<Instant> = None;
     let mut devices = shared.devices.subscribe();
     loop {
+        // The node controller marks a silent node as unknown, and a restored store has an old status.
+        let node = shared.node();
+        let stored = node.as_ref().and_then(|it| it.status.as_ref());
+        if let Some(stored) = stored.filter(|it| last.is_some() && summary(it) != summary(&told)) {
+            told = stored.clone();
+        }
         let status = status(shared, &told).await;
         let is_ready = conditions::is_ready(&status);
         let is_old =
@@ -153,6 +159,14 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
             Ok(()) = devices.changed() => tokio::time::sleep(DEVICE_BATCH_DELAY).await,
         }
     }
+}
+
+/// What the rest of the cluster acts on: the node's conditions, its addresses and its boot.
+fn summary(status: &NodeStatus) -> impl PartialEq + use<'_> {
+    let conditions = status.conditions.iter().flatten();
+    let conditions = BTreeMap::from_iter(conditions.map(|it| (&it.type_, &it.status)));
+    let boot = status.node_info.as_ref().map(|it| &it.boot_id);
+    (conditions, &status.addresses, boot)
 }
 
 /// Whether two statuses differ only in the time of their last look.

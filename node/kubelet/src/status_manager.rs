@@ -2,6 +2,7 @@
 //! carries its newest status.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use kube::Client;
@@ -20,6 +21,8 @@ use crate::table::Table;
 
 /// The maximum number of concurrent status updates.
 const WRITERS: usize = 10;
+/// How often the written statuses are compared with the server's, for changes that arrived during a write.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
 /// Status fields that are cleared when the kubelet has no value for them.
 const CLEARED: [&str; 8] = [
     "reason",
@@ -60,7 +63,13 @@ pub(crate) async fn run(client: Client, table: &Table, queue: &Queue<String>) {
             }
         }
     };
-    let never = queue.work(WRITERS, handle).await;
+    let resync = async {
+        loop {
+            tokio::time::sleep(RESYNC_INTERVAL).await;
+            table.outdated().into_iter().for_each(|uid| queue.add(uid));
+        }
+    };
+    let (never, ()) = tokio::join!(queue.work(WRITERS, handle), resync);
     match never {}
 }
 

@@ -1,5 +1,6 @@
 //! The pod and status cache: this node's pods with their latest status, and the updates not yet written to the API server.
 
+mod summary;
 mod terminations;
 
 use std::collections::BTreeMap;
@@ -10,8 +11,9 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::hooks::Hooks;
-use crate::pod::PodExt;
+use crate::pod::{PodExt, is_terminal_phase};
 use crate::pods::{MountedClaim, Pods, Terminations};
+use crate::static_pods::is_static;
 
 /// This node's pods and their latest statuses, by UID.
 pub(crate) struct Table {
@@ -30,6 +32,16 @@ struct Entry {
     /// The last version that the server has.
     written: watch::Sender<u64>,
     claims: Vec<MountedClaim>,
+}
+
+impl Entry {
+    fn is_outdated(&self) -> bool {
+        let is_written = self.version > 0 && *self.written.borrow() == self.version;
+        // The server's copy of a static pod is another object, and a terminal phase cannot be changed.
+        let server = self.server.as_ref().filter(|_| !is_static(&self.pod));
+        let server = server.filter(|it| !is_terminal_phase(it.phase.as_deref()));
+        is_written && server.is_some_and(|it| summary::differs(it, self.pod.status()))
+    }
 }
 
 impl Table {
@@ -111,18 +123,17 @@ impl Table {
         entry.is_some_and(|entry| *entry.written.borrow() == 0 && entry.server == entry.pod.status)
     }
 
-    /// Whether the server has the pod as not ready although it is, as the node controller leaves it after an outage.
+    /// Whether the server has lost a status that was written, as after an outage of the node or a restored store.
     #[must_use]
-    pub(crate) fn is_wrongly_unready(&self, uid: &str) -> bool {
-        let has_ready = |status: Option<&PodStatus>, value: &str| {
-            let conditions = status.and_then(|it| it.conditions.as_ref());
-            let mut conditions = conditions.into_iter().flatten();
-            conditions.any(|it| it.type_ == "Ready" && it.status == value)
-        };
-        self.entries.read().get(uid).is_some_and(|entry| {
-            has_ready(entry.server.as_ref(), "False")
-                && has_ready(entry.pod.status.as_ref(), "True")
-        })
+    pub(crate) fn is_outdated(&self, uid: &str) -> bool {
+        self.entries.read().get(uid).is_some_and(Entry::is_outdated)
+    }
+
+    /// The UIDs of all pods that are [outdated](Self::is_outdated).
+    pub(crate) fn outdated(&self) -> Vec<String> {
+        let entries = self.entries.read();
+        let outdated = entries.iter().filter(|(_, entry)| entry.is_outdated());
+        outdated.map(|(uid, _)| uid.clone()).collect()
     }
 
     /// Notes that the server has a version.

@@ -180,7 +180,7 @@ impl Workers {
             events.pod(pod, None, EventType::Warning, &reason, why.message.clone());
         }
         self.shared.table.put(&allocated);
-        if self.shared.table.is_wrongly_unready(pod.uid()) {
+        if self.shared.table.is_outdated(pod.uid()) {
             self.shared.reports.add(pod.uid().to_owned());
         }
         let Some(handle) = all.get_mut(pod.uid()) else {

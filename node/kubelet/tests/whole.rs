@@ -50,6 +50,29 @@ async fn a_node_registers_and_is_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn statuses_that_the_server_has_lost_are_written_again() {
+    let cluster = Cluster::start().await;
+    let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });
+    cluster.create(&spec).await;
+    cluster.until_phase("Running").await;
+
+    let old = json!({"podIP": "10.0.0.9", "podIPs": [{"ip": "10.0.0.9"}]});
+    let path = format!("{}/status", cluster::POD);
+    cluster.patch(&path, &json!({"status": old})).await;
+    let unknown = json!({"conditions": [{"type": "Ready", "status": "Unknown"}]});
+    let path = "/api/v1/nodes/n1/status";
+    cluster.patch(path, &json!({"status": unknown})).await;
+
+    let is_current = |pod: &serde_json::Value| pod["status"]["podIP"] == "10.0.0.1";
+    cluster.until(cluster::POD, is_current).await;
+    let is_ready = |node: &serde_json::Value| {
+        let mut conditions = node["status"]["conditions"].as_array().unwrap().iter();
+        conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+    };
+    cluster.until(path, is_ready).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pod_runs_restarts_and_goes() {
     let cluster = Cluster::start().await;
     cluster
