@@ -16,14 +16,22 @@ pub trait Replicated: Kind {
     /// The controller's name.
     const LOOP: &'static str;
     /// The name of the work queue in metrics.
-    const QUEUE: &'static str;
+    const QUEUE: &'static str = Self::LOOP;
     /// The source component of its Events.
     const SOURCE: &'static str;
     /// Whether the status has `terminatingReplicas`.
     const TELLS_TERMINATING: bool;
 
-    /// What is known of the objects.
-    fn informer(informers: &SharedInformers) -> SharedInformer<Self>;
+    /// The informer of the objects. Implement this or [`Self::feed`]: each defaults to the other.
+    fn informer(informers: &SharedInformers) -> SharedInformer<Self> {
+        #[allow(deprecated, reason = "released implementations have only this")]
+        Self::feed(informers)
+    }
+    /// Renamed to [`Self::informer`].
+    #[deprecated(note = "renamed to `informer`")]
+    fn feed(informers: &SharedInformers) -> SharedInformer<Self> {
+        Self::informer(informers)
+    }
     /// The object as a `ReplicaSet`.
     fn as_set(&self) -> ReplicaSet;
     /// The object with another status.
