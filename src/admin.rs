@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use apiserver::storage::{Route, route};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{StatusRequest, StatusResponse};
@@ -38,7 +38,7 @@ impl Admin {
         let path = self.data_dir.join("admin.kubeconfig");
         let failed = || format!("failed to read {}", path.display());
         let file = Kubeconfig::read_from(&path).with_context(failed)?;
-        let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
+        let config = reconcile::client::config(file).await;
         config.with_context(failed)
     }
 

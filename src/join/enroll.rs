@@ -5,8 +5,7 @@ use std::time::SystemTime;
 
 use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
-use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 
 use super::connection::{KeyPair, connect, pem};
 use super::credentials;
@@ -82,7 +81,7 @@ pub(super) async fn as_admin(
 ) -> anyhow::Result<Enrollment> {
     let failed = || format!("failed to read {}", path.display());
     let file = Kubeconfig::read_from(path).with_context(failed)?;
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
+    let config = reconcile::client::config(file).await;
     let mut config = config.with_context(failed)?;
     if let Some(server) = server {
         config.cluster_url = server.parse()?;

@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail};
 use apiserver::storage::Route;
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Client, Config};
+use kube::Client;
+use kube::config::Kubeconfig;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::{self as pb};
 use tokio::time::{Instant, sleep};
@@ -205,7 +205,7 @@ async fn admin_client(api_url: &str, pki: &pki::Pki) -> anyhow::Result<Client> {
         "kubernetes-admin",
     );
     let file = Kubeconfig::from_yaml(&text)?;
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
+    let config = reconcile::client::config(file).await?;
     Ok(reconcile::client::connect(config)?)
 }
 

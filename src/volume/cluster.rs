@@ -8,7 +8,7 @@ use addons::local_volume::{
 };
 use anyhow::{Context as _, anyhow, bail, ensure};
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use reconcile::call::{self, Propagation};
 use reconcile::discovery::Resource;
@@ -301,6 +301,6 @@ fn decode(object: &Value) -> Option<Volume> {
 async fn read_config(path: &Path) -> anyhow::Result<Config> {
     let failed = || format!("failed to read {}", path.display());
     let file = Kubeconfig::read_from(path).with_context(failed)?;
-    let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
+    let config = reconcile::client::config(file).await;
     config.with_context(failed)
 }

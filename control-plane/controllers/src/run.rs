@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use reconcile::election::Election;
 use reconcile::process::{self, Failure};
 use reconcile::{Controller, supervise};
@@ -138,7 +138,7 @@ async fn connection(flags: &Flags) -> Result<Config, Failure> {
     let mut config = match &flags.kubeconfig {
         Some(path) => {
             let file = Kubeconfig::read_from(path)?;
-            Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?
+            reconcile::client::config(file).await?
         }
         None => Config::incluster()?,
     };

@@ -13,6 +13,7 @@ use std::time::Duration;
 use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response};
 use kube::client::Body;
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use parking_lot::Mutex;
 use prometheus::{HistogramVec, IntCounterVec};
@@ -58,6 +59,30 @@ pub fn connect(config: Config) -> Result<Client, kube::Error> {
     let host = config.cluster_url.authority().map(ToString::to_string);
     let open = move || Client::try_from(config.clone());
     reconnecting(open, namespace, host.unwrap_or_default())
+}
+
+/// The configuration of a kubeconfig's current context. It ignores `HTTPS_PROXY`, which is meant for registries and
+/// webhooks: connections to the API server are direct.
+///
+/// # Errors
+///
+/// If the file is incomplete, or the files that it names cannot be read.
+pub async fn config(mut file: Kubeconfig) -> Result<Config, KubeconfigError> {
+    // kube reads the environment unless the cluster has a proxy.
+    const DIRECT: &str = "http://direct.invalid/";
+    for cluster in file
+        .clusters
+        .iter_mut()
+        .filter_map(|it| it.cluster.as_mut())
+    {
+        if cluster.proxy_url.as_deref().is_none_or(str::is_empty) {
+            cluster.proxy_url = Some(DIRECT.to_owned());
+        }
+    }
+    let options = KubeConfigOptions::default();
+    let mut config = Config::from_custom_kubeconfig(file, &options).await?;
+    config.proxy_url.take_if(|url| *url == DIRECT);
+    Ok(config)
 }
 
 /// The `User-Agent` of a component such as `kubelet`. The API server takes its name for the field manager of writes.

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::client::Body;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use prometheus::PullingGauge;
 use reconcile::client::REQUEST_TIMEOUT;
@@ -224,7 +224,7 @@ async fn read(path: &Path) -> Result<(Kubeconfig, Config), String> {
     // Relative paths in the file are resolved against its directory, and may be copied to another file.
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let file = Kubeconfig::read_from(absolute).map_err(failed)?;
-    let config = Config::from_custom_kubeconfig(file.clone(), &KubeConfigOptions::default()).await;
+    let config = reconcile::client::config(file.clone()).await;
     Ok((file, config.map_err(failed)?))
 }
 

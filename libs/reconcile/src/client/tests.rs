@@ -56,3 +56,18 @@ async fn errors_and_watches_keep_the_pool() {
     }
     assert_eq!(pools.load(Ordering::Relaxed), 1);
 }
+
+#[tokio::test]
+async fn only_the_kubeconfig_names_a_proxy() {
+    let proxy_url = async |setting: &str| {
+        let text = format!(
+            "{{current-context: a, contexts: [{{name: a, context: {{cluster: a}}}}],
+            clusters: [{{name: a, cluster: {{server: 'https://192.0.2.1', {setting}}}}}]}}"
+        );
+        let file = Kubeconfig::from_yaml(&text).unwrap();
+        config(file).await.unwrap().proxy_url
+    };
+    assert_eq!(proxy_url("").await, None);
+    let explicit = proxy_url("proxy-url: 'http://192.0.2.2'").await;
+    assert_eq!(explicit.unwrap().host(), Some("192.0.2.2"));
+}
