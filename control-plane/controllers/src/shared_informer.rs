@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::ObjectMeta;
@@ -115,7 +116,7 @@ struct Objects<K> {
 
 struct Listeners<K> {
     next: u64,
-    all: BTreeMap<u64, Listener<K>>,
+    all: Vec<(u64, Listener<K>)>,
     list_watch_task: Option<AbortHandle>,
 }
 
@@ -158,7 +159,7 @@ impl<K> SharedInformer<K> {
             }),
             listeners: Mutex::new(Listeners {
                 next: 0,
-                all: BTreeMap::new(),
+                all: Vec::new(),
                 list_watch_task: None,
             }),
             synced: watch::Sender::new(false),
@@ -190,16 +191,13 @@ impl<K: Kind> SharedInformer<K> {
         }
         let number = listeners.next;
         listeners.next += 1;
-        listeners.all.insert(number, Arc::new(listener));
+        listeners.all.push((number, Arc::new(listener)));
         if listeners.list_watch_task.is_none() {
             let (informer, api) = (self.clone(), Api::all(client.clone()));
             let handle = move |event| informer.handle(event);
-            let list_watch_task = tokio::spawn(list_watch::run_with(
-                api,
-                informer::config(),
-                ManagedFields::Drop,
-                handle,
-            ));
+            let list_watch =
+                list_watch::run_with(api, informer::config(), ManagedFields::Drop, handle);
+            let list_watch_task = tokio::spawn(list_watch.boxed());
             listeners.list_watch_task = Some(list_watch_task.abort_handle());
         }
         let informer = self.clone();
@@ -213,7 +211,7 @@ impl<K: Kind> SharedInformer<K> {
 
     fn unsubscribe(&self, number: u64) {
         let mut listeners = self.0.listeners.lock();
-        listeners.all.remove(&number);
+        listeners.all.retain(|(it, _)| *it != number);
         if listeners.all.is_empty()
             && let Some(list_watch_task) = listeners.list_watch_task.take()
         {
@@ -260,15 +258,10 @@ impl<K: Kind> SharedInformer<K> {
 
     /// The objects of a namespace that `wanted` accepts, by name.
     pub fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
-        let first = Key {
-            namespace: namespace.to_owned(),
-            name: String::new(),
-        };
         let objects = self.0.objects.read();
         objects
             .all
-            .range(first..)
-            .take_while(|(key, _)| key.namespace == namespace)
+            .within(namespace)
             .map(|(_, object)| object)
             .filter(|object| wanted(object))
             .cloned()
@@ -414,7 +407,7 @@ impl<K: Kind> SharedInformer<K> {
             gone.extend(objects.all.remove(&key).map(|old| (key, old)));
         }
         if !objects.deleting.is_empty() {
-            let uids: HashSet<String> = objects.all.values().filter_map(|it| it.uid()).collect();
+            let uids: HashSet<String> = objects.all.iter().filter_map(|(_, it)| it.uid()).collect();
             objects.deleting.retain(|uid| uids.contains(uid));
         }
         drop(objects);
@@ -464,7 +457,7 @@ impl<K> Objects<K> {
 impl<K> Listeners<K> {
     fn notify(&self, key: Key, old: Option<Arc<K>>, new: Option<Arc<K>>) {
         let change = Change { key, old, new };
-        for listener in self.all.values() {
+        for (_, listener) in &self.all {
             listener(&change);
         }
     }

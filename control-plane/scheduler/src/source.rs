@@ -6,6 +6,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use api::selector::LabelSelector;
+use futures::FutureExt as _;
 use k8s_openapi::api::apps::v1::{ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{
     Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReplicationController, Service,
@@ -78,7 +79,7 @@ impl Following<'_> {
             "" => informer::config(),
             fields => informer::config().fields(fields),
         };
-        self.tasks.spawn(async move {
+        let following = async move {
             let tell = move |change: Change<T>| match change {
                 Change::Applied(key, object) => {
                     shared.change(|state| apply(state, key, Some(object.clone()), &object));
@@ -89,7 +90,9 @@ impl Following<'_> {
                 Change::Synced => {}
             };
             informer::follow_without_managed_fields(api, config, store, read, tell).await;
-        });
+        };
+        // Boxed, so that all kinds share one type of task.
+        self.tasks.spawn(following.boxed());
     }
 
     fn pods(&mut self) {

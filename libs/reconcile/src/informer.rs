@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -19,6 +19,7 @@ use parking_lot::RwLock;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
+use crate::KeyMap;
 use crate::decode::Lenient;
 use crate::discovery::Resource;
 use crate::list_watch::{self, Event};
@@ -67,9 +68,9 @@ pub enum Change<T> {
 /// An informer's cache of one resource. Clones share the same store.
 #[derive(Debug)]
 pub struct Store<T> {
-    entries: Arc<RwLock<BTreeMap<Key, Entry<T>>>>,
+    entries: Arc<RwLock<KeyMap<Entry<T>>>>,
     /// The UIDs of objects whose latest state cannot be decoded.
-    undecodable: Arc<RwLock<BTreeMap<Key, String>>>,
+    undecodable: Arc<RwLock<KeyMap<String>>>,
     synced: watch::Sender<bool>,
 }
 
@@ -118,14 +119,9 @@ impl<T> Store<T> {
     /// The objects of a namespace, by name.
     #[must_use]
     pub fn within(&self, namespace: &str) -> Vec<(Key, Arc<T>)> {
-        let first = Key {
-            namespace: namespace.to_owned(),
-            name: String::new(),
-        };
         let entries = self.entries.read();
         entries
-            .range(first..)
-            .take_while(|(key, _)| key.namespace == namespace)
+            .within(namespace)
             .map(|(key, entry)| (key.clone(), entry.object.clone()))
             .collect()
     }
@@ -140,7 +136,7 @@ impl<T> Store<T> {
     /// that the store does not have.
     #[must_use]
     pub fn has_undecodable(&self, uid: &str) -> bool {
-        self.undecodable.read().values().any(|known| known == uid)
+        self.undecodable.read().iter().any(|(_, it)| it == uid)
     }
 
     /// Whether the initial list is complete.
@@ -193,18 +189,18 @@ impl<T> Store<T> {
     }
 
     fn retain(&self, seen: &BTreeSet<Key>, tell: &mut impl FnMut(Change<T>)) {
-        let gone: Vec<Key> = {
-            let entries = self.entries.read();
-            let gone = entries.keys().filter(|key| !seen.contains(*key));
-            gone.cloned().collect()
-        };
+        let mut gone = missing_from(seen, &mut self.entries.read().keys());
+        gone.extend(missing_from(seen, &mut self.undecodable.read().keys()));
         for key in gone {
             self.delete(&key, tell);
         }
-        self.undecodable.write().retain(|key, _| seen.contains(key));
         self.synced.send_replace(true);
         tell(Change::Synced);
     }
+}
+
+fn missing_from(seen: &BTreeSet<Key>, keys: &mut dyn Iterator<Item = &Key>) -> Vec<Key> {
+    keys.filter(|key| !seen.contains(*key)).cloned().collect()
 }
 
 /// How the loops watch: pages of 500 objects, with bookmarks.

@@ -19,6 +19,7 @@ pub mod election;
 mod error;
 pub mod events;
 pub mod informer;
+mod key_map;
 pub mod limiter;
 pub mod list_watch;
 pub mod metrics;
@@ -33,6 +34,7 @@ pub mod time;
 
 pub use error::Error;
 pub use failures::FailureLog;
+pub use key_map::KeyMap;
 pub use run::{Controller, supervise};
 
 #[allow(deprecated, reason = "alias of a released name")]

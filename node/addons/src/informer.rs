@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use kube::runtime::watcher::Config;
 use kube::{Api, Resource};
 use reconcile::informer::{self, Change, Key, Store};
@@ -31,7 +32,7 @@ impl Changes {
         let (store, wake) = (Store::<T>::default(), self.0.clone());
         let is_dirty = Arc::new(AtomicBool::new(false));
         let (cache, dirty) = (store.clone(), is_dirty.clone());
-        let task = tokio::spawn(async move {
+        let following = async move {
             let differs = AtomicBool::new(true);
             let compare = |object: K| {
                 let old = cache.get(&Key::of(object.meta()));
@@ -46,7 +47,9 @@ impl Changes {
                 }
             };
             informer::follow(api, config, cache.clone(), compare, notify).await;
-        });
+        };
+        // Boxed, so that all kinds share one type of task.
+        let task = tokio::spawn(following.boxed());
         Informer {
             store,
             is_dirty,

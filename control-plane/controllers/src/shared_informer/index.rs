@@ -11,6 +11,8 @@ use foldhash::quality::RandomState;
 use foldhash::{HashMap, HashMapExt as _};
 use k8s_openapi::api::core::v1::{Pod, Service};
 use kube::ResourceExt as _;
+use kube::core::ObjectMeta;
+use reconcile::KeyMap;
 use reconcile::informer::Key;
 
 use super::{Kind, SharedInformer};
@@ -56,9 +58,16 @@ fn selector(service: &Service) -> Option<&BTreeMap<String, String>> {
     service.spec.as_ref()?.selector.as_ref()
 }
 
+/// Sorts by namespace and name, with one instance of the algorithm for all kinds.
+fn sorted_positions(objects: &[&ObjectMeta]) -> Vec<usize> {
+    let mut positions = Vec::from_iter(0..objects.len());
+    positions.sort_unstable_by_key(|it| (&objects[*it].namespace, &objects[*it].name));
+    positions
+}
+
 /// Objects by key, which it dereferences to, and by term.
 pub(super) struct Indexed<K> {
-    by_key: BTreeMap<Key, Arc<K>>,
+    by_key: KeyMap<Arc<K>>,
     /// By the term's digest and the object's address.
     by_term: HashMap<u64, HashMap<usize, Arc<K>>>,
 }
@@ -66,14 +75,14 @@ pub(super) struct Indexed<K> {
 impl<K> Default for Indexed<K> {
     fn default() -> Self {
         Self {
-            by_key: BTreeMap::new(),
+            by_key: KeyMap::default(),
             by_term: HashMap::new(),
         }
     }
 }
 
 impl<K> Deref for Indexed<K> {
-    type Target = BTreeMap<Key, Arc<K>>;
+    type Target = KeyMap<Arc<K>>;
 
     fn deref(&self) -> &Self::Target {
         &self.by_key
@@ -173,11 +182,8 @@ impl<K: Kind> SharedInformer<K> {
             found.extend(candidates.filter(has_term).cloned());
         }
         drop(objects);
-        found.sort_unstable_by(|a, b| {
-            let (a, b) = (a.meta(), b.meta());
-            (&a.namespace, &a.name).cmp(&(&b.namespace, &b.name))
-        });
-        found
+        let order = sorted_positions(&Vec::from_iter(found.iter().map(|it| it.meta())));
+        order.into_iter().map(|it| found[it].clone()).collect()
     }
 }
 

@@ -21,7 +21,7 @@ fn followed() -> (SharedInformer<ConfigMap>, Arc<Mutex<Vec<String>>>) {
     let tell = told.clone();
     let mut listeners = informer.0.listeners.lock();
     listeners.list_watch_task = Some(tokio::spawn(std::future::pending::<()>()).abort_handle());
-    listeners.all.insert(
+    listeners.all.push((
         0,
         Arc::new(move |change| {
             let name = &change.key.name;
@@ -31,7 +31,7 @@ fn followed() -> (SharedInformer<ConfigMap>, Arc<Mutex<Vec<String>>>) {
                 _ => format!("-{name}"),
             });
         }),
-    );
+    ));
     drop(listeners);
     (informer, told)
 }

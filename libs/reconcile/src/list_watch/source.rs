@@ -1,0 +1,340 @@
+//! The requests of the list-watch loop, as a state machine that does not depend on the kind and is compiled once.
+//!
+//! ```text
+//! Start ─▶ List, page by page ─▶ Watch, line by line and one after the other
+//!   ▲          ▼                   ▼
+//!   └───────── Failed, after a backoff
+//! ```
+
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::time::Duration;
+
+use failures::FailureLog;
+use futures::future::BoxFuture;
+use futures::{AsyncBufRead, AsyncBufReadExt as _};
+use kube::Client;
+use kube::api::{ListParams, WatchParams};
+use kube::core::{Request, Status};
+use kube::runtime::watcher::Config;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::Event;
+use crate::client::REQUEST_TIMEOUT;
+use crate::{Error, decode};
+
+/// The `timeoutSeconds` of a watch, random so that watches do not all reconnect at once. It bounds how long a
+/// dead connection goes unnoticed; bookmarks cannot, since servers do not guarantee them.
+const WATCH_SECONDS: std::ops::Range<u32> = 40..55;
+/// How far from that timeout the end of a watch may arrive.
+const TOLERANCE: Duration = Duration::from_secs(5);
+/// How long the server may take to accept a watch.
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(30);
+/// A watch that stayed open this long resets the backoff.
+const HEALTHY_AFTER: Duration = Duration::from_secs(1);
+/// The first backoff; it doubles with each failure.
+const MIN_BACKOFF: Duration = Duration::from_millis(100);
+/// The longest backoff while the server is unreachable, when attempts cost it nothing.
+const MAX_BACKOFF_UNREACHABLE: Duration = Duration::from_secs(5);
+/// The longest backoff otherwise.
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
+const ACTION: &str = "list and watch";
+
+/// Receives what a [`Source`] has read.
+pub(super) trait Sink {
+    /// Decodes and reports an object, and returns its resource version.
+    fn apply(&mut self, object: &str) -> serde_json::Result<Option<String>>;
+    /// Reports any other event.
+    fn notify(&mut self, event: Event<Infallible>);
+}
+
+/// The result of [`Source::read`], to be passed to [`Source::report`].
+pub(super) enum Input {
+    ListStarted,
+    Page(String),
+    Line(String),
+}
+
+pub(super) struct Source {
+    /// The collection, for logs.
+    name: String,
+    requests: Request,
+    client: Client,
+    config: Config,
+    is_metadata_only: bool,
+    failures: FailureLog,
+    backoff: Duration,
+    state: State,
+    /// The resource version that has been reported; `None` until the list is complete.
+    version: Option<String>,
+    /// When the current watch was requested.
+    watch_started: Option<Instant>,
+}
+
+enum State {
+    Start,
+    /// With the continue token of the next page.
+    List(Option<String>),
+    Watch(Option<Watch>),
+    Failed(Error),
+}
+
+struct Watch {
+    body: Pin<Box<dyn AsyncBufRead + Send>>,
+    duration: Duration,
+    /// When the server should end it.
+    end: Instant,
+}
+
+impl Source {
+    pub(super) fn new(
+        client: Client,
+        path: String,
+        config: Config,
+        is_metadata_only: bool,
+    ) -> Self {
+        Self {
+            name: match &config.field_selector {
+                Some(fields) => format!("{path}?fieldSelector={fields}"),
+                None => path.clone(),
+            },
+            requests: Request::new(path),
+            client,
+            config,
+            is_metadata_only,
+            failures: FailureLog::default(),
+            backoff: MIN_BACKOFF,
+            state: State::Start,
+            version: None,
+            watch_started: None,
+        }
+    }
+
+    /// Waits for the next input, and retries all failures.
+    pub(super) fn read(&mut self) -> BoxFuture<'_, Input> {
+        Box::pin(async move {
+            loop {
+                match self.step().await {
+                    Ok(Some(input)) => return input,
+                    Ok(None) => {}
+                    Err(error) => self.state = State::Failed(error),
+                }
+            }
+        })
+    }
+
+    /// Passes the events of an input to `sink`.
+    pub(super) fn report(&mut self, input: Input, sink: &mut dyn Sink) {
+        let reported = match input {
+            Input::ListStarted => return sink.notify(Event::ListStarted),
+            Input::Page(text) => self.report_page(&text, sink),
+            Input::Line(line) if line.trim().is_empty() => Ok(()),
+            Input::Line(line) => self.report_frame(&line, sink),
+        };
+        if let Err(error) = reported {
+            self.state = State::Failed(error);
+        }
+    }
+
+    async fn step(&mut self) -> Result<Option<Input>, Error> {
+        match std::mem::replace(&mut self.state, State::Start) {
+            State::Start => {
+                (self.state, self.version) = (State::List(None), None);
+                return Ok(Some(Input::ListStarted));
+            }
+            // Boxed, since the future of each line would otherwise be as large as that of a request.
+            State::List(token) => return Ok(Some(Input::Page(Box::pin(self.list(token)).await?))),
+            State::Watch(None) => self.state = State::Watch(Some(Box::pin(self.watch()).await?)),
+            State::Watch(Some(mut watch)) => {
+                if let Some(line) = watch.read_line().await? {
+                    self.state = State::Watch(Some(watch));
+                    return Ok(Some(Input::Line(line)));
+                }
+                let on_time = watch.duration.saturating_sub(TOLERANCE).max(HEALTHY_AFTER);
+                if self.watch_started.is_some_and(|it| it.elapsed() < on_time) {
+                    let cause = std::io::Error::other("the server closed the watch early");
+                    return Err(kube::Error::ReadEvents(cause).into());
+                }
+                self.end_watch(None);
+                self.state = State::Watch(None);
+            }
+            State::Failed(error) => tokio::time::sleep(self.record_failure(&error)).await,
+        }
+        Ok(None)
+    }
+
+    fn end_watch(&mut self, error: Option<&Error>) {
+        let started = self.watch_started.take();
+        if started.is_some_and(|it| it.elapsed() >= HEALTHY_AFTER) {
+            self.backoff = MIN_BACKOFF;
+            if !error.is_some_and(Error::is_timeout) {
+                self.failures.clear(ACTION, &self.name);
+            }
+        }
+    }
+
+    /// Returns the time until the next list.
+    fn record_failure(&mut self, error: &Error) -> Duration {
+        self.end_watch(Some(error));
+        if error.is_timeout() {
+            self.failures.warn(ACTION, &self.name, error);
+        } else {
+            self.failures.transient(ACTION, &self.name, error);
+        }
+        let is_unreachable =
+            self.version.is_none() && matches!(error, Error::Call(_)) && error.code().is_none();
+        let backoff = self.backoff.min(if is_unreachable {
+            MAX_BACKOFF_UNREACHABLE
+        } else {
+            MAX_BACKOFF
+        });
+        self.backoff = backoff * 2;
+        backoff.mul_f64(rand::random_range(0.5..1.0))
+    }
+
+    async fn list(&mut self, continue_token: Option<String>) -> Result<String, Error> {
+        let params = ListParams {
+            label_selector: self.config.label_selector.clone(),
+            field_selector: self.config.field_selector.clone(),
+            limit: self.config.page_size,
+            continue_token,
+            ..ListParams::default()
+        };
+        let request = if self.is_metadata_only {
+            self.requests.list_metadata(&params)
+        } else {
+            self.requests.list(&params)
+        };
+        let request = request.map_err(kube::Error::BuildRequest)?;
+        let text = timeout(REQUEST_TIMEOUT, self.client.request_text(request)).await;
+        Ok(text.map_err(|_| Error::timeout(REQUEST_TIMEOUT))??)
+    }
+
+    async fn watch(&mut self) -> Result<Watch, Error> {
+        self.watch_started = Some(Instant::now());
+        let seconds = self.config.timeout.filter(|seconds| *seconds > 0);
+        let seconds = seconds.unwrap_or_else(|| rand::random_range(WATCH_SECONDS));
+        let params = WatchParams {
+            label_selector: self.config.label_selector.clone(),
+            field_selector: self.config.field_selector.clone(),
+            timeout: Some(seconds),
+            bookmarks: self.config.bookmarks,
+            ..WatchParams::default()
+        };
+        let version = self.version.as_deref().unwrap_or_default();
+        let request = if self.is_metadata_only {
+            self.requests.watch_metadata(&params, version)
+        } else {
+            self.requests.watch(&params, version)
+        };
+        let request = request.map_err(kube::Error::BuildRequest)?;
+        let body = timeout(ACCEPT_TIMEOUT, self.client.request_stream(request)).await;
+        let duration = Duration::from_secs(seconds.into());
+        Ok(Watch {
+            body: Box::pin(body.map_err(|_| Error::timeout(ACCEPT_TIMEOUT))??),
+            duration,
+            end: Instant::now() + duration,
+        })
+    }
+
+    fn report_page(&mut self, text: &str, sink: &mut dyn Sink) -> Result<(), Error> {
+        let page: decode::Page<'_> = serde_json::from_str(text).map_err(malformed)?;
+        for item in page.items.unwrap_or_default() {
+            self.apply(item.get(), sink)?;
+        }
+        self.state = match page.metadata.continue_.filter(|next| !next.is_empty()) {
+            Some(token) => State::List(Some(token)),
+            None => {
+                let version = page.metadata.resource_version.unwrap_or_default();
+                sink.notify(Event::ListDone(version.clone()));
+                self.version = Some(version);
+                State::Watch(None)
+            }
+        };
+        Ok(())
+    }
+
+    fn report_frame(&mut self, line: &str, sink: &mut dyn Sink) -> Result<(), Error> {
+        let (kind, object) = split_frame(line)?;
+        let identity = || decode::identity(object).map_err(malformed);
+        let reached = match kind {
+            "ADDED" | "MODIFIED" => self.apply(object, sink)?,
+            "DELETED" => {
+                let identity = identity()?;
+                let reached = identity.resource_version.clone();
+                sink.notify(Event::Deleted(identity));
+                reached
+            }
+            "BOOKMARK" => identity()?.resource_version,
+            "ERROR" => {
+                let status: Status = serde_json::from_str(object).map_err(malformed)?;
+                return Err(kube::Error::Api(Box::new(status)).into());
+            }
+            other => return Err(Error::Malformed(format!("unknown event type {other:?}"))),
+        };
+        if let Some(reached) = reached.filter(|reached| !reached.is_empty()) {
+            self.version = Some(reached);
+        }
+        Ok(())
+    }
+
+    /// Reports one object and returns its resource version.
+    fn apply(&self, object: &str, sink: &mut dyn Sink) -> Result<Option<String>, Error> {
+        let error = match sink.apply(object) {
+            Ok(version) => return Ok(version),
+            Err(error) => error,
+        };
+        let identity = decode::identity(object).map_err(malformed)?;
+        let name = identity.name.as_deref().unwrap_or_default();
+        let object = match &identity.namespace {
+            Some(namespace) => format!("{namespace}/{name} of {}", self.name),
+            None => format!("{name} of {}", self.name),
+        };
+        // The message can quote a value of any length.
+        let cause = format!("{:.200}", error.to_string());
+        self.failures.warn("decode an object", object, cause);
+        let version = identity.resource_version.clone();
+        sink.notify(Event::Undecodable(identity));
+        Ok(version)
+    }
+}
+
+impl Watch {
+    /// Returns `None` at the end of the response.
+    async fn read_line(&mut self) -> Result<Option<String>, Error> {
+        // A backlog of events may delay the end.
+        let waiting = Instant::now();
+        let mut line = String::new();
+        let deadline = self.end.max(waiting) + TOLERANCE;
+        let read = timeout_at(deadline, self.body.read_line(&mut line)).await;
+        let read = read.map_err(|_| Error::timeout(waiting.elapsed()))?;
+        Ok((read.map_err(kube::Error::ReadEvents)? > 0).then_some(line))
+    }
+}
+
+/// Splits a line of a watch into the event's type and object.
+fn split_frame(line: &str) -> Result<(&str, &str), Error> {
+    #[derive(Deserialize)]
+    struct Frame<'a> {
+        r#type: &'a str,
+        #[serde(borrow)]
+        object: &'a RawValue,
+    }
+    // API servers write exactly this form, in which the object need not be scanned for its end.
+    let usual = || {
+        let (kind, rest) = line.strip_prefix(r#"{"type":""#)?.split_once('"')?;
+        let object = rest.strip_prefix(r#","object":"#)?.strip_suffix("}\n")?;
+        object.ends_with('}').then_some((kind, object))
+    };
+    if let Some(parts) = usual() {
+        return Ok(parts);
+    }
+    let frame: Frame<'_> = serde_json::from_str(line).map_err(malformed)?;
+    Ok((frame.r#type, frame.object.get()))
+}
+
+fn malformed(error: serde_json::Error) -> Error {
+    Error::Malformed(format!("malformed response: {:.200}", error.to_string()))
+}
