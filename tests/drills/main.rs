@@ -9,7 +9,6 @@
 mod backup;
 mod import;
 mod network;
-mod operator;
 mod postgres;
 mod problems;
 #[path = "../operate/rig.rs"]

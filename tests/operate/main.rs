@@ -12,6 +12,7 @@ mod chaos;
 mod flags;
 mod import;
 mod join;
+mod operator;
 mod problems;
 mod rig;
 mod roles;

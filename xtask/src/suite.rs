@@ -100,19 +100,19 @@ fn ha(workspace: &Path) -> anyhow::Result<()> {
 }
 
 fn operator(workspace: &Path) -> anyhow::Result<()> {
-    let mut drills = cargo_test(workspace, "drills")?;
-    drills.args(["--", "operator::", "--nocapture"]);
+    let mut operate = cargo_test(workspace, "operate")?;
+    operate.args(["--", "operator::", "--nocapture"]);
     let is_replay = std::env::var_os("PINTLE_OPERATOR_SEED").is_some();
     for (name, default) in [
         ("PINTLE_OPERATOR_SEEDS", if is_replay { "1" } else { "20" }),
         ("PINTLE_OPERATOR_STEPS", "30"),
     ] {
-        drills.env(
+        operate.env(
             name,
             std::env::var_os(name).unwrap_or_else(|| default.into()),
         );
     }
-    run_visibly(&mut drills)
+    run_visibly(&mut operate)
 }
 
 fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
