@@ -36,8 +36,10 @@ pub(crate) const MEMBER: &str = "store/member";
 /// Lists the entries that were there first, one on each line.
 const PREEXISTING: &str = "pintle.preexisting";
 const ARCHIVE: &str = "store/archive";
-const VOLUMES: &str = "volumes";
-const KUBECONFIG: &str = "admin.kubeconfig";
+/// The local volumes and their trash.
+pub(crate) const VOLUMES: &str = "volumes";
+/// The administrator's kubeconfig, which a server writes once its API server is ready.
+pub(crate) const KUBECONFIG: &str = "admin.kubeconfig";
 /// The last of a server's keys to be written. A CA proves less: the user may bring one.
 const SERVER_KEY: &str = "pki/sa.key";
 /// The last of a node's credentials to be written.

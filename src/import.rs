@@ -19,8 +19,8 @@ use anyhow::{Context, ensure};
 use apiserver::storage::{Route, route};
 use store::snapshot::{self, DIGEST_BYTES, Digest};
 
+use crate::progress::{Progress, warn};
 use crate::snapshot::install::Installer;
-use crate::snapshot::progress::{Progress, warn};
 use crate::snapshot::save::download;
 use contents::Contents;
 use settings::{Overrides, Settings};

@@ -15,6 +15,7 @@ mod image;
 mod import;
 mod install;
 mod join;
+mod progress;
 mod roles;
 mod server;
 mod service;

@@ -12,7 +12,6 @@ mod history;
 pub(crate) mod install;
 mod list;
 mod name;
-pub(crate) mod progress;
 mod restore;
 mod s3;
 pub(crate) mod save;

@@ -111,6 +111,10 @@ fn purge_volumes(path: &Path, deletion: Deletion, out: &mut dyn Write) -> anyhow
     let failed = || format!("failed to read {}", directory.display());
     let mut has_kept = false;
     for (volume, keep) in volumes::review(path).with_context(failed)? {
+        // Only succeeds on an empty trash, which is not worth a line.
+        if volume.is_trash() && fs::remove_dir(&volume.path).is_ok() {
+            continue;
+        }
         match keep.filter(|_| deletion != Deletion::All) {
             Some(reason) => {
                 has_kept = true;

@@ -81,7 +81,7 @@ pub(super) fn review(data_dir: &Path) -> io::Result<Vec<(Volume, Option<Keep>)>>
         |path: &Path| io::Result::Ok(path.is_symlink() || sys::fs::is_mount_point(path)?);
     let review = |volume: Volume| {
         let of_policy = match volume.description.reclaim_policy.as_deref() {
-            _ if volume.name == TRASH => None,
+            _ if volume.is_trash() => None,
             Some("Delete") => None,
             Some("Retain") => Some(Keep::Retained),
             _ => Some(Keep::UnknownPolicy),
@@ -98,11 +98,17 @@ pub(super) fn review(data_dir: &Path) -> io::Result<Vec<(Volume, Option<Keep>)>>
     list(data_dir)?.into_iter().map(review).collect()
 }
 
+impl Volume {
+    pub(super) fn is_trash(&self) -> bool {
+        self.name == TRASH
+    }
+}
+
 impl fmt::Display for Volume {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let claim = self.description.claim.as_deref();
         match claim.filter(|claim| !claim.is_empty()) {
-            _ if self.name == TRASH => f.write_str("the trash of deleted volumes"),
+            _ if self.is_trash() => f.write_str("the trash of deleted volumes"),
             Some(claim) => write!(f, "volume {} ({claim})", self.name),
             None => write!(f, "volume {}", self.name),
         }

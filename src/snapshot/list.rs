@@ -11,9 +11,9 @@ use serde_json::json;
 use super::directory::{self, Local};
 use super::history::{self, Times};
 use super::name::{Kind, Name};
-use super::progress::warn;
 use super::target::Target;
 use crate::admin::Admin;
+use crate::progress::warn;
 use crate::table::{self, Format};
 
 /// The flags of `pintle snapshot list`.

@@ -10,12 +10,12 @@ use store::snapshot::{Digest, Import};
 
 use super::file::{self, Manifest};
 use super::install::Installer;
-use super::progress::Progress;
 use super::target::Target;
 use super::{directory, history, name};
 use crate::admin::{self, Admin};
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::membership::Membership;
+use crate::progress::Progress;
 
 /// The flags of `pintle snapshot restore`.
 #[derive(clap::Args)]

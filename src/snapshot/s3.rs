@@ -22,7 +22,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::OnceCell;
 
 use super::name::{self, Name};
-use super::progress::Progress;
+use crate::progress::Progress;
 pub(super) use flags::{S3Flags, Unavailable};
 use request::Error;
 

@@ -15,10 +15,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::directory::{self, Local};
 use super::file::{self, FORMAT, Manifest, Position};
 use super::name::{self, Kind, store_id};
-use super::progress::Progress;
 use super::target::Target;
 use crate::admin::Admin;
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::progress::Progress;
 use crate::up::machine;
 
 /// The flags of `pintle snapshot save`.

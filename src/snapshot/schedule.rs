@@ -21,11 +21,11 @@ use tokio::sync::watch;
 use super::directory::{self, Local};
 use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
-use super::progress::Progress;
 use super::s3::{S3, Unavailable};
 use super::save::{self, Destination};
 use super::target::Target;
 use crate::health::Condition;
+use crate::progress::Progress;
 use ledger::Ledger;
 
 /// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.

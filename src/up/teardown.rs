@@ -59,7 +59,7 @@ pub(crate) async fn node(
         "kubelet/plugins",
         "runtime/pods",
         "runtime/containers",
-        super::addons::agents::VOLUMES,
+        crate::data_dir::VOLUMES,
     ] {
         sys::mount::unmount_below(&data_dir.join(directory))?;
     }

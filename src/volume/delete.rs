@@ -5,7 +5,7 @@ use std::io::Write;
 use anyhow::{Context as _, bail};
 
 use super::inventory::{Entry, Inventory, Status};
-use crate::snapshot::progress::Progress;
+use crate::progress::Progress;
 
 #[derive(clap::Args)]
 pub(super) struct Delete {

@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Serialize;
 
 use super::cluster::Cluster;
-use crate::up::addons::agents::VOLUMES;
+use crate::data_dir::VOLUMES;
 
 /// The state of a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::inventory::{Entry, Inventory, Status};
-use crate::snapshot::progress::{Progress, warn};
+use crate::progress::{Progress, warn};
 use crate::table::{self, Format};
 
 #[derive(clap::Args)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::flags::Lookup;
 use super::{S3, S3Flags, credentials, mock};
-use crate::snapshot::progress::Progress;
+use crate::progress::Progress;
 
 fn flags(endpoint: &str, folder: &Path, credentials: &str) -> S3Flags {
     fs::write(folder.join("credentials"), credentials).unwrap();

@@ -18,9 +18,6 @@ use tokio_util::sync::CancellationToken;
 use crate::up::node_config::NodeConfig;
 use crate::up::service_cidr::ServiceCidr;
 
-/// The directory of local volumes, in the data directory.
-pub(crate) const VOLUMES: &str = "volumes";
-
 /// The flags that configure a node's local volumes.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct VolumeFlags {
@@ -70,7 +67,7 @@ pub(crate) fn start(
     };
     let volumes = Arc::new(VolumeAgent::with_settings(
         node.name.clone(),
-        node.data_dir.join(VOLUMES),
+        node.data_dir.join(crate::data_dir::VOLUMES),
         annotations.clone(),
         settings,
     ));

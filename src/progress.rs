@@ -26,7 +26,7 @@ impl Progress {
     }
 
     /// For work in the background.
-    pub(super) fn hidden() -> Self {
+    pub(crate) fn hidden() -> Self {
         Self(ProgressBar::hidden())
     }
 
@@ -36,7 +36,7 @@ impl Progress {
     }
 
     /// Begins a step that moves `total` bytes, and returns the bar that counts them.
-    pub(super) fn transfer(&self, message: &'static str, total: u64) -> &ProgressBar {
+    pub(crate) fn transfer(&self, message: &'static str, total: u64) -> &ProgressBar {
         self.0.set_length(total);
         self.begin(BAR, message);
         &self.0
