@@ -58,7 +58,7 @@ impl Runtime {
                 self.unmake_pod(&record).await;
                 continue;
             }
-            let ready = record.ready;
+            let ready = record.ready && !self.paths.stopping(&id).exists();
             let pod = Pod {
                 record: record.into(),
                 busy: tokio::sync::Mutex::default(),

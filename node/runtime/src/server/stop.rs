@@ -83,6 +83,12 @@ impl Runtime {
         };
         let _busy = pod.busy.lock().await;
         let record = pod.record.lock().clone();
+        // Otherwise a server that dies midway would leave a ready sandbox without a network.
+        if record.ready
+            && let Err(error) = fs::write(self.paths.stopping(&record.id), "")
+        {
+            tracing::warn!(pod = record.id, %error, "failed to record that a pod is stopping");
+        }
         for container in self.containers_of(&record.id) {
             self.stop_one(&container, 0).await?;
         }

@@ -87,6 +87,11 @@ impl Paths {
         self.state.join(id)
     }
 
+    /// A file that exists once a pod's teardown has begun. A full data disk cannot keep it from being written.
+    pub(crate) fn stopping(&self, id: &str) -> PathBuf {
+        self.state(id).join("stopping")
+    }
+
     pub(crate) fn container(&self, id: &str) -> PathBuf {
         self.root.join("containers").join(id)
     }

@@ -1,6 +1,8 @@
 //! A server that dies takes nothing with it.
 
-use proto::cri::ContainerState;
+use std::os::unix::fs::PermissionsExt as _;
+
+use proto::cri::{ContainerState, ListPodSandboxRequest, PodSandboxState, StopPodSandboxRequest};
 
 use crate::node::{Node, messages, shell};
 
@@ -51,4 +53,38 @@ async fn an_empty_record_costs_no_other_pod_its_files() {
     assert!(!damaged.exists());
     assert_eq!(node.script(&pod, "cat /etc/hostname").await.1, "survivor\n");
     node.end().await;
+}
+
+#[tokio::test]
+async fn a_sandbox_whose_teardown_was_interrupted_is_not_ready() {
+    const PLUGIN: &str = r#"#!/bin/sh
+cat > /dev/null
+case $CNI_COMMAND in
+ADD) echo '{"cniVersion": "1.0.0", "ips": [{"address": "10.99.0.2/24"}]}' ;;
+DEL) if mkdir "$0.once"; then kill -9 $PPID; fi ;;
+esac
+"#;
+    const LIST: &str = r#"{"cniVersion": "1.0.0", "name": "net", "plugins": [{"type": "fatal"}]}"#;
+    let prelude = r#"set -- "$@" --cni-bin-dir "$DIR/cni""#;
+    let mut node = Node::start_with(prelude, |directory| {
+        let (list, plugin) = (
+            directory.join("cni/net.conflist"),
+            directory.join("cni/fatal"),
+        );
+        std::fs::create_dir(directory.join("cni")).unwrap();
+        std::fs::write(list, LIST).unwrap();
+        std::fs::write(&plugin, PLUGIN).unwrap();
+        std::fs::set_permissions(plugin, std::fs::Permissions::from_mode(0o755)).unwrap();
+    })
+    .await;
+    let config = node.pod_config("halfway");
+    let pod_sandbox_id = node.pod(config).await;
+    let stop = StopPodSandboxRequest { pod_sandbox_id };
+    node.cri.stop_pod_sandbox(stop).await.unwrap_err();
+
+    node.restart().await;
+    let pods = node.cri.list_pod_sandbox(ListPodSandboxRequest::default());
+    let state = pods.await.unwrap().into_inner().items[0].state();
+    node.end().await;
+    assert_eq!(state, PodSandboxState::SandboxNotready);
 }
