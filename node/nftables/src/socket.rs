@@ -4,7 +4,7 @@ use std::os::fd::OwnedFd;
 
 use rustix::io::Errno;
 use rustix::net::netlink::{NETFILTER, SocketAddrNetlink};
-use rustix::net::sockopt::{set_socket_recv_buffer_size_force, set_socket_send_buffer_size_force};
+use rustix::net::sockopt;
 use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, recv, sendto, socket_with,
 };
@@ -129,7 +129,10 @@ impl Socket {
             Some(NETFILTER),
         )
         .map_err(Error::Socket)?;
-        set_socket_recv_buffer_size_force(&socket, ANSWERS).map_err(Error::Socket)?;
+        // In a user namespace `net.core.rmem_max` cannot be exceeded.
+        sockopt::set_socket_recv_buffer_size_force(&socket, ANSWERS)
+            .or_else(|_| sockopt::set_socket_recv_buffer_size(&socket, ANSWERS))
+            .map_err(Error::Socket)?;
         Ok(Self {
             socket,
             buffer: vec![0; BUFFER],
@@ -139,7 +142,10 @@ impl Socket {
     /// Sends messages as one datagram.
     pub(crate) fn send(&self, bytes: &[u8]) -> Result<(), Error> {
         // The kernel wants room for all of it, and some more for itself.
-        set_socket_send_buffer_size_force(&self.socket, bytes.len() + BUFFER)
+        let size = bytes.len() + BUFFER;
+        // In a user namespace `net.core.wmem_max` cannot be exceeded, and a larger batch fails with EMSGSIZE.
+        sockopt::set_socket_send_buffer_size_force(&self.socket, size)
+            .or_else(|_| sockopt::set_socket_send_buffer_size(&self.socket, size))
             .map_err(Error::Socket)?;
         let kernel = SocketAddrNetlink::new(0, 0);
         sendto(&self.socket, bytes, SendFlags::empty(), &kernel).map_err(Error::Socket)?;
