@@ -27,6 +27,8 @@ pub(crate) use qos::QosWeights;
 const MOUNT: &str = "/sys/fs/cgroup";
 /// The file that only the second version has.
 const UNIFIED: &str = "/sys/fs/cgroup/cgroup.controllers";
+/// The v2 controllers without which no pod starts.
+const REQUIRED: [&str; 2] = ["cpu", "memory"];
 
 /// The cgroup of a pod, as the runtime takes it; empty if pods have none.
 #[must_use]
@@ -116,8 +118,12 @@ fn set_cpu_shares(path: &str, shares: i64) -> io::Result<()> {
         let file = root.join(path).join("cpu.weight");
         return fs::write(file, weight(shares).to_string());
     }
-    let mut trees = trees()?.into_iter();
-    let tree = trees.find(|tree| tree.join("cpu.shares").exists());
+    let trees = trees()?;
+    // A rootless node has none, which it reports at its start.
+    if trees.is_empty() {
+        return Ok(());
+    }
+    let tree = trees.iter().find(|tree| tree.join("cpu.shares").exists());
     let tree = tree.ok_or_else(|| io::Error::other("the cpu controller is not mounted"))?;
     fs::create_dir_all(tree.join(path))?;
     fs::write(tree.join(path).join("cpu.shares"), shares.to_string())
@@ -180,10 +186,19 @@ fn delegate(root: &Path, path: &Path) -> io::Result<()> {
     for part in path {
         let known = fs::read_to_string(place.join("cgroup.controllers"))?;
         for controller in known.split_whitespace() {
-            set(
-                &place.join("cgroup.subtree_control"),
-                &format!("+{controller}"),
-            );
+            let file = place.join("cgroup.subtree_control");
+            match fs::write(file, format!("+{controller}")) {
+                Err(error) if REQUIRED.contains(&controller) => {
+                    let place = place.display();
+                    let text =
+                        format!("failed to enable the {controller} controller in {place}: {error}");
+                    return Err(io::Error::new(error.kind(), text));
+                }
+                Err(error) => {
+                    tracing::debug!(controller, %error, "failed to enable cgroup controller")
+                }
+                Ok(()) => {}
+            }
         }
         place.push(part);
         fs::create_dir_all(&place)?;
@@ -202,7 +217,7 @@ fn uses_more_than(cgroup: &Path, limit: &str) -> bool {
 
 fn set(file: &Path, value: &str) {
     if let Err(error) = fs::write(file, value) {
-        tracing::debug!(file = %file.display(), value, %error, "failed to set cgroup limit");
+        tracing::warn!(file = %file.display(), value, %error, "failed to set cgroup limit");
     }
 }
 

@@ -40,7 +40,7 @@ impl Worker {
             after(INITIAL_BACKOFF)
         })?;
         if let Err(error) = cgroup::prepare(&self.shared.settings, pod) {
-            let message = format!("error determining status: {error}");
+            let message = format!("failed to create the pod's cgroup: {error}");
             self.fail(pod, "FailedCreatePodContainer", &message);
             return Err(after(RETRY_INTERVAL));
         }
