@@ -17,6 +17,9 @@ use proto::cri::LinuxContainerResources;
 
 use crate::spec::Group;
 
+/// The v2 controllers that every container of a kubelet has settings for.
+const REQUIRED: [&str; 2] = ["cpu", "memory"];
+
 /// Where the kernel shows control groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Tree {
@@ -26,8 +29,12 @@ pub(crate) enum Tree {
 }
 
 impl Tree {
-    /// Detects this host's cgroup hierarchies.
+    /// Detects this host's cgroup hierarchies. A user namespace that hides them has none.
     pub(crate) fn find() -> io::Result<Self> {
+        let is_hidden = || fs::read_dir("/sys/fs/cgroup").is_ok_and(|mut it| it.next().is_none());
+        if crate::rootless::in_user_namespace() && is_hidden() {
+            return Ok(Self::One(Vec::new()));
+        }
         Self::read(sys::mount::table()?)
             .ok_or_else(|| io::Error::other("no cgroup file system is mounted"))
     }
@@ -143,8 +150,16 @@ fn enable(directory: &Path) -> io::Result<()> {
     let on = fs::read_to_string(&file)?;
     let on: BTreeSet<&str> = on.split_whitespace().collect();
     for controller in there.split_whitespace().filter(|one| !on.contains(one)) {
-        // One that cannot be given on is missed only by those who set its limits.
-        let _ = fs::write(&file, format!("+{controller}"));
+        match fs::write(&file, format!("+{controller}")) {
+            Err(error) if REQUIRED.contains(&controller) => {
+                let directory = directory.display();
+                let text =
+                    format!("failed to enable the {controller} controller in {directory}: {error}");
+                return Err(io::Error::new(error.kind(), text));
+            }
+            // Another one is missed only by a container that sets its limits, which then fails.
+            _ => {}
+        }
     }
     Ok(())
 }

@@ -5,6 +5,7 @@
 //! stay so. While it can reach the host's files, it is in no PID namespace that has containers of the pod.
 
 mod devices;
+mod kernel_mounts;
 mod mounts;
 mod null;
 mod path;

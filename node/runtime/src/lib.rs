@@ -23,6 +23,7 @@ mod message;
 mod mode;
 pub mod network;
 mod plan;
+mod rootless;
 pub mod run;
 mod seccomp;
 mod server;

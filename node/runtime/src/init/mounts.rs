@@ -61,7 +61,11 @@ pub(super) fn make(
                     target,
                 )?;
             }
-            Source::New { .. } => file_system(mount)?,
+            Source::New { .. } => match trees.remove(&index) {
+                Some(tree) => drop(attach(&tree, target)?),
+                None => file_system(mount)?,
+            },
+            Source::Groups if spec.groups.is_empty() => {}
             Source::Groups => control(groups.take().unwrap_or_default(), mount)?,
         }
     }

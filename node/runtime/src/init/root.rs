@@ -15,8 +15,10 @@ use rustix::mount::{
 };
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space};
 
+use super::kernel_mounts::{self, HiddenProc};
 use super::users::UserNamespace;
 use super::{Failure, devices, explain, mounts, volumes};
+use crate::rootless::in_user_namespace;
 use crate::spec::{Propagation, Source, Spec};
 
 /// The detached mounts that a container gets from the host.
@@ -25,6 +27,7 @@ pub(super) struct Sources {
     trees: Vec<(usize, OwnedFd)>,
     groups: Vec<(String, OwnedFd)>,
     volumes: Vec<OwnedFd>,
+    hidden_proc: Option<HiddenProc>,
 }
 
 /// Mounts the root and pivots into it. `host` is the host's mount namespace.
@@ -86,20 +89,29 @@ pub(super) fn enter(
     if mounted.f_flag.contains(StatVfsMountFlags::RDONLY) {
         return Err("failed to mount a writable root file system: the disk may be full".to_owned());
     }
+    let mut node_proc = None;
+    if in_user_namespace() {
+        trees.extend(kernel_mounts::detached(spec, "sysfs")?);
+        node_proc = Some(tree(Path::new("/proc"))?);
+    }
     pivot(&root)?;
     Ok(Sources {
         trees,
         groups,
         volumes,
+        hidden_proc: node_proc.as_ref().map(HiddenProc::attach).transpose()?,
     })
 }
 
 /// Makes the mounts and devices in the root. The process must be in the container's PID namespace, for `/proc`.
 pub(super) fn populate(
     spec: &Spec,
-    sources: Sources,
+    mut sources: Sources,
     users: Option<&UserNamespace>,
 ) -> Result<(), Failure> {
+    if let Some(hidden) = sources.hidden_proc {
+        sources.trees.extend(hidden.replace(spec)?);
+    }
     rustix::process::umask(Mode::empty());
     users.map_or(Ok(()), UserNamespace::act_as_root)?;
     volumes::mount(spec, sources.volumes)?;
@@ -187,6 +199,9 @@ fn overlay(
     let layers = layers.collect::<Result<Vec<_>, _>>()?;
     let lower: Vec<String> = layers.iter().map(name).collect();
     let mut options = format!("lowerdir={}", lower.join(":"));
+    if in_user_namespace() {
+        options += ",userxattr";
+    }
     let mut held = Vec::new();
     if let Some(own) = own {
         for (option, directory) in [("upperdir", "upper"), ("workdir", "work")] {

@@ -220,9 +220,16 @@ impl Runtime {
         spec.process.apparmor = apparmor_profile(pod, &record.config)?;
         propagation::check(&record.id, &spec).map_err(Error::failed)?;
         spec.groups = self.tree.create(&path, &resources)?;
-        if !security.privileged {
-            devices::confine(&mut spec)?;
+        if spec.groups.is_empty()
+            && (resources.memory_limit_in_bytes > 0 || resources.cpu_quota > 0)
+        {
+            let pod = pod.config.metadata.as_ref().map(|it| it.name.as_str());
+            tracing::warn!(
+                pod,
+                "a container's CPU and memory limits are not enforced: the node has no cgroups"
+            );
         }
+        devices::confine(&mut spec, security.privileged)?;
         Ok(spec)
     }
 

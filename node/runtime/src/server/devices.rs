@@ -7,6 +7,7 @@ use std::path::Path;
 
 use proto::cri::ContainerConfig;
 
+use crate::rootless::in_user_namespace;
 use crate::spec::{Device, Spec};
 use crate::{cgroup, plan};
 
@@ -70,21 +71,26 @@ pub(super) fn all(config: &ContainerConfig, privileged: bool) -> io::Result<Vec<
     Ok(devices)
 }
 
-/// Restricts a container, whose cgroups exist, to the devices in its spec.
-pub(super) fn confine(spec: &mut Spec) -> io::Result<()> {
+/// Restricts a container, whose cgroups exist, to the devices in its spec, unless it is privileged.
+pub(super) fn confine(spec: &mut Spec, privileged: bool) -> io::Result<()> {
+    if in_user_namespace() {
+        if !privileged {
+            plan::devices::confine_without_filter(spec);
+        }
+        plan::devices::bind_from_host(spec);
+        return Ok(());
+    }
+    if privileged {
+        return Ok(());
+    }
     match cgroup::devices::allow_only(&spec.groups, &spec.devices) {
         Err(error) if error.kind() == io::ErrorKind::Unsupported => {
             tracing::warn!(%error, "failed to filter devices: the container gets nodev mounts and no CAP_MKNOD instead");
-            plan::devices::confine_without_filter(spec, in_user_namespace());
+            plan::devices::confine_without_filter(spec);
             Ok(())
         }
         result => result,
     }
-}
-
-fn in_user_namespace() -> bool {
-    fs::read_to_string("/proc/self/uid_map")
-        .is_ok_and(|map| !map.split_whitespace().eq(["0", "0", "4294967295"]))
 }
 
 /// A device file; none if it is something else.
@@ -123,7 +129,11 @@ fn walk(directory: &Path, devices: &mut Vec<Device>) -> io::Result<()> {
             continue;
         }
         if kind.is_dir() {
-            walk(&path, devices)?;
+            match walk(&path, devices) {
+                // Without root, some directories are closed.
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+                walked => walked?,
+            }
         } else if !kind.is_symlink() {
             let text = path.to_string_lossy().into_owned();
             devices.extend(read(&path, &text, "rwm").ok().flatten());

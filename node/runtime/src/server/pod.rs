@@ -114,8 +114,12 @@ impl Runtime {
     }
 }
 
-/// Whether the kernel has user namespaces, and ID-mapped mounts of overlayfs layers and tmpfs (Linux 6.3).
+/// Whether the kernel has user namespaces, and ID-mapped mounts of overlayfs layers and tmpfs (Linux 6.3). Only the
+/// host's root may make those.
 pub(super) fn supports_user_namespaces() -> bool {
+    if crate::rootless::in_user_namespace() {
+        return false;
+    }
     let system = rustix::system::uname();
     let release = system.release().to_string_lossy();
     let numbers = release

@@ -19,7 +19,7 @@ impl Runtime {
         let pod = self.pod(&record.pod)?.record.lock().clone();
         let groups = self.tree.group(&container::group(&pod, &record.id));
         let running = matches!(*container.state.borrow(), State::Running(_));
-        let usage = running.then(|| usage::read(&groups));
+        let usage = (running && !groups.is_empty()).then(|| usage::read(&groups));
         let upper = self.paths.container(&record.id).join("upper");
         let (bytes, files) = disk(&upper);
         Ok(ContainerStats {

@@ -65,6 +65,9 @@ async fn handle(
             None => gone(),
             Some(live) if all => {
                 crate::cgroup::kill(&live.groups).await;
+                if live.groups.is_empty() {
+                    super::signal(live.pid, Signal::KILL);
+                }
                 Ok(())
             }
             Some(live) => rustix::process::Pid::from_raw(live.pid)

@@ -8,8 +8,7 @@ use rustix::fs::{self, AtFlags, FileType, Gid, Mode, Stat, Uid, XattrFlags};
 use rustix::io::{Errno, Result};
 
 use super::tree::TreeDir;
-
-const OPAQUE: &str = "trusted.overlay.opaque";
+use crate::rootless::opaque_attribute;
 
 /// Layers, lowest first.
 #[derive(Clone, Debug, Default)]
@@ -53,7 +52,8 @@ fn is_whiteout(stat: &Stat) -> bool {
 
 fn is_opaque(path: &Path) -> bool {
     let mut value = [0; 1];
-    fs::lgetxattr(path, OPAQUE, &mut value[..]).is_ok_and(|length| length == 1 && value[0] == b'y')
+    fs::lgetxattr(path, opaque_attribute(), &mut value[..])
+        .is_ok_and(|length| length == 1 && value[0] == b'y')
 }
 
 /// Makes a directory or link like another one, without what lies in it.
@@ -82,7 +82,7 @@ pub(super) fn dress(from: &Path, stat: &Stat, place: &TreeDir, name: &[u8]) -> R
     let to = place.through_proc(name);
     for (key, value) in attributes(from)? {
         // What it hides is for its own layer.
-        if key != OPAQUE.as_bytes() {
+        if key != opaque_attribute().as_bytes() {
             fs::lsetxattr(&to, key.as_slice(), &value, XattrFlags::empty())?;
         }
     }

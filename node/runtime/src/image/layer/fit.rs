@@ -17,6 +17,7 @@ use rustix::fs::{self as sys, AtFlags, FileType, Timespec, Timestamps};
 
 use super::below::{LowerLayers, attributes, dress};
 use super::tree::{Found, Tree};
+use crate::rootless::{opaque_attribute, overlay_prefix};
 
 fn split(implied: &[u8]) -> impl Iterator<Item = &[u8]> {
     implied
@@ -35,7 +36,7 @@ pub(super) fn fits(implied: &[u8], below: &[PathBuf]) -> io::Result<bool> {
         let plain = (stat.st_mode, stat.st_uid, stat.st_gid) == (0o040_755, 0, 0);
         let bare = attributes(&found)?
             .iter()
-            .all(|(key, _)| key.starts_with(b"trusted.overlay."));
+            .all(|(key, _)| key.starts_with(overlay_prefix().as_bytes()));
         if !plain || !bare {
             return Ok(false);
         }
@@ -89,7 +90,7 @@ pub(super) fn fit(from: &Path, implied: &[u8], to: &Path, below: &[PathBuf]) -> 
             dress(&source, &stat, &place, name)?;
             if attributes(&source)?
                 .iter()
-                .any(|(key, _)| key == b"trusted.overlay.opaque")
+                .any(|(key, _)| key == opaque_attribute().as_bytes())
             {
                 place.make_opaque(name)?;
             }

@@ -15,6 +15,7 @@ use rustix::fs::{self, AtFlags, FileType, Mode, OFlags, XattrFlags};
 use rustix::io::{Errno, Result};
 
 use super::below::{LowerLayers, copy};
+use crate::rootless::opaque_attribute;
 
 /// As many links as the kernel follows in one path.
 const LINKS: usize = 40;
@@ -78,7 +79,7 @@ impl TreeDir {
         } else {
             self.through_proc(name)
         };
-        fs::setxattr(&path, "trusted.overlay.opaque", b"y", XattrFlags::empty())
+        fs::setxattr(&path, opaque_attribute(), b"y", XattrFlags::empty())
     }
 }
 

@@ -21,6 +21,7 @@ use super::below::LowerLayers;
 use super::budget::DiskBudget;
 use super::tar::{Entry, Kind, Reader, invalid};
 use super::tree::{Found, Tree, TreeDir};
+use crate::rootless::{in_user_namespace, overlay_prefix};
 
 const HIDES: &[u8] = b".wh.";
 const HIDES_ALL: &[u8] = b".wh..wh..opq";
@@ -182,7 +183,11 @@ impl Unpacking {
             Kind::Fifo | Kind::Other(_) => FileType::Fifo,
         };
         let (major, minor) = entry.device;
-        sys::mknodat(at, name, kind, mode, sys::makedev(major, minor))?;
+        match sys::mknodat(at, name, kind, mode, sys::makedev(major, minor)) {
+            // Only the host's root may create devices. A container gets its own `/dev` anyway.
+            Err(Errno::PERM) if in_user_namespace() => return Ok(()),
+            created => created?,
+        }
         self.dress(place, name, entry)
     }
 
@@ -284,7 +289,7 @@ fn split(path: &[u8]) -> (Vec<u8>, &[u8]) {
 /// Sets an attribute, if images may have it and the disk can keep it. The kernel takes `trusted` ones for its
 /// own, overlayfs among others, so none come from outside.
 fn attribute(key: &[u8], set: impl FnOnce(&[u8]) -> rustix::io::Result<()>) -> io::Result<()> {
-    if key.starts_with(b"trusted.") {
+    if key.starts_with(b"trusted.") || key.starts_with(overlay_prefix().as_bytes()) {
         return Ok(());
     }
     match set(key) {
