@@ -1,0 +1,121 @@
+//! Process 1 of a PID namespace: runs Pintle as its child, passes signals on to it, and reaps orphans.
+//!
+//! The server cannot do that itself, since reaping any child would take the exit statuses of its own subprocesses.
+//! When process 1 exits the kernel kills all pods, so a stop signal has the effect of a machine's shutdown.
+
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+
+use anyhow::Context;
+use rustix::mount::{MountPropagationFlags, mount_change};
+use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, wait};
+use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+use signal_hook::iterator::Signals;
+
+/// Set for the child of [`run`].
+const CHILD: &str = "PINTLE_UNDER_INIT";
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Whether this process is the first of its PID namespace.
+pub(crate) fn is_first() -> bool {
+    getpid().is_init()
+}
+
+/// Whether the end of this process is also the end of its machine.
+pub(crate) fn is_child() -> bool {
+    std::env::var_os(CHILD).is_some()
+}
+
+/// This binary with other arguments.
+pub(crate) fn pintle(arguments: impl IntoIterator<Item = OsString>) -> Command {
+    // By its own path the process keeps its name.
+    let program = std::env::current_exe().ok().filter(|path| path.exists());
+    let mut command = Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
+    command.args(arguments);
+    command
+}
+
+/// Runs `command` as process 1 does, and returns its exit code.
+pub(crate) fn run(mut command: Command) -> anyhow::Result<ExitCode> {
+    share_mounts();
+    // In a process group of its own, the child gets a terminal's Ctrl-C only from here.
+    command.env(CHILD, "1").process_group(0);
+    let code = supervise(|| spawn(&mut command))?;
+    // `pintle down` has just stopped the server, and is not done.
+    while has_entered_command() {
+        while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    Ok(code)
+}
+
+/// Starts a child that [`supervise`] will reap.
+pub(crate) fn spawn(command: &mut Command) -> anyhow::Result<Pid> {
+    let child = command.spawn().context("failed to execute pintle again")?;
+    Ok(Pid::from_child(&child))
+}
+
+/// Reaps all children until the one that `start` returns has exited. That one gets the first stop signal as SIGTERM,
+/// and further ones as SIGINT, which makes a server stop without waiting for its pods.
+pub(crate) fn supervise(start: impl FnOnce() -> anyhow::Result<Pid>) -> anyhow::Result<ExitCode> {
+    let signals = Signals::new([SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM]);
+    let mut signals = signals.context("failed to handle signals")?;
+    let child = start()?;
+    let mut stop = Signal::TERM;
+    loop {
+        while let Some((pid, status)) =
+            wait(WaitOptions::NOHANG).context("failed to wait for a child process")?
+        {
+            if pid == child {
+                return Ok(exit_code(status));
+            }
+        }
+        for _ in signals.wait().filter(|signal| *signal != SIGCHLD) {
+            // The child is not reaped yet, so it exists.
+            let _ = kill_process(child, std::mem::replace(&mut stop, Signal::INT));
+        }
+    }
+}
+
+/// The code that a shell would report.
+fn exit_code(status: WaitStatus) -> ExitCode {
+    let killed = status.terminating_signal().map(|signal| 128 + signal);
+    let code = status.exit_status().or(killed);
+    ExitCode::from(code.and_then(|code| code.try_into().ok()).unwrap_or(1))
+}
+
+/// Lets mounts propagate to and from pods, as systemd does on a machine. An unprivileged container may not, and has
+/// no pods.
+fn share_mounts() {
+    // Without a `/proc` of its own, the PID namespace may be using the host's mounts.
+    if fs::read_link("/proc/self").is_ok_and(|own| own.as_os_str() == "1") {
+        let _ = mount_change(
+            "/",
+            MountPropagationFlags::SHARED | MountPropagationFlags::REC,
+        );
+    }
+}
+
+/// Whether another `pintle` runs that has entered the PID namespace from outside, and so has no parent in it.
+fn has_entered_command() -> bool {
+    let Ok(name) = fs::read_to_string("/proc/self/comm") else {
+        return false;
+    };
+    let name = format!("Name:\t{name}");
+    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let is_other = |pid: u32| pid > 1;
+    processes
+        .filter(|entry| {
+            let pid = entry.file_name().to_str().and_then(|it| it.parse().ok());
+            pid.is_some_and(is_other)
+        })
+        .filter_map(|entry| fs::read_to_string(entry.path().join("status")).ok())
+        .any(|status| {
+            status.starts_with(&name)
+                && status.contains("\nPPid:\t0\n")
+                && !status.contains("\nState:\tZ")
+        })
+}
