@@ -6,6 +6,7 @@
 mod admin;
 mod certificates;
 mod config;
+mod container;
 mod control_plane;
 mod data_dir;
 mod doctor;
@@ -17,6 +18,7 @@ mod install;
 mod join;
 mod progress;
 mod roles;
+mod rootless;
 mod server;
 mod service;
 mod snapshot;
@@ -77,6 +79,8 @@ enum Command {
     Volume(volume::Volume),
     /// Take over a kubeadm cluster from its etcd data and PKI
     Import(import::Import),
+    /// Run `up` and the commands for its node as an ordinary user, in a user namespace
+    Rootless(rootless::Rootless),
 }
 
 fn main() -> ExitCode {
@@ -100,6 +104,13 @@ fn main() -> ExitCode {
         }
     };
     match cli.command.unwrap_or(Command::Up(cli.up)) {
+        Command::Up(_) | Command::Join(_) if container::init::is_first() => {
+            let again = container::init::pintle(std::env::args_os().skip(1));
+            container::init::run(again).unwrap_or_else(|error| end("init", Err(error)))
+        }
+        Command::Rootless(it) => {
+            run_rootless(&it).unwrap_or_else(|error| end("rootless", Err(error)))
+        }
         Command::Up(up) => up.run(),
         Command::Install(install) => end("install", install.run(&mut std::io::stdout())),
         Command::Join(join) => end("join", join.run(&mut std::io::stdout())),
@@ -114,6 +125,19 @@ fn main() -> ExitCode {
         Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
     }
+}
+
+/// Reads the command line that follows `rootless`, so that a mistake in it is reported before namespaces are made.
+fn run_rootless(rootless: &rootless::Rootless) -> anyhow::Result<ExitCode> {
+    use rootless::Purpose;
+    let cli = parse([&["pintle".into()], &rootless.command[..]].concat())?;
+    rootless.run(match cli.command.unwrap_or(Command::Up(cli.up)) {
+        Command::Up(up) => Purpose::Up {
+            api_port: up.server.api_port,
+        },
+        Command::Join(_) | Command::Service(_) | Command::Rootless(_) => Purpose::Unsupported,
+        _ => Purpose::Other,
+    })
 }
 
 /// The definition of the command line.

@@ -30,6 +30,10 @@ pub(super) fn privileges() -> Check {
 }
 
 pub(super) fn cgroups() -> Check {
+    if crate::container::is_rootless() {
+        let message = "a rootless node has no cgroups, so pods have no CPU and memory limits or metrics: run as root for those";
+        return Check::warning("cgroups", message);
+    }
     let root = Path::new(CGROUPS);
     let unified = fs::read_to_string(root.join("cgroup.controllers")).ok();
     if let Err(error) = machine::check_cgroups() {

@@ -37,7 +37,8 @@ pub(crate) fn terminated(node_config: Option<&NodeConfig>) -> io::Result<impl Fu
         let Some(node_config) = node_config.filter(|it| !it.shutdown_grace_period.is_zero()) else {
             return;
         };
-        if !notify::is_supervised() || !is_shutting_down().await {
+        let is_last = crate::container::init::is_child();
+        if !(is_last || (notify::is_supervised() && is_shutting_down().await)) {
             return;
         }
         let limit = node_config.shutdown_grace_period;

@@ -94,19 +94,24 @@ pub(crate) fn routes() -> Vec<Route> {
     table.lines().filter_map(parse).collect()
 }
 
-/// Checks that this machine can run pods.
+/// Checks that this machine can run pods, and prepares the cgroup of a container for them.
 ///
 /// # Errors
 /// Describes the first unmet requirement.
 pub(crate) fn check() -> anyhow::Result<()> {
-    check_root().and_then(|()| check_cgroups())
+    check_root()?;
+    if crate::container::is_rootless() {
+        return Ok(());
+    }
+    check_cgroups()?;
+    Ok(crate::container::cgroup::delegate()?)
 }
 
 /// Checks that this process is root's.
 pub(crate) fn check_root() -> anyhow::Result<()> {
     if !rustix::process::geteuid().is_root() {
         bail!(
-            "running pods requires root: run as root, or pass --no-node to run only the control plane"
+            "running pods requires root: run as root, use `pintle rootless up`, or pass --no-node to run only the control plane"
         );
     }
     Ok(())
