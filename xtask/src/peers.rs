@@ -49,7 +49,7 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 22] = [
+const PACKAGES: [(&str, &str); 24] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -65,7 +65,9 @@ const PACKAGES: [(&str, &str); 22] = [
     ("/usr/bin/xz", "xz-utils"),
     ("/usr/bin/jq", "jq"),
     ("/usr/bin/shellcheck", "shellcheck"),
-    ("/usr/bin/dpkg-shlibdeps", "dpkg-dev"),
+    ("/usr/bin/readelf", "binutils"),
+    ("/usr/bin/slirp4netns", "slirp4netns"),
+    ("/usr/bin/newuidmap", "uidmap"),
     ("/usr/bin/pgrep", "procps"),
     ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
     // Other packages have a busybox that needs libraries.
