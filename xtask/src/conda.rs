@@ -1,4 +1,4 @@
-//! Programs from conda-forge, for suites outside the gate.
+//! Programs from conda-forge, for packages and for suites outside the gate.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -18,16 +18,25 @@ pub(crate) fn path_with(
         .chain([prefix.join("bin")])
         .collect();
     if !dirs.iter().any(|dir| dir.join(program).is_file()) {
-        let mut create = Command::new("micromamba");
-        create.args([
-            "create",
-            "--yes",
-            "--override-channels",
-            "--channel=conda-forge",
-        ]);
-        crate::run_visibly(create.arg("--prefix").arg(&prefix).arg(package)).with_context(
-            || format!("failed to install {program}: put it or micromamba on PATH"),
-        )?;
+        create(&prefix, &[package.to_owned()])
+            .with_context(|| format!("{program} is not on PATH"))?;
     }
     Ok(std::env::join_paths(dirs)?)
+}
+
+/// Installs packages into a new environment at `prefix`.
+pub(crate) fn create(prefix: &Path, packages: &[String]) -> anyhow::Result<()> {
+    let mut create = Command::new("micromamba");
+    create.args([
+        "create",
+        "--yes",
+        "--override-channels",
+        "--channel=conda-forge",
+    ]);
+    crate::run_visibly(create.arg("--prefix").arg(prefix).args(packages)).with_context(|| {
+        format!(
+            "failed to install {}: that needs micromamba",
+            packages.join(" ")
+        )
+    })
 }

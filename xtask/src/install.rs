@@ -1,7 +1,7 @@
 //! `cargo xtask test install`: installs the checked-out commit as a user would, and runs the README with it.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
@@ -30,7 +30,14 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     run_visibly(&mut install)?;
     let from_git = directory.join("git/bin/pintle");
 
-    let deb = package::write(workspace, &from_git, &directory.join("package"))?;
+    let options = package::Options {
+        is_portable: false,
+        has_image: false,
+    };
+    let (binaries, out) = ([from_git.clone()], directory.join("package"));
+    let packages = package::write(workspace, &binaries, &out, options)?;
+    let is_deb = |path: &&PathBuf| path.extension().is_some_and(|it| it == "deb");
+    let deb = packages.iter().find(is_deb).context("there is no .deb")?;
     let root = directory.join("deb");
     run_visibly(
         Command::new("dpkg-deb")
