@@ -22,7 +22,7 @@ pub(super) fn build(
     profile: &str,
 ) -> anyhow::Result<PathBuf> {
     let target = architecture.rust_target();
-    let tool = c_tools(workspace, architecture)?;
+    let (tool, sysroot) = c_tools(workspace, architecture)?;
     let rustc = rustc(workspace, &target)?;
     let flags = [
         format!("-Clinker={tool}gcc"),
@@ -34,6 +34,7 @@ pub(super) fn build(
             lld_directory(workspace, &rustc)?.display()
         ),
         "-Clink-arg=-fuse-ld=lld".to_owned(),
+        format!("-Clink-arg=-Wl,--sysroot={sysroot}"),
         "-Cstrip=symbols".to_owned(),
     ];
     let mut build = cargo_build(workspace, profile);
@@ -62,8 +63,8 @@ fn cargo_build(workspace: &Path, profile: &str) -> Command {
     build
 }
 
-/// Installs GCC and binutils, and returns how the paths of their programs begin.
-fn c_tools(workspace: &Path, architecture: Architecture) -> anyhow::Result<String> {
+/// Installs GCC and binutils, and returns how the paths of their programs begin, and the directory of glibc.
+fn c_tools(workspace: &Path, architecture: Architecture) -> anyhow::Result<(String, String)> {
     let platform = match architecture {
         Architecture::X86_64 => "linux-64",
         Architecture::Aarch64 => "linux-aarch64",
@@ -74,15 +75,12 @@ fn c_tools(workspace: &Path, architecture: Architecture) -> anyhow::Result<Strin
         format!("sysroot_{platform}={major}.{minor}"),
     ];
     let prefix = workspace.join(format!("target/toolchains/gcc-{platform}"));
-    let tool = format!(
-        "{}/bin/{}-conda-linux-gnu-",
-        prefix.display(),
-        architecture.name()
-    );
+    let triple = format!("{}-conda-linux-gnu", architecture.name());
+    let tool = format!("{}/bin/{triple}-", prefix.display());
     if !Path::new(&format!("{tool}gcc")).exists() {
         conda::create(&prefix, &packages)?;
     }
-    Ok(tool)
+    Ok((tool, format!("{}/{triple}/sysroot", prefix.display())))
 }
 
 /// A compiler that has the standard library of `target`.
