@@ -1,11 +1,14 @@
 //! Creates the namespaces of a rootless node, or enters those of the one that runs.
 
 use std::fs::File;
-use std::io::{self, PipeReader, Read as _, Write as _};
+use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
 use std::os::fd::AsFd as _;
+use std::path::Path;
 use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use rustix::fs::AtFlags;
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, set_parent_process_death_signal, setsid, waitpid,
 };
@@ -34,6 +37,10 @@ const NAMES: [&str; 7] = [
     "cgroup",
     "pid_for_children",
 ];
+/// The first child of the node's process 1.
+const SERVER: &str = "/proc/2";
+const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const NOT_PERMITTED: &str = "the host must permit user namespaces: check the sysctls user.max_user_namespaces, \
     kernel.unprivileged_userns_clone and kernel.apparmor_restrict_unprivileged_userns";
 
@@ -46,11 +53,12 @@ pub(super) fn create(
     let launcher = getpid();
     // One byte says that the namespaces exist, and the pipe's end that they are gone.
     let (events, mut alive) = io::pipe()?;
+    let (mut slirp, output) = io::pipe()?;
     let Some(helper) = sys::process::fork()? else {
         drop(alive);
-        return configure(launcher, maps, forwards, events);
+        return configure(launcher, maps, forwards, events, output);
     };
-    drop(events);
+    drop((events, output));
     sys::process::unshare(KINDS)
         .with_context(|| format!("failed to create namespaces; {NOT_PERMITTED}"))?;
     alive.write_all(&[0])?;
@@ -60,7 +68,11 @@ pub(super) fn create(
         return Ok(ExitCode::FAILURE);
     }
     if let Some(first) = sys::process::fork()? {
-        return init::supervise(|| Ok(first));
+        let code = init::supervise(|| Ok(first));
+        // The host's ports are free for the next start once slirp4netns has exited.
+        drop(alive);
+        io::copy(&mut slirp, &mut io::sink())?;
+        return code;
     }
     set_parent_process_death_signal(Some(Signal::KILL))?;
     // The terminal's signals come through the launcher, and so only once.
@@ -72,18 +84,27 @@ pub(super) fn create(
 
 /// Runs `command` in the namespaces that the process `launcher` has created.
 pub(super) fn enter(launcher: u32, mut command: Command) -> anyhow::Result<ExitCode> {
-    let join = || -> io::Result<()> {
+    let join = || -> io::Result<File> {
+        let process = File::open(format!("/proc/{launcher}"))?;
         let directory = std::env::current_dir()?;
         let open = |name| File::open(format!("/proc/{launcher}/ns/{name}"));
         for namespace in NAMES.map(open) {
             move_into_link_name_space(namespace?.as_fd(), None)?;
         }
-        std::env::set_current_dir(directory)
+        std::env::set_current_dir(directory)?;
+        Ok(process)
     };
-    join().with_context(|| {
+    let process = join().with_context(|| {
         format!("failed to enter the rootless node (process {launcher}); if it is starting or stopping, try again")
     })?;
-    init::supervise(|| init::spawn(&mut command))
+    let code = init::supervise(|| init::spawn(&mut command));
+    // If the command has stopped the server, another `up` may follow as soon as this returns.
+    let deadline = Instant::now() + EXIT_TIMEOUT;
+    let is_running = || rustix::fs::statat(&process, "ns/net", AtFlags::empty()).is_ok();
+    while !Path::new(SERVER).exists() && is_running() && Instant::now() < deadline {
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    code
 }
 
 /// Does what only a process outside the namespaces can.
@@ -92,12 +113,13 @@ fn configure(
     maps: &Maps,
     forwards: &[Forward],
     mut events: PipeReader,
+    output: PipeWriter,
 ) -> anyhow::Result<ExitCode> {
     if events.read_exact(&mut [0]).is_err() {
         // The launcher reports why.
         return Ok(ExitCode::FAILURE);
     }
     maps.write(launcher)?;
-    network::connect(launcher, forwards, events)?;
+    network::connect(launcher, forwards, events, output)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,14 +1,14 @@
 //! The network of a rootless node: slirp4netns gives it an interface, and makes its connections from the host.
 
 use std::fs::File;
-use std::io::{self, PipeReader, Read as _, Seek as _, Write as _};
+use std::io::{self, PipeReader, PipeWriter, Read as _, Seek as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpListener};
 use std::num::{NonZeroU16, ParseIntError};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
@@ -65,11 +65,13 @@ pub(super) fn forwards(api_port: u16, published: &[Forward]) -> anyhow::Result<V
     Ok(all)
 }
 
-/// Starts slirp4netns for the network namespace of `process`. It runs until the other end of `lifetime` is closed.
+/// Starts slirp4netns for the network namespace of `process`. It runs until the other end of `lifetime` is closed,
+/// and holds `output` open as long.
 pub(super) fn connect(
     process: Pid,
     forwards: &[Forward],
     lifetime: PipeReader,
+    output: PipeWriter,
 ) -> anyhow::Result<()> {
     let temporary = "failed to create a temporary file";
     let directory = tempfile::tempdir().context(temporary)?;
@@ -85,7 +87,7 @@ pub(super) fn connect(
         .arg(&socket)
         .args([&process.as_raw_nonzero().to_string(), "tap0"])
         .stdin(lifetime)
-        .stdout(Stdio::null())
+        .stdout(output)
         .stderr(log.try_clone()?)
         // Pods that stop after Ctrl-C still have their network.
         .process_group(0);
