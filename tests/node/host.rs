@@ -79,6 +79,18 @@ fn pods_work_on_an_awkward_machine() {
 }
 
 #[test]
+fn an_ordinary_user_runs_pods() {
+    let text = include_str!("host/rootless.txt");
+    run("an_ordinary_user_runs_pods", text);
+}
+
+#[test]
+fn the_server_is_process_1_of_a_container() {
+    let text = include_str!("host/container.txt");
+    run("the_server_is_process_1_of_a_container", text);
+}
+
+#[test]
 fn an_upgrade_adopts_running_pods() {
     let text = include_str!("host/upgrade.txt");
     run("an_upgrade_adopts_running_pods", text);
