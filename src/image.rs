@@ -16,6 +16,7 @@ use proto::archives::archives_client::ArchivesClient;
 use proto::cri::{ImageSpec, ListImagesRequest, RemoveImageRequest};
 use tonic::transport::{Channel, Endpoint};
 
+use crate::image_source::Archive;
 use crate::up::container_runtime::ContainerRuntime;
 use crate::up::identity::NodeId;
 
@@ -34,13 +35,13 @@ pub(crate) struct Image {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Import images from archives (OCI layouts or `docker save` output); they are never garbage collected
+    /// Import images from archives (OCI layouts or `docker save` output), Docker or Podman; they are never garbage collected
     Import {
         /// Name for the single image in the archive; with it, a root file system tarball can be imported too
         #[arg(long)]
         name: Option<String>,
-        /// Archive files to import
-        #[arg(required = true)]
+        /// Archive files, `-` for standard input, or names of images in Docker or Podman
+        #[arg(required = true, value_name = "SOURCE")]
         files: Vec<PathBuf>,
     },
     /// List images
@@ -100,7 +101,7 @@ impl Image {
         if let Action::Own(own) = &self.action {
             return own.run(self, out).await;
         }
-        let (channel, endpoint, _) = self.connect().await?;
+        let (channel, endpoint, dir) = self.connect().await?;
         let cri = Cri::new(&endpoint)?;
         let mut images = cri.images();
         match &self.action {
@@ -110,7 +111,9 @@ impl Image {
                 }
 
                 for file in files {
-                    import(&channel, file, name.as_deref().unwrap_or_default(), out).await?;
+                    let archive = Archive::open(file, &dir)?;
+                    let name = name.as_deref().unwrap_or_default();
+                    import(&channel, archive.path(), name, out).await?;
                 }
             }
             Action::Own(_) => {}

@@ -13,6 +13,7 @@ mod doctor;
 mod down;
 mod health;
 mod image;
+mod image_source;
 mod import;
 mod install;
 mod join;

@@ -1,0 +1,175 @@
+//! Where an image archive comes from: a file, a pipe, or Docker or Podman by the image's name.
+//!
+//! A runtime imports by path and reads an archive out of order, so a stream is first copied to a temporary file.
+
+use std::fs::{self, File};
+use std::io::{self, IsTerminal as _, Read};
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use tempfile::NamedTempFile;
+
+/// The programs whose `save` writes an archive, in the order in which they are tried.
+const ENGINES: [&str; 2] = ["docker", "podman"];
+/// An argument with one of these endings is never taken for an image name.
+const ARCHIVE_SUFFIXES: [&str; 6] = [".tar", ".tgz", ".gz", ".zst", ".xz", ".oci"];
+
+/// Why an argument yields no archive.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("failed to find {}", .0.display())]
+    Find(PathBuf, #[source] io::Error),
+    #[error("failed to copy {what} to a temporary file in {}", dir.display())]
+    Copy {
+        what: String,
+        dir: PathBuf,
+        source: io::Error,
+    },
+    #[error(
+        "standard input is a terminal: pipe an archive into it, such as the output of `docker save IMAGE`"
+    )]
+    Terminal,
+    #[error("{0} is empty: check the command that writes it")]
+    Empty(String),
+    #[error(
+        "{0} is not a file, and neither docker nor podman is on PATH to provide an image of that name"
+    )]
+    NoEngine(String),
+    #[error("{name} is not a file, and no image of that name could be saved: {}", causes.join("; "))]
+    NotSaved { name: String, causes: Vec<String> },
+}
+
+/// An archive that a runtime can read by its absolute path. A temporary copy is removed on drop.
+#[derive(Debug)]
+pub(crate) enum Archive {
+    Given(PathBuf),
+    Copied(NamedTempFile),
+}
+
+impl Archive {
+    /// Resolves an argument: `-` for standard input, a path, or else the name of an image in Docker or Podman.
+    /// Copies are made in `temp_dir`, which the runtime must be able to read.
+    pub(crate) fn open(argument: &Path, temp_dir: &Path) -> Result<Self, Error> {
+        if argument == Path::new("-") {
+            if io::stdin().is_terminal() {
+                return Err(Error::Terminal);
+            }
+            return copy("standard input", Ok(io::stdin().lock()), temp_dir);
+        }
+        match (fs::metadata(argument), image_name(argument)) {
+            // `docker build -t app app` leaves a directory with the image's name.
+            (Ok(found), Some(name)) if found.is_dir() && !is_layout(argument) => {
+                save(name, engines(), temp_dir)
+            }
+            (Ok(found), _) => match stable_path(argument, &found) {
+                Some(path) => Ok(Self::Given(path)),
+                None => {
+                    let what = argument.display().to_string();
+                    copy(&what, File::open(argument), temp_dir)
+                }
+            },
+            (Err(error), Some(name)) if error.kind() == io::ErrorKind::NotFound => {
+                save(name, engines(), temp_dir)
+            }
+            (Err(error), _) => Err(Error::Find(argument.to_owned(), error)),
+        }
+    }
+
+    /// The absolute path of the archive.
+    pub(crate) fn path(&self) -> &Path {
+        match self {
+            Self::Given(path) => path,
+            Self::Copied(file) => file.path(),
+        }
+    }
+}
+
+/// The argument, if it can be meant as the name of an image.
+fn image_name(argument: &Path) -> Option<&str> {
+    argument.to_str().filter(|text| {
+        !text.starts_with(['/', '.', '-'])
+            && !ARCHIVE_SUFFIXES.iter().any(|end| text.ends_with(end))
+            && runtime::image::qualified_name(text).is_ok()
+    })
+}
+
+fn is_layout(dir: &Path) -> bool {
+    dir.join("oci-layout").exists()
+}
+
+/// The path under which another process finds the same file; none for a pipe or a deleted file.
+fn stable_path(argument: &Path, found: &fs::Metadata) -> Option<PathBuf> {
+    let path = fs::canonicalize(argument).ok()?;
+    let there = fs::metadata(&path).ok()?;
+    let is_same = (there.dev(), there.ino()) == (found.dev(), found.ino());
+    (is_same && (found.is_file() || found.is_dir())).then_some(path)
+}
+
+fn copy(what: &str, stream: io::Result<impl Read>, dir: &Path) -> Result<Archive, Error> {
+    let copied = stream.and_then(|mut stream| {
+        let mut file = temp_file(dir)?;
+        Ok((io::copy(&mut stream, file.as_file_mut())?, file))
+    });
+    match copied.map_err(copy_error(what, dir))? {
+        (0, _) => Err(Error::Empty(what.to_owned())),
+        (_, file) => Ok(Archive::Copied(file)),
+    }
+}
+
+/// The commands to try. Under sudo, the invoking user's rootless Podman has images that root's does not.
+fn engines() -> Vec<Command> {
+    let mut all = Vec::from(ENGINES.map(Command::new));
+    let id = |name| std::env::var(name).ok()?.parse::<u32>().ok();
+    if let (Some(uid @ 1..), Some(gid)) = (id("SUDO_UID"), id("SUDO_GID"))
+        && rustix::process::geteuid().is_root()
+    {
+        let mut podman = Command::new("podman");
+        // Without HOME, Podman takes the home directory from the user database.
+        podman.uid(uid).gid(gid).current_dir("/").env_remove("HOME");
+        podman.env("XDG_RUNTIME_DIR", format!("/run/user/{uid}"));
+        all.insert(1, podman);
+    }
+    all
+}
+
+/// Runs `save` of each engine until one has the image.
+fn save(name: &str, engines: Vec<Command>, dir: &Path) -> Result<Archive, Error> {
+    let mut causes = Vec::new();
+    for mut engine in engines {
+        let file = temp_file(dir).map_err(copy_error(name, dir))?;
+        let output = file.as_file().try_clone().map_err(copy_error(name, dir))?;
+        let program = engine.get_program().display().to_string();
+        engine.args(["save", name]).stdin(Stdio::null());
+        let cause = match engine.stdout(output).output() {
+            Ok(ended) if ended.status.success() => return Ok(Archive::Copied(file)),
+            Ok(ended) => {
+                let stderr = String::from_utf8_lossy(&ended.stderr);
+                let last = stderr.trim().lines().last();
+                last.map_or_else(|| ended.status.to_string(), str::to_owned)
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            Err(error) => error.to_string(),
+        };
+        causes.push(format!("{program}: {cause}"));
+    }
+    causes.dedup();
+    let name = name.to_owned();
+    Err(match causes.is_empty() {
+        true => Error::NoEngine(name),
+        false => Error::NotSaved { name, causes },
+    })
+}
+
+fn temp_file(dir: &Path) -> io::Result<NamedTempFile> {
+    NamedTempFile::with_prefix_in(".pintle-image", std::path::absolute(dir)?)
+}
+
+fn copy_error(what: &str, dir: &Path) -> impl FnOnce(io::Error) -> Error {
+    let (what, dir) = (what.to_owned(), dir.to_owned());
+    |source| Error::Copy { what, dir, source }
+}
+
+#[cfg(test)]
+mod tests;
