@@ -1,0 +1,228 @@
+//! The invoking user's kubeconfig, into which commands merge a cluster's context.
+//!
+//! A context `NAME` of Pintle's refers to a cluster and a user that are both called `pintle-NAME`. Nothing else in the
+//! file is changed, apart from the current context. As with kubectl, comments are not kept.
+
+mod document;
+mod invoker;
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use document::Document;
+use invoker::Invoker;
+
+/// How long another program may hold the file's lock.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Why a kubeconfig was left as it is.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("failed to find the home directory; set KUBECONFIG to the file that kubectl reads")]
+    NoHome,
+    #[error("{} is damaged ({cause}); repair or move it, or set KUBECONFIG to another file", path.display())]
+    Damaged {
+        path: PathBuf,
+        cause: document::Invalid,
+    },
+    #[error(
+        "{} already has a context {name:?} that Pintle did not write; choose another name, or run \
+         `kubectl config rename-context {name} NEW`",
+        path.display()
+    )]
+    Taken { path: PathBuf, name: String },
+    #[error("{} exists; remove it if no kubectl or pintle command is running", .0.display())]
+    Locked(PathBuf),
+    #[error("failed to update {}: {cause}; check its owner and mode, or set KUBECONFIG to another file", path.display())]
+    Io { path: PathBuf, cause: io::Error },
+    #[error("the cluster's own kubeconfig is damaged ({0})")]
+    Source(document::Invalid),
+}
+
+/// The file that the invoking user's kubectl reads. It need not exist.
+pub(crate) struct UserKubeconfig {
+    path: PathBuf,
+    /// Under sudo, the user whose rights all file operations have.
+    invoker: Option<Invoker>,
+}
+
+impl UserKubeconfig {
+    /// The first existing file in `$KUBECONFIG` (or its first, if none exists), or else `~/.kube/config`. Under sudo, the
+    /// home directory is that of the user who ran sudo.
+    pub(crate) fn locate() -> Result<Self, Error> {
+        let invoker = Invoker::of_sudo();
+        let listed = std::env::var_os("KUBECONFIG").unwrap_or_default();
+        let listed = std::env::split_paths(&listed).filter(|it| !it.as_os_str().is_empty());
+        let listed: Vec<PathBuf> = listed.collect();
+        if let Some(path) = listed.iter().find(|it| it.exists()).or(listed.first()) {
+            // A file of root's that was named explicitly stays root's.
+            let is_roots = fs::metadata(path).is_ok_and(|it| it.uid() == 0);
+            return Ok(Self {
+                path: std::path::absolute(path).unwrap_or_else(|_| path.clone()),
+                invoker: invoker.filter(|_| !is_roots),
+            });
+        }
+        let home = match &invoker {
+            Some(invoker) => invoker.home(),
+            None => std::env::home_dir(),
+        };
+        let path = home.ok_or(Error::NoHome)?.join(".kube/config");
+        Ok(Self { path, invoker })
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Checks, without writing, that [`Self::merge`] would accept the file and the name.
+    pub(crate) fn check(&self, name: &str) -> Result<(), Error> {
+        self.as_invoker(|| {
+            self.check_name(&self.read()?, name)?;
+            let target = self.target();
+            let directory = target.ancestors().skip(1).find(|it| it.exists());
+            let access = rustix::fs::access(
+                directory.unwrap_or(Path::new(".")),
+                rustix::fs::Access::WRITE_OK,
+            );
+            access.map_err(|errno| self.failed(errno.into()))
+        })
+    }
+
+    /// Adds the current context of the kubeconfig text `source` as `name`, and makes it the current one. `server`
+    /// replaces the URL in `source`. An earlier context of Pintle's with this name keeps its namespace.
+    pub(crate) fn merge(
+        &self,
+        name: &str,
+        source: &str,
+        server: Option<&str>,
+    ) -> Result<(), Error> {
+        let access = Document::parse(source.as_bytes()).and_then(|it| it.current(server));
+        let access = access.map_err(Error::Source)?;
+        self.update(|document| {
+            self.check_name(document, name)?;
+            document.insert(name, access);
+            Ok(())
+        })
+    }
+
+    /// Removes the context that [`Self::merge`] added, if it is there.
+    pub(crate) fn remove(&self, name: &str) -> Result<(), Error> {
+        if !self.as_invoker(|| self.read())?.has_own(name) {
+            return Ok(());
+        }
+        self.update(|document| {
+            document.remove(name);
+            Ok(())
+        })
+    }
+
+    fn check_name(&self, document: &Document, name: &str) -> Result<(), Error> {
+        match document.has_foreign(name) {
+            true => Err(Error::Taken {
+                path: self.path.clone(),
+                name: name.to_owned(),
+            }),
+            false => Ok(()),
+        }
+    }
+
+    fn update(
+        &self,
+        change: impl FnOnce(&mut Document) -> Result<(), Error> + Send,
+    ) -> Result<(), Error> {
+        self.as_invoker(|| {
+            osutil::fs::create_private_dir(osutil::fs::parent(&self.path))
+                .map_err(|cause| self.failed(cause))?;
+            let _lock = self.lock()?;
+            let mut document = self.read()?;
+            change(&mut document)?;
+            let text = document.text().map_err(|cause| self.damaged(cause))?;
+            replace(&self.target(), &text).map_err(|cause| self.failed(cause))
+        })
+    }
+
+    fn read(&self) -> Result<Document, Error> {
+        let bytes = match fs::read(&self.path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+            read => read.map_err(|cause| self.failed(cause))?,
+        };
+        Document::parse(&bytes).map_err(|cause| self.damaged(cause))
+    }
+
+    /// The file to replace: a symlink stays one.
+    fn target(&self) -> PathBuf {
+        let dangling =
+            || fs::read_link(&self.path).map(|to| osutil::fs::parent(&self.path).join(to));
+        let target = self.path.canonicalize().or_else(|_| dangling());
+        target.unwrap_or_else(|_| self.path.clone())
+    }
+
+    /// Takes the lock that kubectl takes: a file beside the kubeconfig.
+    fn lock(&self) -> Result<Lock, Error> {
+        let mut path = self.path.clone();
+        path.as_mut_os_string().push(".lock");
+        let began = Instant::now();
+        loop {
+            match File::create_new(&path) {
+                Ok(_) => return Ok(Lock(path)),
+                Err(error) if error.kind() != ErrorKind::AlreadyExists => {
+                    return Err(self.failed(error));
+                }
+                Err(_) if began.elapsed() > LOCK_TIMEOUT => return Err(Error::Locked(path)),
+                Err(_) => std::thread::sleep(Duration::from_millis(10)),
+            }
+        }
+    }
+
+    fn as_invoker<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, Error> + Send,
+    ) -> Result<T, Error> {
+        match &self.invoker {
+            Some(invoker) => invoker.run(work).map_err(|cause| self.failed(cause))?,
+            None => work(),
+        }
+    }
+
+    fn failed(&self, cause: io::Error) -> Error {
+        let path = self.path.clone();
+        Error::Io { path, cause }
+    }
+
+    fn damaged(&self, cause: document::Invalid) -> Error {
+        let path = self.path.clone();
+        Error::Damaged { path, cause }
+    }
+}
+
+struct Lock(PathBuf);
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        // If it stays, the next command names it.
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// Replaces a file atomically. It keeps its owner and mode; a new one is private.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = tempfile::NamedTempFile::new_in(osutil::fs::parent(path))?;
+    if let Ok(old) = fs::metadata(path) {
+        if !old.is_file() {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        // Only root can give a file away, and only root needs to.
+        let _ = std::os::unix::fs::fchown(file.as_file(), Some(old.uid()), Some(old.gid()));
+        file.as_file().set_permissions(old.permissions())?;
+    }
+    file.write_all(text.as_bytes())?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    osutil::fs::sync_name(path)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,100 @@
+use serde_norway::Value;
+
+use super::*;
+
+const OTHERS: &str = r#"apiVersion: v1
+kind: Config
+current-context: work
+x-editor: {theme: dark}
+clusters:
+- name: office
+  cluster: {server: "https://office.example", insecure-skip-tls-verify: yes}
+contexts:
+- name: work
+  context: {cluster: office, user: me, namespace: billing}
+users:
+- name: me
+  user:
+    exec: {command: login, args: ["--cache", "off"], later-field: 7}
+"#;
+
+fn source(key: &str) -> String {
+    pki::kubeconfig("https://127.0.0.1:6443", "ca", "cert", key, "admin")
+}
+
+fn file_with(text: &str) -> (tempfile::TempDir, UserKubeconfig) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("config");
+    fs::write(&path, text).unwrap();
+    let invoker = None;
+    (directory, UserKubeconfig { path, invoker })
+}
+
+fn content(file: &UserKubeconfig) -> Value {
+    serde_norway::from_slice(&fs::read(file.path()).unwrap()).unwrap()
+}
+
+#[test]
+fn merging_and_removing_keeps_everything_else() {
+    let (_directory, file) = file_with(OTHERS);
+    let mut before = content(&file);
+    let server = "https://127.0.0.1:7001";
+    file.merge("dev", &source("key"), Some(server)).unwrap();
+    let merged = content(&file);
+    assert_eq!(merged["current-context"], "dev");
+    assert_eq!(merged["contexts"][1]["context"]["user"], "pintle-dev");
+    assert_eq!(merged["clusters"][1]["cluster"]["server"], server);
+
+    file.remove("dev").unwrap();
+    file.remove("work").unwrap();
+    before["current-context"] = "".into();
+    assert_eq!(content(&file), before);
+    let text = fs::read_to_string(file.path()).unwrap();
+    assert!(text.contains("- \"off\"\n"), "{text}");
+    assert!(text.contains("verify: yes\n"), "{text}");
+}
+
+#[test]
+fn merging_again_renews_the_credentials_and_keeps_the_namespace() {
+    let own =
+        "contexts: [{name: dev, context: {cluster: pintle-dev, user: pintle-dev, namespace: shop}}]
+users: [{name: pintle-dev, user: {token: old}}]";
+    let (_directory, file) = file_with(own);
+    file.merge("dev", &source("new"), None).unwrap();
+    let merged = content(&file);
+    assert_eq!(merged["contexts"][0]["context"]["namespace"], "shop");
+    assert_eq!(merged["users"][0]["user"]["client-key-data"], "bmV3");
+    assert!(merged["users"][0]["user"]["token"].is_null());
+}
+
+#[test]
+fn a_damaged_file_or_a_foreign_context_is_refused_and_left_alone() {
+    for text in ["clusters: [", "just words", "users: 3", "kind: Pod", OTHERS] {
+        let (directory, file) = file_with(text);
+        for result in [file.check("work"), file.merge("work", &source("k"), None)] {
+            match result {
+                Err(Error::Taken { .. }) => assert_eq!(text, OTHERS),
+                Err(Error::Damaged { .. }) => assert_ne!(text, OTHERS),
+                other => panic!("{text}: {other:?}"),
+            }
+        }
+        assert_eq!(fs::read_to_string(file.path()).unwrap(), text);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+    }
+}
+
+#[test]
+fn concurrent_merges_through_a_symlink_all_arrive() {
+    let (directory, real) = file_with("");
+    let path = directory.path().join("link");
+    std::os::unix::fs::symlink("config", &path).unwrap();
+    let invoker = None;
+    let link = &UserKubeconfig { path, invoker };
+    std::thread::scope(|scope| {
+        for name in ["a", "b", "c", "d"] {
+            scope.spawn(move || link.merge(name, &source(name), None).unwrap());
+        }
+    });
+    assert!(link.path().is_symlink());
+    assert_eq!(content(&real)["contexts"].as_sequence().unwrap().len(), 4);
+}
