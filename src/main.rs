@@ -27,6 +27,7 @@ mod status;
 mod table;
 mod token;
 mod up;
+mod user_kubeconfig;
 mod volume;
 
 use std::ffi::OsString;
