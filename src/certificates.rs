@@ -7,6 +7,7 @@ use std::{fs, io};
 use anyhow::Context;
 use jiff::Timestamp;
 use pki::CertificateInfo;
+use sha2::{Digest as _, Sha256};
 
 /// The expiry of one certificate.
 #[derive(Clone, Debug, serde::Serialize)]
@@ -57,4 +58,11 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<CertificateInfo> {
 
 fn as_text<S: serde::Serializer>(time: &Timestamp, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(time)
+}
+
+/// The cluster ID: the beginning of the SHA-256 of the CA's public key, which outlasts renewals and restores.
+pub(crate) fn cluster_id(ca: &str) -> Option<String> {
+    let (_, pem) = x509_parser::pem::parse_x509_pem(ca.as_bytes()).ok()?;
+    let digest = Sha256::digest(pem.parse_x509().ok()?.public_key().raw);
+    Some(format!("{digest:x}")[..12].to_owned())
 }

@@ -15,7 +15,8 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
+
+pub(super) use crate::certificates::cluster_id;
 
 /// The beginning of every name.
 pub(super) const PREFIX: &str = "pintle-";
@@ -89,13 +90,6 @@ impl Kind {
             Self::Scheduled => "scheduled",
         }
     }
-}
-
-/// The cluster ID: the beginning of the SHA-256 of the CA's public key, which outlasts renewals and restores.
-pub(super) fn cluster_id(ca: &str) -> Option<String> {
-    let (_, pem) = x509_parser::pem::parse_x509_pem(ca.as_bytes()).ok()?;
-    let digest = Sha256::digest(pem.parse_x509().ok()?.public_key().raw);
-    Some(format!("{digest:x}")[..12].to_owned())
 }
 
 /// The ID of the cluster in a data directory, if that has an intact CA certificate.
