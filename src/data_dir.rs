@@ -4,6 +4,7 @@
 //! The directory may be one that the user also keeps files in, so the first start records what was already there.
 
 pub(crate) mod cluster_files;
+mod gitignore;
 pub(crate) mod lifecycle;
 pub(crate) mod lock;
 pub(crate) mod membership;
@@ -86,6 +87,7 @@ pub(crate) fn is_new_cluster(path: &Path) -> bool {
 pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
     let create = || {
         create_private_dir(path)?;
+        gitignore::write(path);
         if exists(path) || path.join(PREEXISTING).exists() {
             return Ok(());
         }

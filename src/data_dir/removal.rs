@@ -138,7 +138,8 @@ fn purge_volumes(path: &Path, deletion: Deletion, out: &mut dyn Write) -> anyhow
 /// Returns the entries of a directory that stays.
 fn remove_if_empty(path: &Path) -> anyhow::Result<Vec<String>> {
     let failed = || format!("failed to remove {}", path.display());
-    let kept = super::names(path).with_context(failed)?;
+    let kept = super::names(path).and_then(|left| super::gitignore::settle(path, left));
+    let kept = kept.with_context(failed)?;
     if kept.is_empty() && !path.is_symlink() && !is_mount_point(path)? {
         fs::remove_dir(path).with_context(failed)?;
     }

@@ -8,7 +8,7 @@ use anyhow::Context;
 use osutil::fs::{missing_ancestors, write_private};
 
 use super::lock::{self, Lock};
-use super::{PREEXISTING, lifecycle, membership};
+use super::{PREEXISTING, gitignore, lifecycle, membership};
 
 /// A locked data directory. Dropping it before [`Rollback::commit`] puts `pki` and the records back as they were.
 pub(crate) struct Rollback {
@@ -23,7 +23,7 @@ pub(crate) struct Rollback {
 impl Rollback {
     /// Creates and locks the data directory.
     pub(crate) fn begin(data_dir: &Path) -> anyhow::Result<Self> {
-        let own = ["pki/etcd", "pki", PREEXISTING, lock::NAME];
+        let own = ["pki/etcd", "pki", PREEXISTING, gitignore::NAME, lock::NAME];
         let mut created = Vec::from(own.map(|name| data_dir.join(name)));
         created.retain(|path| path.symlink_metadata().is_err());
         created.extend(missing_ancestors(data_dir).into_iter().map(Path::to_owned));
