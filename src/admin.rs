@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::Context;
 use apiserver::storage::{Route, route};
-use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{StatusRequest, StatusResponse};
 
+use crate::admin_kubeconfig;
 use crate::data_dir::lifecycle::Lifecycle;
 use crate::data_dir::membership::Membership;
 
@@ -29,15 +29,16 @@ pub(crate) struct Admin {
 impl Admin {
     /// Checks that the directory is a working server's.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
+        crate::locate::check_found(&self.data_dir)?;
         Lifecycle::read(&self.data_dir)?.check_server()
     }
 
     /// The administrator's connection settings for the local API server.
     pub(crate) async fn config(&self) -> anyhow::Result<Config> {
         self.check()?;
-        let path = self.data_dir.join("admin.kubeconfig");
+        let path = admin_kubeconfig::path(&self.data_dir);
         let failed = || format!("failed to read {}", path.display());
-        let file = Kubeconfig::read_from(&path).with_context(failed)?;
+        let file = admin_kubeconfig::read(&path).with_context(failed)?;
         let config = reconcile::client::config(file).await;
         config.with_context(failed)
     }

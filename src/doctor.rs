@@ -1,10 +1,12 @@
-//! `pintle doctor`: checks whether this machine can run Pintle, and says what to do if not. It changes nothing.
+//! `pintle doctor`: checks whether this machine can run Pintle, and says what to do if not. It changes nothing,
+//! apart from the test pod of `--pod`.
 //!
 //! `pintle up` and `pintle join` run the same checks first, except those whose subject the start itself repairs: kernel
 //! modules and firewalls. They stop only on a failure that would stop them anyway.
 
 mod host;
 mod network;
+mod pod;
 mod ports;
 
 use std::io::Write;
@@ -20,7 +22,7 @@ use crate::up::container_runtime::ContainerRuntime;
 
 /// The flags of `up` that the checks depend on. The others are accepted too, so that a command line can be reused.
 const SHOWN: &str = "data-dir api-port store-port peer-port bind-address no-node service-cidr cluster-cidr \
-    node-cidr-mask-size node-ip container-runtime-endpoint no-firewall-rules output";
+    node-cidr-mask-size node-ip container-runtime-endpoint no-firewall-rules node-name output pod";
 
 /// The flags of `pintle doctor`.
 #[derive(clap::Args)]
@@ -28,6 +30,9 @@ pub(crate) struct Doctor {
     /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
+    /// Also prove that a pod runs, resolves a name and reaches the API server; needs a running server, and no registry
+    #[arg(long)]
+    pod: bool,
     #[command(flatten)]
     up: Up,
 }
@@ -84,6 +89,9 @@ impl Doctor {
         }
         if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {
             checks.push(Check::failure("state", format!("{error:#}")));
+        }
+        if self.pod {
+            checks.extend(pod::checks(&self.up.data_dir));
         }
         let count = |status| checks.iter().filter(|it| it.status == status).count();
         let failures = count(Status::Failure);
@@ -165,8 +173,10 @@ impl Subject<'_> {
                 host::privileges(),
                 host::cgroups(),
                 network::owner(self),
+                network::name(self),
                 network::address(self),
             ]);
+            checks.extend(network::api_for_pods(self));
         }
         // A second Pintle's ports and routes are no further findings.
         if !self.is_starting || !checks.iter().any(|check| check.is_fatal) {

@@ -5,12 +5,12 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 
-use crate::data_dir;
 use crate::data_dir::lock::Lock;
 use crate::data_dir::removal::{self, Deletion};
-use crate::up::pods;
+use crate::up::{claim, pods};
+use crate::{data_dir, locate};
 
 /// The flags of `pintle down`.
 #[derive(clap::Args)]
@@ -58,18 +58,37 @@ impl Down {
             if had_pods {
                 return Ok(());
             }
+            locate::check_found(&self.data_dir)?;
             fs::metadata(&path).with_context(|| format!("failed to find {shown}"))?;
             bail!("{shown} is not a data directory of `pintle up`");
         }
+        let other = self.missed_node(&path);
         let _lock = Lock::take_over(&path)?;
-        if pods::end(&path)? {
+        if pods::end(&path)? && other.is_none() {
             writeln!(out, "ended all pods")?;
         }
         if self.purge {
             let kept = removal::purge(&path, deletion, out)?;
             self.report(&kept, out)?;
         }
+        if let Some(other) = other {
+            let down = data_dir::command("down", &other);
+            let missed =
+                format!("this machine's node is another cluster's, and goes on: {down} stops it");
+            ensure!(self.purge, "./{shown} was not running; {missed}");
+            writeln!(out, "{missed}")?;
+        }
         Ok(())
+    }
+
+    /// The directory of this machine's node, if `path` is only the default, is stopped, and hides that directory.
+    fn missed_node(&self, path: &Path) -> Option<PathBuf> {
+        if self.data_dir != Path::new(locate::DEFAULT) || Lock::holder(path).is_some() {
+            return None;
+        }
+        let mut nodes = claim::holders().into_iter().map(|(_, record)| record);
+        let other = nodes.find(|record| !record.is_of(path) && record.data_dir != path);
+        other.map(|record| record.data_dir)
     }
 
     fn report(&self, kept: &[String], out: &mut dyn Write) -> anyhow::Result<()> {

@@ -1,24 +1,16 @@
 //! `pintle image`: lists, imports, pulls, builds and removes container images on this machine's node, through the CRI socket.
 
-mod contents;
-mod oci;
 mod own;
 mod pull;
 
-use std::io::Write;
+use std::io::{IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use clap::Subcommand;
-use kubelet::cri::Cri;
-use proto::archives::ImportRequest;
-use proto::archives::archives_client::ArchivesClient;
-use proto::cri::{ImageSpec, ListImagesRequest, RemoveImageRequest};
-use tonic::transport::{Channel, Endpoint};
+use proto::cri::ListImagesRequest;
 
 use crate::image_source::Archive;
-use crate::up::container_runtime::ContainerRuntime;
-use crate::up::identity::NodeId;
+use crate::node_images::{NodeImages, import_archive, runtime_error};
 
 /// The flags and subcommand of `pintle image`.
 #[derive(clap::Args)]
@@ -65,45 +57,21 @@ enum Action {
 impl Image {
     /// Runs the subcommand and prints its result to `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .context("failed to start the async runtime")?;
-        runtime.block_on(self.execute(out))
+        crate::admin::block_on(self.execute(out))
     }
 
-    /// Connects to the runtime. Returns its endpoint too, and a directory whose files it can read.
-    async fn connect(&self) -> anyhow::Result<(Channel, String, PathBuf)> {
-        if let Some(endpoint) = &self.container_runtime_endpoint {
-            let endpoint = format!("unix://{}", endpoint.trim_start_matches("unix://"));
-            let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
-            let channel = channel
-                .ok()
-                .with_context(|| format!("no container runtime listens at {endpoint}"))?;
-            return Ok((channel, endpoint, std::env::temp_dir()));
+    async fn connect(&self) -> anyhow::Result<NodeImages> {
+        match &self.container_runtime_endpoint {
+            Some(endpoint) => NodeImages::at(endpoint).await,
+            None => NodeImages::of_node(&self.data_dir).await,
         }
-        let data_dir = std::fs::canonicalize(&self.data_dir)
-            .with_context(|| format!("failed to find {}", self.data_dir.display()))?;
-        let no_node = || {
-            let dir = self.data_dir.display();
-            format!("no node is running: start one with `pintle up --data-dir {dir}`")
-        };
-        let id = NodeId::find(&data_dir)?.with_context(no_node)?;
-        let endpoint = match ContainerRuntime::find(&data_dir)? {
-            Some(ContainerRuntime::Other(endpoint)) => endpoint,
-            _ => format!("unix://{}", id.socket().display()),
-        };
-        let channel = Endpoint::from_shared(endpoint.clone())?.connect().await;
-        Ok((channel.with_context(no_node)?, endpoint, data_dir))
     }
 
     async fn execute(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         if let Action::Own(own) = &self.action {
             return own.run(self, out).await;
         }
-        let (channel, endpoint, dir) = self.connect().await?;
-        let cri = Cri::new(&endpoint)?;
-        let mut images = cri.images();
+        let node = self.connect().await?;
         match &self.action {
             Action::Import { name, files } => {
                 if name.is_some() && files.len() > 1 {
@@ -111,14 +79,18 @@ impl Image {
                 }
 
                 for file in files {
-                    let archive = Archive::open(file, &dir)?;
+                    let archive = Archive::open(file, &node.temp_dir)?;
                     let name = name.as_deref().unwrap_or_default();
-                    import(&channel, archive.path(), name, out).await?;
+                    import(&node, archive.path(), name, out).await?;
                 }
             }
             Action::Own(_) => {}
             Action::Ls => {
-                let response = images.list_images(ListImagesRequest::default()).await;
+                let response = node
+                    .cri
+                    .images()
+                    .list_images(ListImagesRequest::default())
+                    .await;
                 let found = response.map_err(runtime_error)?.into_inner().images;
                 for image in found {
                     let mut names = if image.repo_tags.is_empty() {
@@ -137,17 +109,23 @@ impl Image {
                 }
             }
             Action::Pull { reference } => {
-                let id = pull::pull(&cri, reference).await.map_err(runtime_error)?;
+                let id = pull::pull(&node.cri, reference)
+                    .await
+                    .map_err(runtime_error)?;
                 writeln!(out, "{id}")?;
             }
             Action::Rm { references } => {
+                let mut unknown = Vec::new();
                 for reference in references {
-                    let image = Some(spec(reference));
-                    images
-                        .remove_image(RemoveImageRequest { image })
-                        .await
-                        .map_err(runtime_error)?;
+                    if !node.remove(reference).await? {
+                        unknown.push(reference.as_str());
+                    }
                 }
+                anyhow::ensure!(
+                    unknown.is_empty(),
+                    "no such image: {}; see `pintle image ls`",
+                    unknown.join(", ")
+                );
             }
         }
         Ok(())
@@ -156,45 +134,21 @@ impl Image {
 
 /// Imports an archive and prints the names of its images.
 async fn import(
-    channel: &Channel,
+    node: &NodeImages,
     file: &Path,
     name: &str,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    for reference in import_archive(channel, file, name).await? {
+    let references = import_archive(&node.channel, file, name).await?;
+    for reference in &references {
         writeln!(out, "{reference}")?;
     }
-    Ok(())
-}
-
-/// Imports an archive and returns the names of its images.
-pub(crate) async fn import_archive(
-    channel: &Channel,
-    file: &Path,
-    name: &str,
-) -> anyhow::Result<Vec<String>> {
-    let path = std::fs::canonicalize(file)
-        .with_context(|| format!("failed to find {}", file.display()))?;
-    let (path, name) = (path.display().to_string(), name.to_owned());
-    let mut archives = ArchivesClient::new(channel.clone());
-    let response = archives.import(ImportRequest { path, name }).await;
-    Ok(response.map_err(runtime_error)?.into_inner().references)
-}
-
-fn spec(reference: &str) -> ImageSpec {
-    ImageSpec {
-        image: reference.to_owned(),
-        ..ImageSpec::default()
-    }
-}
-
-/// Converts a gRPC status to an error that shows only the runtime's message.
-fn runtime_error(status: tonic::Status) -> anyhow::Error {
-    if status.code() == tonic::Code::Unimplemented {
-        return anyhow::anyhow!(
-            "this container runtime does not support importing archives: use its own tool, for containerd \
-             `ctr --namespace k8s.io images import <file>`"
+    if references.iter().any(|it| it.ends_with(":latest")) && std::io::stderr().is_terminal() {
+        // A failed write to stderr cannot be reported anywhere.
+        let _ = writeln!(
+            std::io::stderr(),
+            "Pods pull the tag `latest` from a registry unless they set `imagePullPolicy: IfNotPresent`."
         );
     }
-    anyhow::anyhow!("{}", status.message())
+    Ok(())
 }

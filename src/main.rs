@@ -4,7 +4,9 @@
 //! `pintle install` creates), so that test harnesses that expect the etcd and Kubernetes binaries find them.
 
 mod admin;
+mod admin_kubeconfig;
 mod certificates;
+mod completion;
 mod config;
 mod container;
 mod control_plane;
@@ -12,26 +14,34 @@ mod data_dir;
 mod doctor;
 mod down;
 mod health;
+mod help;
 mod image;
 mod image_source;
 mod import;
 mod install;
 mod join;
 mod progress;
+mod kubeconfig;
+mod locate;
+mod node_images;
+mod own_image;
+mod probe;
 mod roles;
 mod rootless;
 mod server;
 mod service;
+mod shell;
 mod snapshot;
 mod status;
 mod table;
 mod token;
 mod up;
 mod user_kubeconfig;
+mod version;
 mod volume;
 
 use std::ffi::OsString;
-use std::io::Write;
+use std::io::{IsTerminal as _, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -45,7 +55,7 @@ static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 ///
 /// Without a command, runs `up`.
 #[derive(Parser)]
-#[command(name = "pintle", version, after_help = roles::HELP, args_conflicts_with_subcommands = true)]
+#[command(name = "pintle", version, args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -59,30 +69,36 @@ enum Command {
     Install(install::Install),
     /// Run a complete Kubernetes cluster in one process
     Up(up::Up),
-    /// Join this machine to a cluster as a node or as a further server
+    /// Join this machine to a cluster, as a node or a further server
     Join(join::Join),
     /// Create, list and revoke the tokens with which machines join
     Token(token::Tokens),
-    /// List, remove and reset the servers of a cluster, or recover it after losing most of them
+    /// List, remove and reset servers, or recover from a lost quorum
     Server(server::Server),
     /// Install or remove the systemd service that runs `up` or `join`
     Service(service::Service),
-    /// Show the servers, nodes, certificates and last backup of the cluster
+    /// Show the servers, nodes, certificates and last backup
     Status(status::Status),
-    /// Check whether this machine can run Pintle, and say what to do if not
+    /// Check whether this machine can run Pintle, and what to do if not
     Doctor(doctor::Doctor),
     /// Stop a running `up` or `join` and all of its pods
     Down(down::Down),
-    /// List, import, pull and remove container images on this machine's node
+    /// List, import, pull and remove the images of this machine's node
     Image(image::Image),
-    /// Back up the cluster, and restore it from a snapshot or to a point in time
+    /// Back up the cluster, and restore a snapshot or a point in time
     Snapshot(snapshot::Snapshot),
-    /// List, export, import, restore and delete the local volumes of this machine's node
+    /// List, export, import, restore and delete this node's volumes
     Volume(volume::Volume),
     /// Take over a kubeadm cluster from its etcd data and PKI
     Import(import::Import),
     /// Run `up` and the commands for its node as an ordinary user, in a user namespace
     Rootless(rootless::Rootless),
+    /// Print the administrator's kubeconfig, or merge it into yours
+    Kubeconfig(kubeconfig::Kubeconfig),
+    /// Print a shell's completion script
+    Completion(completion::Completion),
+    /// Print the versions of Pintle and of the APIs that it serves
+    Version(version::Version),
 }
 
 fn main() -> ExitCode {
@@ -100,10 +116,7 @@ fn main() -> ExitCode {
     }
     let cli = match parse(arguments) {
         Ok(cli) => cli,
-        Err(error) => {
-            let _ = writeln!(std::io::stderr(), "pintle: {error:#}");
-            return ExitCode::from(2);
-        }
+        Err(code) => return code,
     };
     match cli.command.unwrap_or(Command::Up(cli.up)) {
         Command::Up(_) | Command::Join(_) if container::init::is_first() => {
@@ -126,6 +139,13 @@ fn main() -> ExitCode {
         Command::Volume(volume) => end("volume", volume.run(&mut std::io::stdout())),
         Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
+        Command::Kubeconfig(it) => end("kubeconfig", it.run(&mut std::io::stdout())),
+        Command::Completion(it) => end("completion", it.run(command(), &mut std::io::stdout())),
+        Command::Version(version) => {
+            let command = Cli::command();
+            let own = command.get_version().unwrap_or_default();
+            end("version", version.run(own, &mut std::io::stdout()))
+        }
     }
 }
 
@@ -151,11 +171,25 @@ fn command() -> clap::Command {
     config::with_flag(command)
 }
 
-/// Reads the command line and the config files. Exits after printing help or a usage error.
-fn parse(arguments: Vec<OsString>) -> anyhow::Result<Cli> {
-    service::notify::take_socket().context("failed to execute pintle again")?;
-    let (command, arguments) = config::apply(command(), arguments, service::config_files)?;
-    let matches = command.get_matches_from(arguments);
+/// Reads the command line and the config files, and finds the data directory. Exits after printing help or a usage
+/// error, and prints any other error.
+fn parse(arguments: Vec<OsString>) -> Result<Cli, ExitCode> {
+    let applied = service::notify::take_socket()
+        .context("failed to execute pintle again")
+        .and_then(|()| config::apply(help::arrange(command()), arguments, service::config_files));
+    let (command, arguments) = applied.map_err(|error| {
+        let _ = writeln!(std::io::stderr(), "pintle: {error:#}");
+        ExitCode::from(2)
+    })?;
+    let mut matches = command.clone().get_matches_from(&arguments);
+    let name = matches.subcommand_name().unwrap_or("up");
+    let found = locate::data_dir(&matches).map_err(|error| end(name, Err(error.into())))?;
+    if let Some(path) = found {
+        if std::io::stderr().is_terminal() {
+            let _ = writeln!(std::io::stderr(), "Using the cluster in {}", path.display());
+        }
+        matches = locate::with_default(command, &path).get_matches_from(arguments);
+    }
     Ok(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
 }
 

@@ -3,20 +3,12 @@
 use std::ffi::{OsStr, OsString};
 use std::process::ExitCode;
 
-/// The list of roles at the end of `pintle --help`.
-pub(crate) const HELP: &str = "Roles, each with the flags of the program it replaces:
-  pintle etcd [flags]       the key-value store; also etcd gateway and etcd grpc-proxy
-  pintle etcdctl [command]  the etcd command-line client
-  pintle etcdutl [command]  offline tool for etcd snapshots and data directories
-  pintle kube-apiserver [flags]           the Kubernetes API server
-  pintle kube-controller-manager [flags]  the built-in controllers
-  pintle kube-scheduler [flags]           the pod scheduler
-  pintle kubelet [flags]                  the node agent that runs pods
-  pintle kube-proxy [flags]               the Service proxy of a node
-
-Pintle-specific roles:
-  pintle runtime [flags]       the CRI container runtime, for a kubelet or crictl
-  pintle hollow-nodes [flags]  simulated nodes, for scale tests";
+/// The list of roles in `pintle --help`.
+pub(crate) const HELP: &str =
+    "Roles (`pintle ROLE [FLAGS]`), with the flags of the programs that they replace:
+  etcd, etcdctl, etcdutl, kube-apiserver, kube-controller-manager,
+  kube-scheduler, kubelet, kube-proxy
+Pintle's own roles: runtime (CRI), hollow-nodes (simulated nodes)";
 
 /// A program name and its entry point.
 pub(crate) struct Role {
@@ -41,16 +33,26 @@ pub(crate) const ALL: [Role; 8] = [
 ];
 
 /// Pintle-specific roles. `pintle install` creates no symlinks for them.
-const OWN: [Role; 3] = [
+const OWN: [Role; 2] = [
     role("runtime", runtime::run::run),
     role("hollow-nodes", hollow::run::run),
-    // What the runtime starts for each pod and container; nobody else does.
+];
+
+/// The roles that only Pintle starts: for each pod and container, and in the test pod of `doctor`.
+const INTERNAL: [Role; 2] = [
     role(runtime::shim::ROLE, runtime::shim::run),
+    role(crate::probe::ROLE, crate::probe::run),
 ];
 
 /// The role of that name.
 pub(crate) fn find(name: &OsStr) -> Option<&'static Role> {
-    ALL.iter().chain(&OWN).find(|role| name == role.name)
+    let mut all = ALL.iter().chain(&OWN).chain(&INTERNAL);
+    all.find(|role| name == role.name)
+}
+
+/// The names of the roles that users run.
+pub(crate) fn public_names() -> impl Iterator<Item = &'static str> {
+    ALL.iter().chain(&OWN).map(Role::name)
 }
 
 impl Role {

@@ -65,6 +65,7 @@ impl Status {
     /// Prints the report, and fails if it lists a problem.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
+        crate::locate::check_found(data_dir)?;
         ensure!(
             data_dir.join("pki/ca.crt").exists(),
             "{} is not the data directory of a server or node: pass --data-dir",

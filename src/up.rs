@@ -19,6 +19,7 @@ mod dns;
 pub(crate) mod encryption;
 mod firewall;
 pub(crate) mod flags;
+pub(crate) mod greeting;
 mod growth;
 pub(crate) mod identity;
 mod images_dir;
@@ -32,6 +33,7 @@ pub(crate) mod node_config;
 pub(crate) mod node_name;
 pub(crate) mod pods;
 pub(crate) mod rbac;
+mod refusal;
 mod renewal;
 pub(crate) mod role_args;
 mod serve;
@@ -58,9 +60,11 @@ use crate::data_dir;
 use crate::data_dir::lifecycle::Lifecycle;
 use crate::data_dir::lock::Lock;
 use address::Exit;
+use cluster_cidr::ClusterCidr;
 use flags::ServerFlags;
 use log::LogFlags;
 use node_config::{NodeConfig, NodeFlags};
+use service_cidr::ServiceCidr;
 
 /// How long node components get at shutdown to send their last updates to the API server.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -99,13 +103,28 @@ impl Up {
         let warnings = self.check_flags()?;
         data_dir::replacement::recover(&self.data_dir)?;
         Lifecycle::read(&self.data_dir)?.check_up()?;
-        // The claim reports a second node, whose ports would only be further symptoms.
-        if self.server.no_node || claim::running_node().is_none() {
-            crate::doctor::preflight(self, true)?;
+        match claim::running_node().filter(|_| !self.server.no_node) {
+            None => crate::doctor::preflight(self, true)?,
+            // The lock or the claim reports it, and its ports would only be further symptoms.
+            Some(_) if data_dir::exists(&self.data_dir) => {}
+            Some(another_node) => anyhow::bail!(another_node),
         }
-        let (services, pods) = self.cidrs()?;
+        let cidrs = self.cidrs()?;
+        let new = refusal::NewDirectories::of(&self.data_dir);
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
+        self.start_locked(cidrs, &warnings).inspect_err(|_| {
+            if let Err(error) = new.remove() {
+                tracing::warn!("failed to remove {}: {error:#}", self.data_dir.display());
+            }
+        })
+    }
+
+    fn start_locked(
+        &self,
+        (services, pods): (ServiceCidr, ClusterCidr),
+        warnings: &[String],
+    ) -> anyhow::Result<()> {
         // Another command may have changed the directory before the lock was taken.
         data_dir::replacement::resume(&self.data_dir)?;
         let lifecycle = Lifecycle::read(&self.data_dir)?;
@@ -126,7 +145,7 @@ impl Up {
             .build()
             .context("failed to start the async runtime")?;
         self.node.warn_unused(self.server.no_node);
-        role_args::log(&warnings);
+        role_args::log(warnings);
         runtime
             .block_on(self.run_until_signal(node_config))?
             .finish()
@@ -189,7 +208,12 @@ impl Up {
                 // Servers read their certificates again when they change.
                 _ = renewing.tick() => self.renew_certificates(node_config),
                 () = &mut terminated => break Ok(Exit::Stop),
-                _ = interrupt.recv() => break Ok(Exit::Stop),
+                _ = interrupt.recv() => {
+                    if node_config.is_some() {
+                        greeting::say_that_pods_go_on(&self.data_dir);
+                    }
+                    break Ok(Exit::Stop);
+                }
             }
         };
         // The other components stop first, so that they can still write to the API server.

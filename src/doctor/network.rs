@@ -1,4 +1,4 @@
-//! Checks of the host's network: who owns it, the node's address, clashing ranges and firewalls.
+//! Checks of the host's network: who owns it, the node's name and address, clashing ranges and firewalls.
 
 use super::{Check, Subject};
 use crate::up::machine::{self, Route};
@@ -11,6 +11,27 @@ pub(super) fn owner(subject: &Subject<'_>) -> Check {
         (None, Some(message)) => Check::fatal("node", message),
         (None, None) => Check::ok("node", "no node is running on this machine"),
     }
+}
+
+pub(super) fn name(subject: &Subject<'_>) -> Check {
+    match subject.up.node.valid_name(&subject.up.data_dir) {
+        Ok(name) => Check::ok("name", name),
+        Err(error) => Check::fatal("name", format!("{error:#}")),
+    }
+}
+
+/// The `kubernetes` Service leads to the node's address, so the API server has to listen there.
+pub(super) fn api_for_pods(subject: &Subject<'_>) -> Option<Check> {
+    let server = &subject.up.server;
+    let (bound, node) = (server.bind_address?, subject.up.node.address().ok()?);
+    let is_reachable = bound.is_unspecified()
+        || bound == node
+        || (!bound.is_loopback() && server.roles.configures_advertise_address());
+    let message = format!(
+        "with --bind-address {bound}, pods cannot reach the API server, which they expect at {node}: leave the flag \
+         out, or pass --bind-address {node}"
+    );
+    (subject.is_server && !is_reachable).then(|| Check::warning("api", message))
 }
 
 pub(super) fn address(subject: &Subject<'_>) -> Check {

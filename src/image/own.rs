@@ -1,16 +1,13 @@
 //! `pintle image self`: an image of the running binary, under names such as those of kubeadm's static pods.
 
-use std::io::{BufWriter, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use indicatif::ProgressBar;
-use tempfile::NamedTempFile;
 
-use super::contents::Contents;
-use super::{Image, import, oci};
+use super::{Image, import};
+use crate::own_image::write;
 use crate::roles;
 
 const DEFAULT_TAG: &str = concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"));
@@ -36,9 +33,10 @@ impl Own {
         let names = self.names()?;
         let Some(output) = &self.output else {
             let connected = image.connect().await;
-            let (channel, _, dir) =
+            let node =
                 connected.context("failed to reach a runtime (--output writes a file instead)")?;
-            return import(&channel, write(&dir, &names)?.path(), "", out).await;
+            let archive = write(&node.temp_dir, &names, &[])?;
+            return import(&node, archive.path(), "", out).await;
         };
         // Renaming over a device such as /dev/stdout would replace it.
         let is_file = std::fs::symlink_metadata(output)
@@ -49,7 +47,7 @@ impl Own {
             "--output {} is not a regular file",
             output.display()
         );
-        let written = write(osutil::fs::parent(output), &names)?.persist(output);
+        let written = write(osutil::fs::parent(output), &names, &[])?.persist(output);
         written.with_context(|| format!("failed to write {}", output.display()))?;
         Ok(writeln!(out, "{}", names.join("\n"))?)
     }
@@ -75,20 +73,6 @@ impl Own {
         }
         Ok(names)
     }
-}
-
-/// Writes the archive to a temporary file in `dir`.
-fn write(dir: &Path, names: &[String]) -> anyhow::Result<NamedTempFile> {
-    let contents = Contents::find()?;
-    let failed = || format!("failed to write the image to {}", dir.display());
-    let file = NamedTempFile::with_prefix_in(".pintle-image", dir).with_context(failed)?;
-    // It draws on stderr, and only if that is a terminal.
-    let spinner = ProgressBar::new_spinner().with_message("Building the image");
-    spinner.enable_steady_tick(Duration::from_millis(100));
-    let written = oci::write(&contents, names, BufWriter::new(file.as_file()));
-    spinner.finish_and_clear();
-    written.with_context(failed)?;
-    Ok(file)
 }
 
 /// The images of kubeadm that a role can replace. Only kubeadm knows which etcd tag belongs to a Kubernetes version.

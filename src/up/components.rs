@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use addons::annotations::NodeAnnotations;
-use anyhow::Context;
 use apiserver::run::Ready;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -14,10 +13,12 @@ use tokio_util::sync::CancellationToken;
 use super::addons::controllers::Controllers;
 use super::addons::{Addon, agents};
 use super::cluster_cidr::ClusterCidr;
+use super::greeting::next_steps;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, memory, rbac, say, usage};
+use crate::admin_kubeconfig::Access;
 use crate::control_plane;
 use crate::data_dir::membership::Peer;
 use crate::service::notify;
@@ -76,22 +77,11 @@ impl Up {
             ip => ip,
         };
         let url = format!("https://{}", SocketAddr::new(host, address.port()));
-        let (ca, pair) = (&pki.ca.cert_pem, &pki.admin);
-        let text = pki::kubeconfig(&url, ca, &pair.cert_pem, &pair.key_pem, "kubernetes-admin");
-        let path = self.data_dir.join("admin.kubeconfig");
-        // A start must also succeed on a full disk.
-        if !std::fs::read(&path).is_ok_and(|found| found == text.as_bytes()) {
-            osutil::fs::write_private(&path, text.as_bytes())
-                .with_context(|| format!("failed to write {}", path.display()))?;
-        }
-        let greeting = format!(
-            "Kubernetes is ready at {url}\n\n    export KUBECONFIG={}\n",
-            path.display()
-        );
+        Access::new(url.clone(), pki).write(&self.data_dir)?;
         let Some(node_config) = node_config else {
             super::dns::allow_nodes(&server, &stop);
             addons.installed().await;
-            say(&format!("{greeting}    kubectl get namespaces"));
+            say(&next_steps(&url, &self.data_dir, "namespaces"));
             notify::ready();
             memory::release_after_start();
             let mut components = JoinSet::new();
@@ -121,11 +111,12 @@ impl Up {
         let mut components = node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?;
         components.spawn(released);
         let (name, ready) = (node_config.name.clone(), node_config.ready(admin.clone()));
+        let greeting = next_steps(&url, &self.data_dir, "nodes");
         tokio::spawn(async move {
             tokio::join!(ready, addons.installed());
             let took = began.elapsed().as_secs_f64();
             say(&format!(
-                "{greeting}    kubectl get nodes\n\nThe node {name} is ready after {took:.1} s."
+                "{greeting}\n\nThe node {name} is ready after {took:.1} s."
             ));
             notify::ready();
             memory::release_after_start();

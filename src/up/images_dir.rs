@@ -13,7 +13,7 @@ pub(super) async fn follow(directory: PathBuf, endpoint: String) {
         tokio::time::sleep(super::node::RUNTIME_POLL_INTERVAL).await;
     }
     let import = |file: PathBuf| async move {
-        let images = crate::image::import_archive(&connect().await?, &file, "").await?;
+        let images = crate::node_images::import_archive(&connect().await?, &file, "").await?;
         tracing::info!(file = %file.display(), ?images, "imported images");
         Ok(())
     };

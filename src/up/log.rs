@@ -19,6 +19,9 @@ const QUIET: &[&str] = &[
     "tungstenite",
 ];
 
+/// Warns at every start that etcd's default tokens are unsigned. This store's clients have certificates instead.
+const TOKEN_SCHEME: &str = "store::auth::scheme";
+
 /// The least severe messages that are logged.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(crate) enum Level {
@@ -49,7 +52,10 @@ impl LogFlags {
         let quiet = QUIET
             .iter()
             .map(|name| (*name, level.min(LevelFilter::WARN)));
-        let filter = Targets::new().with_default(level).with_targets(quiet);
+        let mut filter = Targets::new().with_default(level).with_targets(quiet);
+        if level == LevelFilter::WARN {
+            filter = filter.with_target(TOKEN_SCHEME, LevelFilter::ERROR);
+        }
         let text = tracing_subscriber::fmt::layer()
             .with_writer(std::io::stderr)
             .with_ansi(false);

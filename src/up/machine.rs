@@ -111,7 +111,8 @@ pub(crate) fn check() -> anyhow::Result<()> {
 pub(crate) fn check_root() -> anyhow::Result<()> {
     if !rustix::process::geteuid().is_root() {
         bail!(
-            "running pods requires root: run as root, use `pintle rootless up`, or pass --no-node to run only the control plane"
+            "running pods requires root: use sudo (`{} ...`) or `pintle rootless up`, or pass --no-node to run only the control plane",
+            crate::shell::sudo_pintle()
         );
     }
     Ok(())

@@ -91,11 +91,16 @@ pub(crate) struct NodeFlags {
 impl NodeFlags {
     /// The name of this machine, as a node and as a server.
     pub(crate) fn name(&self, data_dir: &Path) -> anyhow::Result<String> {
-        let known = self
-            .node_name
-            .clone()
-            .or_else(|| node_name::recorded(data_dir));
-        Ok(known.unwrap_or_else(machine::host_name))
+        let given = self.node_name.as_ref().map(|it| it.trim().to_lowercase());
+        let known = given.or_else(|| node_name::recorded(data_dir));
+        Ok(known.unwrap_or_else(|| node_name::from_host(&machine::host_name())))
+    }
+
+    /// As [`Self::name`], for a machine that registers a Node.
+    pub(crate) fn valid_name(&self, data_dir: &Path) -> anyhow::Result<String> {
+        let name = self.name(data_dir)?;
+        node_name::check(&name)?;
+        Ok(name)
     }
 
     /// The node's address: the flag's, or that of the default route.
@@ -189,7 +194,7 @@ impl NodeFlags {
             }
         }
         Ok(NodeConfig {
-            name: self.name(&data_dir)?,
+            name: self.valid_name(&data_dir)?,
             address,
             address_detected: self.node_ip.is_none(),
             id,

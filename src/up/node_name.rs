@@ -22,9 +22,41 @@ const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/le
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(25);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The name under which the node in `data_dir` last ran.
+/// The name is also the value of the label `kubernetes.io/hostname`.
+const MAX_LENGTH: usize = 63;
+
+/// A name that the API server would refuse.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0:?} is not a valid node name: pass --node-name with up to {MAX_LENGTH} letters, digits, '-' and '.', and a \
+     letter or digit at both ends and beside each '.'"
+)]
+pub(crate) struct Invalid(String);
+
+/// Checks that a Node can have this name.
+pub(super) fn check(name: &str) -> Result<(), Invalid> {
+    match name.len() <= MAX_LENGTH && api::validate::name::subdomain(name).is_empty() {
+        true => Ok(()),
+        false => Err(Invalid(name.to_owned())),
+    }
+}
+
+/// The valid name nearest to a host name in lower case, or that itself if there is none.
+pub(super) fn from_host(host: &str) -> String {
+    let is_invalid = |letter: char| !letter.is_ascii_alphanumeric() && letter != '.';
+    let mut name = host.replace(is_invalid, "-");
+    name.truncate(MAX_LENGTH);
+    let labels = name.split('.').map(|label| label.trim_matches('-'));
+    let labels: Vec<&str> = labels.filter(|label| !label.is_empty()).collect();
+    match labels.is_empty() {
+        true => host.to_owned(),
+        false => labels.join("."),
+    }
+}
+
+/// The name under which the node in `data_dir` last ran. Earlier releases also recorded names that never registered.
 pub(crate) fn recorded(data_dir: &Path) -> Option<String> {
-    in_record(data_dir).or_else(|| in_certificate(data_dir))
+    in_record(data_dir).or_else(|| in_certificate(data_dir).filter(|name| check(name).is_ok()))
 }
 
 /// Records the name of a node that starts.
@@ -94,7 +126,7 @@ async fn is_silent(
 
 fn in_record(data_dir: &Path) -> Option<String> {
     let text = fs::read_to_string(data_dir.join(NAME)).ok()?;
-    Some(text.trim().to_owned()).filter(|name| !name.is_empty())
+    Some(text.trim().to_owned()).filter(|name| check(name).is_ok())
 }
 
 /// Release 565fbf1 kept no record, but its kubelet's certificate has the name. A `pki` directory that was copied to

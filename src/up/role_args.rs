@@ -97,6 +97,12 @@ impl ServerArgs {
         given.any(|arg| arg.name == "encryption-provider-config")
     }
 
+    /// Whether the user chooses the address at which pods are sent to the API server.
+    pub(crate) fn configures_advertise_address(&self) -> bool {
+        let mut given = self.kube_apiserver_arg.iter();
+        given.any(|arg| arg.name == "advertise-address")
+    }
+
     /// The user's values for a flag of the API server, sorted and separated by commas.
     pub(super) fn api_server_list(&self, name: &str) -> String {
         sorted_list(&self.kube_apiserver_arg, name)

@@ -1,6 +1,6 @@
 use std::time::SystemTime;
 
-use super::{record, recorded};
+use super::{check, from_host, record, recorded};
 
 #[test]
 fn the_name_is_the_recorded_one_or_else_the_certified_one() {
@@ -16,6 +16,27 @@ fn the_name_is_the_recorded_one_or_else_the_certified_one() {
     assert_eq!(recorded(data_dir).unwrap(), "certified");
     record(data_dir, "recorded").unwrap();
     assert_eq!(recorded(data_dir).unwrap(), "recorded");
+    record(data_dir, "never_registered").unwrap();
+    assert_eq!(recorded(data_dir).unwrap(), "certified");
+}
+
+#[test]
+fn a_host_name_is_mended_if_anything_of_it_is_valid() {
+    let long = "a".repeat(62);
+    for (host, expected) in [
+        ("web-1.example.com", "web-1.example.com"),
+        ("build_box", "build-box"),
+        ("(none)", "none"),
+        ("caf\u{e9}-.local.", "caf.local"),
+        (&format!("{long}-b"), &long),
+    ] {
+        assert_eq!(from_host(host), expected);
+        check(expected).unwrap();
+    }
+    for name in ["", "___", &"a".repeat(64)] {
+        assert!(check(name).is_err(), "{name}");
+    }
+    assert_eq!(from_host("___"), "___");
 }
 
 #[tokio::test(start_paused = true)]

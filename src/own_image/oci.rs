@@ -15,7 +15,12 @@ use super::contents::{BIN, Contents, header};
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
 /// Writes the archive. The layer is produced twice, first for its digest, so that it needs no temporary file.
-pub(super) fn write(contents: &Contents, names: &[String], out: impl Write) -> io::Result<()> {
+pub(super) fn write(
+    contents: &Contents,
+    names: &[String],
+    arguments: &[&str],
+    out: impl Write,
+) -> io::Result<()> {
     let mut measured = Measured::default();
     contents.write(&mut measured)?;
     let size = measured.size;
@@ -44,7 +49,7 @@ pub(super) fn write(contents: &Contents, names: &[String], out: impl Write) -> i
     };
     let config = blob(
         "application/vnd.oci.image.config.v1+json",
-        config(contents, &layer),
+        config(contents, arguments, &layer),
     )?;
     let manifest =
         json!({"schemaVersion": 2, "mediaType": MANIFEST, "config": config, "layers": [layer]});
@@ -67,22 +72,21 @@ pub(super) fn write(contents: &Contents, names: &[String], out: impl Write) -> i
     archive.into_inner()?.flush()
 }
 
-fn config(contents: &Contents, layer: &Value) -> Value {
-    let architecture = match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "x86" => "386",
-        "aarch64" => "arm64",
-        other => other,
-    };
+fn config(contents: &Contents, arguments: &[&str], layer: &Value) -> Value {
     let mut environment = vec![format!("PATH={BIN}")];
     if !contents.library_path.is_empty() {
         environment.push(format!("LD_LIBRARY_PATH={}", contents.library_path));
     }
+    let mut process =
+        json!({"Env": environment, "Entrypoint": [format!("{BIN}/pintle")], "WorkingDir": "/"});
+    if !arguments.is_empty() {
+        process["Cmd"] = json!(arguments);
+    }
     json!({
-        "architecture": architecture,
+        "architecture": super::architecture(),
         "os": "linux",
         "created": "1970-01-01T00:00:00Z",
-        "config": {"Env": environment, "Entrypoint": [format!("{BIN}/pintle")], "WorkingDir": "/"},
+        "config": process,
         "rootfs": {"type": "layers", "diff_ids": [layer["digest"]]},
     })
 }

@@ -1,0 +1,80 @@
+use std::time::SystemTime;
+
+use super::*;
+
+const URL: &str = "https://127.0.0.1:6443";
+
+fn cluster() -> (tempfile::TempDir, pki::Pki) {
+    let dir = tempfile::tempdir().unwrap();
+    let names = pki::Names::default();
+    let pki = pki::ensure(&dir.path().join("pki"), &names, SystemTime::now()).unwrap();
+    (dir, pki)
+}
+
+fn load(dir: &Path) -> Value {
+    parse(&fs::read(path(dir)).unwrap()).unwrap()
+}
+
+fn released(pki: &pki::Pki) -> String {
+    let (ca, admin) = (&pki.ca.cert_pem, &pki.admin);
+    pki::kubeconfig(URL, ca, &admin.cert_pem, &admin.key_pem, USER)
+}
+
+#[test]
+fn a_released_file_gets_the_clusters_name_and_keeps_one_line_per_value() {
+    let (dir, pki) = cluster();
+    fs::write(path(dir.path()), released(&pki)).unwrap();
+    let access = Access::new(URL.to_owned(), &pki);
+    access.write(dir.path()).unwrap();
+    let file = load(dir.path());
+    assert_eq!(file["current-context"], access.name);
+    assert!(find(&file, "contexts", CONTEXT).is_some());
+    let text = fs::read_to_string(path(dir.path())).unwrap();
+    for key in ["server:", "client-key-data:", CA] {
+        assert_eq!(text.matches(key).count(), 1, "{key}");
+    }
+}
+
+#[test]
+fn edits_survive_a_new_address_and_do_not_affect_pintles_own_commands() {
+    let (dir, pki) = cluster();
+    let mut file = parse(released(&pki).as_bytes()).unwrap();
+    let context = json!({"cluster": CLUSTER, "user": "reader", "namespace": "no"});
+    *entry(&mut file, "contexts", CONTEXT, "context") = context.clone();
+    *entry(&mut file, "users", "reader", "user") = json!({"token": "t"});
+    fs::write(path(dir.path()), file.to_string()).unwrap();
+
+    let moved = "https://127.0.0.1:7443";
+    let access = Access::new(moved.to_owned(), &pki);
+    access.write(dir.path()).unwrap();
+    let file = load(dir.path());
+    assert_eq!(file["current-context"], CONTEXT);
+    assert_eq!(
+        find(&file, "contexts", CONTEXT).unwrap()["context"],
+        context
+    );
+    assert_eq!(
+        find(&file, "users", "reader").unwrap()["user"]["token"],
+        "t"
+    );
+    assert_eq!(server(dir.path()).unwrap(), moved);
+    let text = fs::read_to_string(path(dir.path())).unwrap();
+    assert!(text.contains("\"no\""), "{text}");
+    let selected = read(&path(dir.path())).unwrap().contexts.remove(0);
+    assert_eq!(selected.context.unwrap().user.unwrap(), USER);
+}
+
+#[test]
+fn another_clusters_entries_are_replaced_and_a_damaged_file_is_kept() {
+    let ((dir, former), (_other, pki)) = (cluster(), cluster());
+    let [former, access] = [&former, &pki].map(|pki| Access::new(URL.to_owned(), pki));
+    former.write(dir.path()).unwrap();
+    access.write(dir.path()).unwrap();
+    let text = || fs::read_to_string(path(dir.path())).unwrap();
+    assert_eq!(text(), access.unedited());
+
+    fs::write(path(dir.path()), "users: [").unwrap();
+    access.write(dir.path()).unwrap();
+    assert_eq!(text(), access.unedited());
+    assert_eq!(fs::read(dir.path().join(DAMAGED)).unwrap(), b"users: [");
+}

@@ -1,0 +1,42 @@
+use super::*;
+
+fn help(line: &str) -> String {
+    let parsed = arrange(crate::command()).try_get_matches_from(line.split(' '));
+    parsed.unwrap_err().to_string()
+}
+
+#[test]
+fn the_overview_is_short_and_has_every_command() {
+    let text = help("pintle --help");
+    assert!(text.lines().count() <= 60, "{text}");
+    assert!(text.lines().all(|line| line.len() <= WIDTH), "{text}");
+    for command in crate::command().get_subcommands() {
+        let row = format!("\n  {} ", command.get_name());
+        assert_eq!(text.contains(&row), !command.is_hide_set(), "{row}");
+    }
+    assert!(roles::public_names().all(|role| text.contains(role)));
+}
+
+#[test]
+fn only_the_long_help_has_the_rare_flags() {
+    let (short, long) = (help("pintle up -h"), help("pintle up --help"));
+    assert!(short.contains("--node-name") && !short.contains("--s3-bucket"));
+    assert!(
+        long.contains("\nBackup:\n      --snapshot-interval"),
+        "{long}"
+    );
+}
+
+#[test]
+fn the_examples_parse() {
+    let root = crate::command();
+    let lines = EXAMPLES.iter().flat_map(|(_, lines)| lines.lines());
+    for line in lines {
+        let (_, command) = line.split_once("pintle ").unwrap();
+        let command = command.split(['#', ')', '>']).next().unwrap();
+        let words = ["pintle"].into_iter().chain(command.split_whitespace());
+        if let Err(error) = root.clone().try_get_matches_from(words) {
+            panic!("{line}: {error}");
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! A container image of the running binary.
+
+mod contents;
+mod oci;
+
+use std::io::BufWriter;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use indicatif::ProgressBar;
+use tempfile::NamedTempFile;
+
+use contents::Contents;
+
+/// Writes the archive to a temporary file in `dir`. `arguments` are the default ones of its entry point.
+pub(crate) fn write(
+    dir: &Path,
+    names: &[String],
+    arguments: &[&str],
+) -> anyhow::Result<NamedTempFile> {
+    let contents = Contents::find()?;
+    let failed = || format!("failed to write the image to {}", dir.display());
+    let file = NamedTempFile::with_prefix_in(".pintle-image", dir).with_context(failed)?;
+    // It draws on stderr, and only if that is a terminal.
+    let spinner = ProgressBar::new_spinner().with_message("Building the image");
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    let written = oci::write(&contents, names, arguments, BufWriter::new(file.as_file()));
+    spinner.finish_and_clear();
+    written.with_context(failed)?;
+    Ok(file)
+}
+
+/// This binary's architecture, as images and Kubernetes name it.
+pub(crate) fn architecture() -> &'static str {
+    match std::env::consts::ARCH {
+        "x86_64" => "amd64",
+        "x86" => "386",
+        "aarch64" => "arm64",
+        other => other,
+    }
+}
