@@ -92,6 +92,7 @@ impl Join {
         self.up.log.init();
         if !self.up.server.no_node {
             machine::check()?;
+            self.up.node.valid_name(&self.up.data_dir)?;
         }
         self.up.check_flags()?;
         block_on(server::join(&self.up, token))

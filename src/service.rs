@@ -174,18 +174,15 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
         "    data:   {data_dir}\n    flags:  {FLAGS_FILE}\n    log:    journalctl -u pintle"
     )?;
     if plan.is_server {
-        let path = plan
-            .up
-            .data_dir
-            .join("admin.kubeconfig")
-            .display()
-            .to_string();
-        let quote = if path.contains([' ', '$', '&', ';', '(']) {
-            "'"
-        } else {
-            ""
-        };
-        writeln!(out, "\n    export KUBECONFIG={quote}{path}{quote}")?;
+        let path = crate::shell::path(&crate::admin_kubeconfig::path(&plan.up.data_dir));
+        writeln!(out, "\n    export KUBECONFIG={path}")?;
+        if crate::shell::is_under_sudo() {
+            let pintle = crate::shell::sudo_pintle();
+            writeln!(
+                out,
+                "\nFor your own user's kubectl, run `{pintle} kubeconfig --merge`."
+            )?;
+        }
     }
     Ok(())
 }

@@ -64,7 +64,10 @@ async fn run_until_signal(
         Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
         () = address::changed(Some(node_config)) => Ok(Exit::Restart),
         () = terminated => Ok(Exit::Stop),
-        _ = interrupt.recv() => Ok(Exit::Stop),
+        _ = interrupt.recv() => {
+            crate::up::greeting::say_that_pods_go_on(data_dir);
+            Ok(Exit::Stop)
+        }
     };
     stop.cancel();
     while components.join_next().await.is_some() {}

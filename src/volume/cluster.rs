@@ -300,7 +300,11 @@ fn decode(object: &Value) -> Option<Volume> {
 
 async fn read_config(path: &Path) -> anyhow::Result<Config> {
     let failed = || format!("failed to read {}", path.display());
-    let file = Kubeconfig::read_from(path).with_context(failed)?;
+    let file = match path.ends_with("admin.kubeconfig") {
+        true => crate::admin_kubeconfig::read(path),
+        false => Kubeconfig::read_from(path),
+    };
+    let file = file.with_context(failed)?;
     let config = reconcile::client::config(file).await;
     config.with_context(failed)
 }
