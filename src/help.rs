@@ -11,6 +11,7 @@ use clap::{Arg, Command};
 
 use crate::roles;
 
+const USAGE: &str = "pintle COMMAND [FLAGS]       (without a command: up)";
 /// The width of the texts of flags, which clap indents by 10 columns.
 const FLAG_WIDTH: usize = 70;
 const WIDTH: usize = 80;
@@ -110,6 +111,7 @@ pub(crate) fn arrange(root: Command) -> Command {
     let overview = overview(&root);
     // The root has the flags of `up`, which it runs by default.
     root.mut_args(|arg| arg.hide(true))
+        .override_usage(USAGE)
         .override_help(overview)
         .mut_subcommands(|command| {
             let name = command.get_name().to_owned();
@@ -127,7 +129,7 @@ pub(crate) fn arrange(root: Command) -> Command {
 fn overview(root: &Command) -> String {
     let about = |command: &Command| command.get_about().map(ToString::to_string);
     let mut text = wrap(&about(root).unwrap_or_default(), WIDTH);
-    text += "\n\nUsage: pintle COMMAND [FLAGS]       (without a command: up)\n";
+    let _ = writeln!(text, "\n\nUsage: {USAGE}");
     let mut rows: Vec<((usize, usize), &Command)> = root
         .get_subcommands()
         .filter(|command| !command.is_hide_set())

@@ -1,6 +1,9 @@
 //! The checks of `--pod`: runs [`crate::probe`] in a pod on this machine's node, from an image of this binary, so that no
 //! registry is needed. The pod and the image are removed afterwards.
 
+#[cfg(test)]
+mod tests;
+
 use std::path::Path;
 use std::time::Duration;
 

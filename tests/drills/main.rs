@@ -7,6 +7,7 @@
 )]
 
 mod backup;
+mod doctor;
 mod import;
 mod network;
 mod postgres;

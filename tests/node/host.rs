@@ -61,6 +61,12 @@ fn down_removes_only_what_the_cluster_owns() {
 }
 
 #[test]
+fn the_command_line_leads_to_the_running_cluster() {
+    let text = include_str!("host/command-line.txt");
+    run("the_command_line_leads_to_the_running_cluster", text);
+}
+
+#[test]
 fn pods_work_behind_a_default_deny_firewall() {
     let text = include_str!("host/firewall.txt");
     run("pods_work_behind_a_default_deny_firewall", text);

@@ -15,10 +15,7 @@ fn the_only_server_is_listed_and_can_be_neither_removed_nor_recovered() {
     };
     let mut one = network.machine("one", 0);
     let error = one.try_pintle(&["server", "list"]).unwrap_err();
-    assert!(
-        error.contains("not the data directory of a server"),
-        "{error}"
-    );
+    assert!(error.contains("found no running cluster"), "{error}");
     one.start(&["up", "--no-node"]);
     let listed = one.pintle(&["server", "list", "-o", "json"]);
     let listed: Value = serde_json::from_str(&listed).unwrap();
