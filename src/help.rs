@@ -20,7 +20,7 @@ const COMMAND_COLUMN: usize = 14;
 
 /// Headings, and the commands under them. The last takes all others.
 const COMMANDS: [(&str, &str); 4] = [
-    ("Run a cluster", "up down cluster service"),
+    ("Run a cluster", "up down cluster rootless service"),
     ("Use it", "kubeconfig image status doctor"),
     ("Operate it", "token join server snapshot volume import"),
     ("Other", "install completion version"),

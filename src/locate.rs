@@ -183,7 +183,7 @@ fn locked_by(pid: u32) -> Option<PathBuf> {
     // In another mount namespace, the path may mean another directory.
     locks
         .filter_map(|file| file.parent().map(Path::to_owned))
-        .find(|dir| Lock::holder(dir) == Some(pid))
+        .find(|dir| dir.join("pki").is_dir() && Lock::holder(dir) == Some(pid))
 }
 
 fn list(paths: &[PathBuf]) -> String {

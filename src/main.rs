@@ -114,7 +114,7 @@ fn main() -> ExitCode {
         arguments.remove(0);
         return role.run(arguments);
     }
-    let cli = match parse(arguments) {
+    let cli = match parse_and_locate(arguments) {
         Ok(cli) => cli,
         Err(code) => return code,
     };
@@ -171,13 +171,16 @@ fn command() -> clap::Command {
     config::with_flag(command)
 }
 
+/// The command and its arguments, with the config files applied.
+fn configure(arguments: Vec<OsString>) -> anyhow::Result<(clap::Command, Vec<OsString>)> {
+    service::notify::take_socket().context("failed to execute pintle again")?;
+    config::apply(help::arrange(command()), arguments, service::config_files)
+}
+
 /// Reads the command line and the config files, and finds the data directory. Exits after printing help or a usage
 /// error, and prints any other error.
-fn parse(arguments: Vec<OsString>) -> Result<Cli, ExitCode> {
-    let applied = service::notify::take_socket()
-        .context("failed to execute pintle again")
-        .and_then(|()| config::apply(help::arrange(command()), arguments, service::config_files));
-    let (command, arguments) = applied.map_err(|error| {
+fn parse_and_locate(arguments: Vec<OsString>) -> Result<Cli, ExitCode> {
+    let (command, arguments) = configure(arguments).map_err(|error| {
         let _ = writeln!(std::io::stderr(), "pintle: {error:#}");
         ExitCode::from(2)
     })?;

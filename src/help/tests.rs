@@ -31,12 +31,12 @@ fn only_the_long_help_has_the_rare_flags() {
 fn the_examples_parse() {
     let root = crate::command();
     let lines = EXAMPLES.iter().flat_map(|(_, lines)| lines.lines());
-    for line in lines {
+    let error = |line: &str| {
         let (_, command) = line.split_once("pintle ").unwrap();
         let command = command.split(['#', ')', '>']).next().unwrap();
         let words = ["pintle"].into_iter().chain(command.split_whitespace());
-        if let Err(error) = root.clone().try_get_matches_from(words) {
-            panic!("{line}: {error}");
-        }
-    }
+        let error = root.clone().try_get_matches_from(words).err()?;
+        Some(format!("{line}: {error}"))
+    };
+    assert_eq!(Vec::from_iter(lines.filter_map(error)), [""; 0]);
 }
