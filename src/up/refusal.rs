@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use super::claim::Record;
 use super::identity::NodeId;
 use super::storage;
+use crate::data_dir::is_new_cluster;
+use crate::data_dir::lifecycle::{Lifecycle, State};
 
 /// The directories that a start is about to create, innermost first.
 pub(super) struct NewDirectories(Vec<PathBuf>);
@@ -27,7 +29,8 @@ impl NewDirectories {
             return Ok(());
         };
         let id = NodeId::recorded(data_dir)?;
-        if ["pki", "store"].iter().any(|it| data_dir.join(it).exists())
+        if !is_new_cluster(data_dir)
+            || Lifecycle::read(data_dir)?.state() != State::New
             || id.is_some_and(|id| Record::read(id).is_some())
         {
             return Ok(());
