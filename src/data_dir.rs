@@ -4,7 +4,7 @@
 //! The directory may be one that the user also keeps files in, so the first start records what was already there.
 
 pub(crate) mod cluster_files;
-mod gitignore;
+pub(crate) mod gitignore;
 pub(crate) mod lifecycle;
 pub(crate) mod lock;
 pub(crate) mod membership;

@@ -8,7 +8,7 @@ use std::{fs, io};
 
 use super::{CLUSTER_ENTRIES, POD_ENTRIES, VOLUMES};
 
-pub(super) const NAME: &str = ".gitignore";
+pub(crate) const NAME: &str = ".gitignore";
 /// Marks the file as Pintle's.
 const HEADER: &str = "# Written by Pintle: the cluster's keys and data.\n/.gitignore\n/pintle.*\n";
 

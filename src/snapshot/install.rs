@@ -16,6 +16,7 @@ use store::cluster::Initial;
 use store::snapshot::{Auth, Digest, Import, Restore};
 
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::gitignore;
 use crate::data_dir::lifecycle::Lifecycle;
 use crate::data_dir::lock::{self, Lock};
 pub(super) use crate::data_dir::replacement::REPLACED;
@@ -43,7 +44,8 @@ impl Installer {
     /// # Errors
     /// A server runs on it.
     pub(crate) fn begin(data_dir: &Path) -> anyhow::Result<Self> {
-        let mut created = vec![data_dir.join(lock::NAME), data_dir.join("store")];
+        let mut created =
+            Vec::from([lock::NAME, gitignore::NAME, "store"].map(|it| data_dir.join(it)));
         created.retain(|path| !path.exists());
         created.extend(missing_ancestors(data_dir).into_iter().map(Path::to_owned));
         data_dir::create(data_dir)?;
