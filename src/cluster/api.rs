@@ -1,0 +1,106 @@
+//! The administrator's access to a cluster, from the host.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Context;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
+use reconcile::call::{self, array};
+use serde_json::Value;
+
+use super::state::{Cluster, Node};
+use super::wait::POLL_INTERVAL;
+use crate::user_kubeconfig::UserKubeconfig;
+
+pub(super) const API_PORT: u16 = 6443;
+pub(super) const STORE_PORT: u16 = 2379;
+pub(super) const PEER_PORT: u16 = 2380;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The taints that keep pods off a node until the controllers have seen it ready.
+const TAINTS: [&str; 2] = [
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+];
+
+/// The API's URL on the host, which leads to any running server.
+pub(super) fn url(cluster: &Cluster) -> String {
+    format!("https://127.0.0.1:{}", cluster.spec.api_port)
+}
+
+pub(super) fn store_url(server: &Node) -> String {
+    format!("https://{}:{STORE_PORT}", server.address)
+}
+
+/// The administrator's kubeconfig for the host.
+pub(super) fn kubeconfig(cluster: &Cluster) -> anyhow::Result<String> {
+    kubeconfig_at(cluster, cluster.node_or_first(None)?, &url(cluster))
+}
+
+/// The administrator's kubeconfig for one server's own address.
+pub(super) fn kubeconfig_of(cluster: &Cluster, server: &Node) -> anyhow::Result<String> {
+    kubeconfig_at(
+        cluster,
+        server,
+        &format!("https://{}:{API_PORT}", server.address),
+    )
+}
+
+/// Makes the cluster the current context of the invoking user, and returns the file.
+pub(super) fn merge_kubeconfig(cluster: &Cluster) -> anyhow::Result<PathBuf> {
+    let file = UserKubeconfig::locate()?;
+    file.merge(cluster.home.name.as_str(), &kubeconfig(cluster)?, None)?;
+    Ok(file.path().to_owned())
+}
+
+pub(super) async fn client(cluster: &Cluster, server: &Node) -> anyhow::Result<Client> {
+    let file = Kubeconfig::from_yaml(&kubeconfig_of(cluster, server)?)?;
+    let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
+    config.proxy_url = None;
+    Ok(reconcile::client::connect(config)?)
+}
+
+/// Waits until pods of the default namespace can be admitted, and scheduled to these nodes.
+pub(super) async fn await_schedulable(client: &Client, nodes: &[Node]) {
+    await_object(
+        client,
+        "/api/v1/namespaces/default/serviceaccounts/default",
+        |_| true,
+    )
+    .await;
+    await_object(
+        client,
+        "/api/v1/namespaces/default/configmaps/kube-root-ca.crt",
+        |_| true,
+    )
+    .await;
+    for node in nodes {
+        let is_schedulable = |object: &Value| {
+            let mut taints = array(object, "/spec/taints").iter();
+            object["spec"]["podCIDR"].is_string()
+                && !taints.any(|taint| TAINTS.iter().any(|key| taint["key"] == *key))
+        };
+        await_object(
+            client,
+            &format!("/api/v1/nodes/{}", node.name),
+            is_schedulable,
+        )
+        .await;
+    }
+}
+
+async fn await_object(client: &Client, path: &str, is_met: impl Fn(&Value) -> bool) {
+    let get = || call::within(REQUEST_TIMEOUT, call::get(client, path));
+    while !get().await.is_ok_and(|it| is_met(&it)) {
+        tokio::time::sleep(POLL_INTERVAL * 2).await;
+    }
+}
+
+fn kubeconfig_at(cluster: &Cluster, server: &Node, url: &str) -> anyhow::Result<String> {
+    let read = |name| {
+        let path = cluster.home.data_dir(server).join("pki").join(name);
+        std::fs::read_to_string(&path).with_context(|| format!("failed to read {}", path.display()))
+    };
+    let (ca, cert, key) = (read("ca.crt")?, read("admin.crt")?, read("admin.key")?);
+    Ok(pki::kubeconfig(url, &ca, &cert, &key, "kubernetes-admin"))
+}

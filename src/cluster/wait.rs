@@ -1,0 +1,81 @@
+//! Waiting, with limits and with signals.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// Short, since a start consists of several waits in a row.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The flag that limits a start.
+#[derive(clap::Args, Clone, Copy)]
+pub(super) struct Timeout {
+    /// How long to wait for the nodes
+    #[arg(long, default_value = "5m", value_parser = gocompat::duration::parse_non_negative)]
+    timeout: Duration,
+}
+
+/// The flag that limits a stop.
+#[derive(clap::Args, Clone, Copy)]
+pub(super) struct Grace {
+    /// How long a node and its pods get to exit before they are killed; 0s is like a power cut
+    #[arg(long, default_value = "10s", value_parser = gocompat::duration::parse_non_negative)]
+    pub(super) grace_period: Duration,
+}
+
+/// From its creation on, signals cancel work instead of ending the process, so that a command can clean up.
+pub(super) struct Guard {
+    signals: [Signal; 3],
+    limit: Duration,
+}
+
+impl Timeout {
+    pub(super) fn guard(self) -> anyhow::Result<Guard> {
+        let signals = [
+            signal(SignalKind::interrupt())?,
+            signal(SignalKind::terminate())?,
+            signal(SignalKind::hangup())?,
+        ];
+        let limit = self.timeout;
+        Ok(Guard { signals, limit })
+    }
+}
+
+impl Guard {
+    /// Runs `work` until it ends, a signal arrives or the time is up.
+    pub(super) async fn run<T>(
+        &mut self,
+        work: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
+        let [interrupt, terminate, hangup] = &mut self.signals;
+        let signalled = async {
+            tokio::select! {
+                _ = interrupt.recv() => {}
+                _ = terminate.recv() => {}
+                _ = hangup.recv() => {}
+            }
+        };
+        let limit = self.limit;
+        tokio::select! {
+            biased;
+            () = signalled => bail!("interrupted"),
+            done = work => done,
+            () = tokio::time::sleep(limit) => {
+                bail!("not done after {limit:?}: on a slow machine, pass a longer --timeout")
+            }
+        }
+    }
+}
+
+/// Polls until `is_met` is true or `limit` has passed, and returns which.
+pub(super) async fn within(limit: Duration, mut is_met: impl FnMut() -> bool) -> bool {
+    let began = tokio::time::Instant::now();
+    while !is_met() {
+        if began.elapsed() >= limit {
+            return false;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    true
+}
