@@ -7,6 +7,7 @@ mod admin;
 mod admin_kubeconfig;
 mod certificates;
 mod completion;
+mod cluster;
 mod config;
 mod container;
 mod control_plane;
@@ -69,6 +70,8 @@ enum Command {
     Install(install::Install),
     /// Run a complete Kubernetes cluster in one process
     Up(up::Up),
+    /// Create and manage named clusters of several nodes on this machine
+    Cluster(cluster::Clusters),
     /// Join this machine to a cluster, as a node or a further server
     Join(join::Join),
     /// Create, list and revoke the tokens with which machines join
@@ -128,6 +131,9 @@ fn main() -> ExitCode {
         }
         Command::Up(up) => up.run(),
         Command::Install(install) => end("install", install.run(&mut std::io::stdout())),
+        Command::Cluster(cluster) => cluster
+            .run(&mut std::io::stdout())
+            .unwrap_or_else(|error| end("cluster", Err(error))),
         Command::Join(join) => end("join", join.run(&mut std::io::stdout())),
         Command::Token(token) => end("token", token.run(&mut std::io::stdout())),
         Command::Server(server) => end("server", server.run(&mut std::io::stdout())),
