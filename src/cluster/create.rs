@@ -9,8 +9,8 @@ use anyhow::{Context, bail};
 
 use super::addresses::{Published, Subnet, Taken};
 use super::state::{Cluster, MAX_SERVERS, Name, Spec, StateDir};
-use super::wait::Timeout;
-use super::{api, boot_unit, host, images, join, lifecycle, note, relay};
+use super::wait::{TimedOut, Timeout};
+use super::{api, boot_unit, host, images, join, lifecycle, machine, note, relay};
 use crate::user_kubeconfig::UserKubeconfig;
 
 /// The flags of `up` and `join` that Pintle sets for each node, or that a node cannot work with.
@@ -133,6 +133,9 @@ impl Placement {
         let merged = match built.and_then(|()| commit(&mut cluster)) {
             Ok(merged) => merged,
             Err(error) => {
+                if error.is::<TimedOut>() {
+                    report_unready(&cluster);
+                }
                 if let Err(error) = lifecycle::destroy(&cluster.home).await {
                     note(&format!("Run `pintle cluster delete {name}`: {error:#}"));
                 }
@@ -202,6 +205,20 @@ pub(super) fn environment() -> BTreeMap<String, String> {
         .flat_map(|it| [it.to_owned(), it.to_lowercase()]);
     let set = names.filter_map(|name| Some((name.clone(), std::env::var(name).ok()?)));
     set.collect()
+}
+
+/// Prints the end of the logs that are about to be deleted.
+fn report_unready(cluster: &Cluster) {
+    for node in &cluster.spec.nodes {
+        if cluster.home.init(node).is_some() && !machine::is_ready(cluster, node) {
+            let log = String::from_utf8_lossy(&machine::log(cluster, node)).into_owned();
+            let last = log.lines().next_back().unwrap_or("nothing");
+            note(&format!(
+                "{} is not ready, and last logged: {last}",
+                node.name
+            ));
+        }
+    }
 }
 
 /// Marks a cluster as complete, and returns the kubeconfig that has its context.

@@ -69,6 +69,7 @@ pub(super) async fn add(
     let (directory, spec) = (cluster.home.images_dir(), &mut cluster.spec);
     osutil::fs::create_private_dir(&directory)?;
     let numbers = spec.images.iter().map(|it| it.number);
+    let numbers = numbers.chain(spec.nodes.iter().map(|it| it.imported));
     let number = numbers.max().unwrap_or(0) + 1;
     let path = directory.join(number.to_string());
     // An interrupted load may have left one.

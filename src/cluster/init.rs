@@ -5,7 +5,7 @@ use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process};
@@ -24,9 +24,12 @@ pub(super) const JOIN_KUBECONFIG: &str = "join.kubeconfig";
 pub(super) const START_FAILED: &str = "the node failed to start";
 const NOTIFY_SOCKET: &str = "/run/node/notify";
 const RESTART_DELAY: Duration = Duration::from_secs(2);
+/// A start that fails later than this, as by a timeout on a busy machine, is repeated. A wrong flag fails sooner.
+const SLOW_FAILURE: Duration = Duration::from_secs(5);
+const START_ATTEMPTS: u32 = 3;
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Runs until SIGTERM, or until Pintle exits without ever having been ready.
+/// Runs until SIGTERM, or until Pintle has failed to get ready.
 pub(super) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     let node = cluster.node(node)?;
     // The command that started this process writes a byte once it has recorded the PID.
@@ -38,8 +41,8 @@ pub(super) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     isolate(cluster, node)?;
     let notifications = UnixDatagram::bind(NOTIFY_SOCKET)?;
     tokio::spawn(mark_ready(notifications));
-    loop {
-        let mut command = pintle(cluster);
+    for attempt in 1.. {
+        let (began, mut command) = (Instant::now(), pintle(cluster));
         command.args(arguments(node)).args(&cluster.spec.arguments);
         let pid = spawn(command.env("NOTIFY_SOCKET", NOTIFY_SOCKET))?;
         tokio::select! {
@@ -51,7 +54,8 @@ pub(super) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
                 break;
             }
         }
-        if !Path::new(READY).exists() {
+        let may_repeat = attempt < START_ATTEMPTS && began.elapsed() > SLOW_FAILURE;
+        if !Path::new(READY).exists() && !may_repeat {
             bail!(START_FAILED);
         }
         tokio::select! {

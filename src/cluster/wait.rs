@@ -24,6 +24,10 @@ pub(super) struct Grace {
     pub(super) grace_period: Duration,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("not done after {0:?}: on a slow machine, pass a longer --timeout")]
+pub(super) struct TimedOut(Duration);
+
 /// From its creation on, signals cancel work instead of ending the process, so that a command can clean up.
 pub(super) struct Guard {
     signals: [Signal; 3],
@@ -61,9 +65,7 @@ impl Guard {
             biased;
             () = signalled => bail!("interrupted"),
             done = work => done,
-            () = tokio::time::sleep(limit) => {
-                bail!("not done after {limit:?}: on a slow machine, pass a longer --timeout")
-            }
+            () = tokio::time::sleep(limit) => Err(TimedOut(limit).into()),
         }
     }
 }
