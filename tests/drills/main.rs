@@ -9,6 +9,7 @@
 mod backup;
 mod doctor;
 mod import;
+mod local_clusters;
 mod network;
 mod postgres;
 mod problems;

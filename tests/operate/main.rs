@@ -9,6 +9,7 @@
 
 mod addons;
 mod chaos;
+mod cluster;
 mod flags;
 mod import;
 mod join;
