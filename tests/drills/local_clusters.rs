@@ -37,7 +37,7 @@ fn nodes_come_and_go_and_the_cluster_survives_a_reboot() {
     laptop.apply(&web_pod("far", "node-2"));
     laptop.kubectl("expose pod far --port 80 --selector app=far");
     laptop.kubectl("label pod far app=far");
-    let fetch = "exec near -- wget -T 3 -qO- http://far";
+    let fetch = "exec near -- timeout 3 wget -qO- http://far";
     laptop.await_kubectl(fetch, "far");
     laptop.cluster("node disconnect dev node-2");
     assert!(laptop.try_kubectl(fetch).is_err());
@@ -162,7 +162,7 @@ fn pods_reach_the_outside_through_a_firewall_and_a_resolver_on_loopback() {
     laptop.cluster("create first");
     laptop.cluster("create second --image image.tar");
     laptop.apply(&web_pod("client", "server-1"));
-    let fetch = "exec client -- wget -T 3 -qO- http://outside.example.";
+    let fetch = "exec client -- timeout 3 wget -qO- http://outside.example.";
     laptop.await_kubectl(fetch, "reached");
     laptop.cluster("delete first");
     netns::script("nft flush ruleset; iptables -P FORWARD DROP").unwrap();

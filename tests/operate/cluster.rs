@@ -45,7 +45,7 @@ fn a_local_cluster_runs_pods_and_leaves_nothing_behind() {
     laptop.apply(&pod);
     let lookup = "exec web -- nslookup -type=a kubernetes.default.svc.cluster.local.";
     laptop.await_kubectl(lookup, "10.96.0.1\n");
-    let page = || netns::script("busybox wget -Y off -T 5 -qO- http://127.0.0.1:8080");
+    let page = || netns::script("timeout 5 busybox wget -Y off -qO- http://127.0.0.1:8080");
     assert!(eventually(LIMIT, || page().is_ok_and(|it| it.trim() == "web")));
     assert_eq!(laptop.cluster("shell dev node-1 -- uname -n"), "node-1\n");
     let listed = laptop.list();
