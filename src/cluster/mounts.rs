@@ -110,7 +110,7 @@ fn etc(node: &Node, resolv_conf: &str) -> anyhow::Result<()> {
     fs::create_dir(&work)?;
     let (name, address) = (&node.name, node.address);
     let hosts = fs::read_to_string("/etc/hosts").unwrap_or_default();
-    let machine_id = format!("{:032x}\n", u128::from(address.to_bits()) | 1 << 127);
+    let machine_id = format!("{:032x}\n", u128::from(address.to_bits()) | (1 << 127));
     for (file, text) in [
         ("resolv.conf", resolv_conf.to_owned()),
         ("hostname", format!("{name}\n")),
