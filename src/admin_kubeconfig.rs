@@ -43,7 +43,7 @@ pub(crate) struct Access {
 
 /// The file in a data directory.
 pub(crate) fn path(data_dir: &Path) -> PathBuf {
-    data_dir.join("admin.kubeconfig")
+    data_dir.join(crate::data_dir::KUBECONFIG)
 }
 
 /// Reads the file with the administrator's context selected, whichever is current for kubectl.

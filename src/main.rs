@@ -6,8 +6,8 @@
 mod admin;
 mod admin_kubeconfig;
 mod certificates;
-mod completion;
 mod cluster;
+mod completion;
 mod config;
 mod container;
 mod control_plane;
@@ -21,12 +21,12 @@ mod image_source;
 mod import;
 mod install;
 mod join;
-mod progress;
 mod kubeconfig;
 mod locate;
 mod node_images;
 mod own_image;
 mod probe;
+mod progress;
 mod roles;
 mod rootless;
 mod server;
@@ -158,12 +158,15 @@ fn main() -> ExitCode {
 /// Reads the command line that follows `rootless`, so that a mistake in it is reported before namespaces are made.
 fn run_rootless(rootless: &rootless::Rootless) -> anyhow::Result<ExitCode> {
     use rootless::Purpose;
-    let cli = parse([&["pintle".into()], &rootless.command[..]].concat())?;
+    let (command, arguments) = configure([&["pintle".into()], &rootless.command[..]].concat())?;
+    let cli = Cli::from_arg_matches(&command.get_matches_from(arguments))?;
     rootless.run(match cli.command.unwrap_or(Command::Up(cli.up)) {
         Command::Up(up) => Purpose::Up {
             api_port: up.server.api_port,
         },
-        Command::Join(_) | Command::Service(_) | Command::Rootless(_) => Purpose::Unsupported,
+        Command::Cluster(_) | Command::Join(_) | Command::Service(_) | Command::Rootless(_) => {
+            Purpose::Unsupported
+        }
         _ => Purpose::Other,
     })
 }

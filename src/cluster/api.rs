@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
-use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Client, Config};
+use kube::Client;
+use kube::config::Kubeconfig;
 use reconcile::call::{self, array};
 use serde_json::Value;
 
@@ -55,8 +55,7 @@ pub(super) fn merge_kubeconfig(cluster: &Cluster) -> anyhow::Result<PathBuf> {
 
 pub(super) async fn client(cluster: &Cluster, server: &Node) -> anyhow::Result<Client> {
     let file = Kubeconfig::from_yaml(&kubeconfig_of(cluster, server)?)?;
-    let mut config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
-    config.proxy_url = None;
+    let config = reconcile::client::config(file).await?;
     Ok(reconcile::client::connect(config)?)
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::{admin_kubeconfig, locate, shell};
+use crate::{admin_kubeconfig, container, locate, shell};
 
 const KUBECTL_DOWNLOAD: &str = "https://kubernetes.io/docs/tasks/tools/";
 
@@ -33,6 +33,10 @@ pub(super) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
 
 /// Says, after Ctrl-C, that the node's pods outlive the process.
 pub(crate) fn say_that_pods_go_on(data_dir: &Path) {
+    // They end with the namespaces of a container or of a rootless node.
+    if container::init::is_child() || container::is_rootless() {
+        return;
+    }
     let down = command("down", data_dir);
     super::say(&format!(
         "\nPintle is stopping. Pods keep running, and the next start adopts them; `{down}` stops them."

@@ -19,6 +19,10 @@ config file fields that are accepted without effect.
 /// The commands in the configuration reference.
 const COMMANDS: &[&str] = &[
     "up",
+    "cluster create",
+    "cluster clone",
+    "rootless",
+    "kubeconfig",
     "join",
     "token create",
     "token list",
