@@ -35,7 +35,7 @@ pub(crate) struct Package {
     /// Package this binary instead of building one; can be repeated, once for each architecture
     #[arg(long, conflicts_with_all = ["profile", "arch"])]
     binary: Vec<PathBuf>,
-    /// Build with this machine's C compiler, and accept a binary that needs a newer glibc than 2.17
+    /// Build with this machine's C compiler and glibc, as without micromamba
     #[arg(long, conflicts_with = "arch")]
     any_glibc: bool,
     /// Leave out the node image, for which Debian's packages are downloaded with apt-get
@@ -58,12 +58,16 @@ struct Contents {
 
 /// Builds the binaries, and writes the packages to `target/dist-packages`.
 pub(crate) fn run(workspace: &Path, package: Package) -> anyhow::Result<()> {
-    let options = Options {
-        is_portable: !package.any_glibc,
-        has_image: !package.no_image,
-    };
     let (mut binaries, mut architectures) = (package.binary, package.arch);
-    if binaries.is_empty() && package.any_glibc {
+    let has_toolchain = !architectures.is_empty() || is_installed("micromamba");
+    let options = Options {
+        is_portable: binaries.is_empty() && !package.any_glibc && has_toolchain,
+        has_image: !package.no_image && is_installed("apt-get"),
+    };
+    if !package.no_image && !options.has_image {
+        say("warning: the node image is left out, since it needs apt-get")?;
+    }
+    if binaries.is_empty() && !options.is_portable {
         binaries.push(toolchain::build_for_host(workspace, &package.profile)?);
     } else if binaries.is_empty() && architectures.is_empty() {
         architectures.push(Architecture::host()?);
@@ -74,6 +78,10 @@ pub(crate) fn run(workspace: &Path, package: Package) -> anyhow::Result<()> {
     let out = workspace.join("target/dist-packages");
     write(workspace, &binaries, &out, options)?;
     say(&format!("packages are in {}", out.display()))
+}
+
+fn is_installed(program: &str) -> bool {
+    Command::new(program).arg("--version").output().is_ok()
 }
 
 /// Writes the packages and `SHA256SUMS` into `out`, and returns their paths. A failure leaves `out` as it was.
@@ -112,8 +120,9 @@ fn stage(
     let mut names = Vec::new();
     for path in binaries {
         let binary = Binary::read(path)?;
-        if options.is_portable {
-            binary.check_portable()?;
+        match binary.check_portable() {
+            Err(error) if !options.is_portable => say(&format!("warning: {error:#}"))?,
+            checked => checked?,
         }
         let architecture = binary.architecture;
         let directory = staging.join(architecture.name());

@@ -124,7 +124,7 @@ impl Binary {
     /// Checks that it runs on any distribution with [`OLDEST_GLIBC`], whatever the kernel's page size.
     pub(super) fn check_portable(&self) -> anyhow::Result<()> {
         let path = self.path.display();
-        let advice = "let `cargo xtask package` build it, or pass --any-glibc";
+        let advice = "with micromamba, `cargo xtask package` builds a portable one";
         if let Some((major, minor)) = self.glibc.filter(|needed| *needed > OLDEST_GLIBC) {
             let (oldest_major, oldest_minor) = OLDEST_GLIBC;
             bail!(
