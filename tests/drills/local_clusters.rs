@@ -1,8 +1,5 @@
 //! The procedures of docs/local-clusters.md.
 
-#[path = "../operate/cluster/laptop.rs"]
-mod laptop;
-
 use std::fs;
 use std::net::UdpSocket;
 use std::os::unix::fs::MetadataExt as _;
@@ -11,8 +8,8 @@ use std::process::Stdio;
 use harness::{Signal, eventually, netns, output};
 use serde_json::json;
 
+use crate::laptop::{Laptop, web_pod};
 use crate::rig::{LIMIT, result};
-use laptop::{Laptop, web_pod};
 
 const NODE_NAMES: &str = "get nodes -o jsonpath={.items[*].metadata.name}";
 

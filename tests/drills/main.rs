@@ -7,8 +7,11 @@
 )]
 
 mod backup;
+mod cka;
 mod doctor;
 mod import;
+#[path = "../operate/cluster/laptop.rs"]
+mod laptop;
 mod local_clusters;
 mod network;
 mod postgres;

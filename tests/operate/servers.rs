@@ -148,7 +148,7 @@ fn status_reports_a_running_and_a_stopped_server() {
     };
     let mut one = network.machine("one", 0);
     let error = one.try_pintle(&["status"]).unwrap_err();
-    assert!(error.contains("pass --data-dir"), "{error}");
+    assert!(error.contains("found no running cluster"), "{error}");
     one.start(&["up", "--no-node"]);
     assert!(one.pintle(&["status"]).contains("Last backup:    none\n"));
     one.pintle(&["snapshot", "save"]);

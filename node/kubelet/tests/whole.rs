@@ -60,15 +60,19 @@ async fn statuses_that_the_server_has_lost_are_written_again() {
     let path = format!("{}/status", cluster::POD);
     cluster.patch(&path, &json!({"status": old})).await;
     let unknown = json!({"conditions": [{"type": "Ready", "status": "Unknown"}]});
+    let is_ready = |node: &serde_json::Value| {
+        let mut conditions = node["status"]["conditions"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+    };
     let path = "/api/v1/nodes/n1/status";
+    cluster.until(path, is_ready).await;
     cluster.patch(path, &json!({"status": unknown})).await;
 
     let is_current = |pod: &serde_json::Value| pod["status"]["podIP"] == "10.0.0.1";
     cluster.until(cluster::POD, is_current).await;
-    let is_ready = |node: &serde_json::Value| {
-        let mut conditions = node["status"]["conditions"].as_array().unwrap().iter();
-        conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
-    };
     cluster.until(path, is_ready).await;
 }
 

@@ -17,17 +17,24 @@ pub(crate) struct Laptop {
 }
 
 impl Laptop {
-    /// Reruns the calling test in namespaces of its own, as [`crate::rig::Network::isolated`] does.
+    /// Reruns the calling test in namespaces of its own, as [`crate::rig::Network::isolated`] does. Only its single
+    /// commands have a time limit.
     pub(crate) fn isolated() -> Option<Self> {
-        let test = std::thread::current().name().unwrap().to_owned();
-        let is_inside = netns::alone(&test).unwrap_or_else(|error| panic!("{error}"));
-        is_inside.then(|| {
-            netns::machine().unwrap();
-            netns::script("echo 0 > /proc/sys/net/ipv4/ip_forward").unwrap();
-            let directory = tempfile::tempdir().unwrap();
-            harness::image::write(directory.path(), IMAGE).unwrap();
-            Self { directory }
-        })
+        if !netns::is_alone() {
+            let test = std::thread::current().name().unwrap().to_owned();
+            let mut again = netns::again().unwrap();
+            let done = again.args([&test, "--exact", "--nocapture"]).output();
+            let done = done.unwrap();
+            let printed = [done.stdout, done.stderr].concat();
+            let printed = String::from_utf8_lossy(&printed);
+            assert!(done.status.success(), "{printed}");
+            return None;
+        }
+        netns::machine().unwrap();
+        netns::script("echo 0 > /proc/sys/net/ipv4/ip_forward").unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        harness::image::write(directory.path(), IMAGE).unwrap();
+        Some(Self { directory })
     }
 
     /// The home and working directory. It has the archive `image.tar` of [`IMAGE`].
