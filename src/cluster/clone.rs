@@ -202,7 +202,7 @@ async fn copy_nodes(source: &Cluster, cluster: &mut Cluster) -> anyhow::Result<(
         }
         if from.join("volumes").exists() {
             flush_volumes(source, node);
-            copy::tree(&from.join("volumes"), &to.join("volumes")).await?;
+            copy::volumes(&from.join("volumes"), &to.join("volumes")).await?;
         }
     }
     drop(frozen);

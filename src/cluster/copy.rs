@@ -11,6 +11,20 @@ pub(super) async fn tree(from: &Path, to: &Path) -> anyhow::Result<()> {
     cp("--reflink=auto", from, to).await
 }
 
+/// As [`tree`], for a directory of volumes. A volume that is a symlink to another disk is copied too.
+pub(super) async fn volumes(from: &Path, to: &Path) -> anyhow::Result<()> {
+    tree(from, to).await?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let copy = to.join(entry.file_name());
+        if copy.is_symlink() {
+            std::fs::remove_file(&copy)?;
+            tree(&entry.path(), &copy).await?;
+        }
+    }
+    Ok(())
+}
+
 /// As [`tree`], with hard links: for files that are never written to.
 pub(super) async fn links(from: &Path, to: &Path) -> anyhow::Result<()> {
     if cp("--link", from, to).await.is_ok() {
@@ -24,7 +38,8 @@ pub(super) async fn links(from: &Path, to: &Path) -> anyhow::Result<()> {
 async fn cp(how: &str, from: &Path, to: &Path) -> anyhow::Result<()> {
     osutil::fs::create_private_dir(osutil::fs::parent(to))?;
     let mut command = Command::new("cp");
-    command.args(["--archive", "--no-target-directory", how]);
+    // Without -H, the copy of a symlink would share its data with the source.
+    command.args(["--archive", "-H", "--no-target-directory", how]);
     let output = command.arg(from).arg(to).kill_on_drop(true).output().await;
     let output = output.context("failed to run cp: install GNU coreutils")?;
     let stderr = String::from_utf8_lossy(&output.stderr);
@@ -35,4 +50,31 @@ async fn cp(how: &str, from: &Path, to: &Path) -> anyhow::Result<()> {
         from.display()
     );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
+    #[tokio::test]
+    async fn a_copy_shares_no_volume_that_is_behind_a_symlink() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        for name in ["disk", "other-disk"] {
+            fs::create_dir(path(name)).unwrap();
+        }
+        fs::write(path("other-disk/rows"), "source").unwrap();
+        symlink("rows", path("other-disk/latest")).unwrap();
+        symlink(path("other-disk"), path("disk/pvc-1")).unwrap();
+        symlink(path("disk"), path("source")).unwrap();
+
+        super::volumes(&path("source"), &path("clone"))
+            .await
+            .unwrap();
+        assert_eq!(fs::read(path("clone/pvc-1/rows")).unwrap(), b"source");
+        fs::write(path("clone/pvc-1/rows"), "clone").unwrap();
+        assert_eq!(fs::read(path("source/pvc-1/rows")).unwrap(), b"source");
+        assert!(path("source/pvc-1").is_symlink() && path("clone/pvc-1/latest").is_symlink());
+    }
 }
