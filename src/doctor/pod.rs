@@ -29,7 +29,7 @@ const IMAGE: &str = "localhost/pintle-doctor:probe";
 const POD_TIMEOUT: Duration = Duration::from_secs(120);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const NOBODY: u32 = 65534;
+const UNPRIVILEGED_ID: u32 = 65534;
 
 pub(super) fn checks(data_dir: &Path) -> Vec<Check> {
     admin::block_on(run(data_dir))
@@ -118,7 +118,7 @@ fn manifest(name: &str, node: &str) -> Value {
         "restartPolicy": "Never",
         "automountServiceAccountToken": false,
         "securityContext": {
-            "runAsNonRoot": true, "runAsUser": NOBODY, "runAsGroup": NOBODY,
+            "runAsNonRoot": true, "runAsUser": UNPRIVILEGED_ID, "runAsGroup": UNPRIVILEGED_ID,
             "seccompProfile": {"type": "RuntimeDefault"},
         },
         "containers": [{
