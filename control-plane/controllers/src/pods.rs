@@ -218,6 +218,14 @@ where
     Ok(())
 }
 
+/// How many pods of a template one reconcile may create: `most`, or fewer if they are large. It holds them all in memory,
+/// and their creation causes the next reconcile.
+pub(crate) fn burst(template: &PodTemplateSpec, most: usize) -> usize {
+    const BYTES: usize = 4 << 20;
+    let size = serde_json::to_vec(template).map_or(0, |json| json.len());
+    (BYTES / size.max(1)).clamp(1, most)
+}
+
 /// Sets one condition of a pod, and its phase if `phase` is given; everything else stays as others see it.
 ///
 /// # Errors

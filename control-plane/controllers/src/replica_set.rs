@@ -170,7 +170,7 @@ impl<K: Replicated> Sync<'_, K> {
         if active.len() < wanted {
             let template = set.spec.template.clone().unwrap_or_default();
             let pod = pods::from_template(&template, owner);
-            let missing = (wanted - active.len()).min(BURST);
+            let missing = (wanted - active.len()).min(pods::burst(&template, BURST));
             let key = shared_informer::key(owner);
             return pods::slow_start(missing, async |_| {
                 if self.terminating.lock().get(&key) != Some(&owner.uid())

@@ -3,6 +3,7 @@
 mod filters;
 pub(crate) mod gateway;
 pub(crate) mod ingress;
+mod regexes;
 pub(crate) mod route;
 
 use jiff::Timestamp;

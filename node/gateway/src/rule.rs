@@ -6,12 +6,9 @@ use std::time::Duration;
 use http::request::Parts;
 use http::{HeaderName, Method};
 use reconcile::informer::Key;
-use regex::bytes::{Regex, RegexBuilder};
+use regex::bytes::Regex;
 
 use crate::filter::Filters;
-
-/// The limit of a compiled regular expression, in bytes.
-const MAX_REGEX_SIZE: usize = 256 << 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct Rule {
@@ -94,18 +91,6 @@ impl Pattern {
             Self::Regex(regex) => regex.is_match(value),
         }
     }
-}
-
-/// Compiles an expression that must match the whole text.
-pub(crate) fn regex(expression: &str) -> Result<Regex, String> {
-    let build = |text: &str| {
-        let mut builder = RegexBuilder::new(text);
-        let built = builder.size_limit(MAX_REGEX_SIZE).unicode(false).build();
-        built.map_err(|_| format!("invalid or too large regular expression {expression:?}"))
-    };
-    // Alone first: an unbalanced one could escape the anchors.
-    build(expression)?;
-    build(&format!("^(?:{expression})$"))
 }
 
 impl Match {

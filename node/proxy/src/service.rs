@@ -8,6 +8,9 @@ use nftables::Prefix;
 
 use crate::local_dns::LocalDns;
 
+/// The limit on external addresses times ports, for Services that the API server has not checked for it.
+const EXTERNAL_PAIRS_MAX: usize = 65_536;
+
 /// The relevant fields of a Service. Services without addresses of their own have no ports here: nothing is to be done
 /// for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -101,7 +104,7 @@ impl Service {
             .and_then(|seconds| u64::try_from(seconds).ok())
             .unwrap_or(10_800);
         let sticky = spec.session_affinity.as_deref() == Some("ClientIP");
-        Self {
+        let mut service = Self {
             ports: ports.collect(),
             cluster_ips: addresses(cluster_ips.unwrap_or_default()),
             external_ips: addresses(spec.external_ips.unwrap_or_default()),
@@ -121,7 +124,19 @@ impl Service {
                 .filter(|_| balanced && external_local),
             has_selector: spec.selector.is_some_and(|labels| !labels.is_empty()),
             local_dns: None,
+        };
+        for ips in [&mut service.external_ips, &mut service.balancer_ips] {
+            if ips.len() * service.ports.len() > EXTERNAL_PAIRS_MAX {
+                let (namespace, name) = (&object.metadata.namespace, &object.metadata.name);
+                tracing::warn!(
+                    namespace,
+                    name,
+                    "ignoring the external addresses of a Service: with its ports they make more than {EXTERNAL_PAIRS_MAX} pairs"
+                );
+                ips.clear();
+            }
         }
+        service
     }
 }
 

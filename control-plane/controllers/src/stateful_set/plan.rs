@@ -9,15 +9,18 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{
     ControllerRevision, RollingUpdateStatefulSetStrategy, StatefulSet, StatefulSetStatus,
 };
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use kube::ResourceExt;
 
 use super::pod;
 use crate::amount::{Round, amount};
-use crate::pods;
+use crate::{history, pods};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_stateful_set_plan::*;
+
+/// The most pods that one reconcile of a `Parallel` set creates.
+const BURST: usize = 500;
 
 /// One step of a StatefulSet reconcile.
 #[derive(Clone, Debug, PartialEq)]
@@ -95,14 +98,20 @@ impl<'a> StatefulSetState<'a> {
 
     /// Sees to the pods that there should be; tells whether the rest has to wait.
     fn complete(&self, at_once: bool, steps: &mut Vec<Step>) -> bool {
+        let (mut created, mut burst) = (0, None);
         for ordinal in pod::ordinals(self.set) {
-            let Some((_, pod)) = self.pods.iter().find(|(found, _)| *found == ordinal) else {
+            let Ok(index) = self.pods.binary_search_by_key(&ordinal, |it| it.0) else {
                 steps.push(Step::Create(self.new_pod(ordinal)));
-                if at_once {
-                    continue;
+                if !at_once {
+                    return true;
                 }
-                return true;
+                created += 1;
+                if created == *burst.get_or_insert_with(|| self.burst()) {
+                    break;
+                }
+                continue;
             };
+            let pod = self.pods[index].1;
             if pods::is_finished(pod) {
                 if pod.metadata.deletion_timestamp.is_none() {
                     steps.push(Step::Delete((*pod).clone()));
@@ -125,6 +134,13 @@ impl<'a> StatefulSetState<'a> {
             }
         }
         false
+    }
+
+    /// Pods are made of either revision.
+    fn burst(&self) -> usize {
+        let burst = |template: &PodTemplateSpec| pods::burst(template, BURST);
+        let current = history::stored(self.current).map_or(BURST, |it| burst(&it));
+        burst(&self.set.spec.template).min(current)
     }
 
     /// Ends the pods that are too many, from the last one; tells whether the rest has to wait.
@@ -179,7 +195,9 @@ impl<'a> StatefulSetState<'a> {
             .iter()
             .filter(|(_, pod)| !self.is_available(pod))
             .count();
-        let first = wanted.start + rolling.partition.unwrap_or_default();
+        let first = wanted
+            .start
+            .saturating_add(rolling.partition.unwrap_or_default());
         let name = self.update.name_any();
         let old = there.into_iter().rev().filter(|(ordinal, pod)| {
             *ordinal >= first
@@ -206,7 +224,7 @@ impl<'a> StatefulSetState<'a> {
                 .unwrap_or_default(),
             None => 0,
         };
-        let revision = if ordinal < start + old {
+        let revision = if ordinal < start.saturating_add(old) {
             self.current
         } else {
             self.update

@@ -39,7 +39,7 @@ pub fn ordinals(set: &StatefulSet) -> std::ops::Range<i32> {
         .as_ref()
         .and_then(|it| it.start)
         .unwrap_or_default();
-    start..start + set.spec.replicas.unwrap_or(1)
+    start..start.saturating_add(set.spec.replicas.unwrap_or(1))
 }
 
 /// The name of the revision that a pod was made from.

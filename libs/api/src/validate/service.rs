@@ -47,7 +47,7 @@ pub(super) fn check(service: &Field<'_>) {
     selector.report(labels(selector.value, &selector.path));
     affinity(&spec);
     cluster_ips::check(&spec);
-    external_ips(&spec.get("externalIPs"));
+    external_ips(&spec.get("externalIPs"), &ports);
     kind.required_one_of(&["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"]);
     port_numbers(&ports, kind.text());
     load_balancer::check(service);
@@ -152,7 +152,15 @@ fn affinity(spec: &Field<'_>) {
     }
 }
 
-fn external_ips(ips: &Field<'_>) {
+fn external_ips(ips: &Field<'_>, ports: &Field<'_>) {
+    /// Kubernetes has no such limit. Every node needs an entry for each pair.
+    const PAIRS_MAX: usize = 65_536;
+    let stored = items(ips.old).len() * items(ports.old).len();
+    if ips.items().len() * ports.items().len() > PAIRS_MAX.max(stored) {
+        ips.forbid(&format!(
+            "the number of externalIPs times the number of ports may not exceed {PAIRS_MAX}"
+        ));
+    }
     ips.each(|one| {
         if let Some(found) = ip::unless_stored(one, items(ips.old).iter()) {
             one.apply(|value, path, errors| ip::reachable(found, text(value), path, errors));

@@ -88,7 +88,9 @@ fn an_invalid_route_shows_why_and_affects_no_other() {
     };
     let rewrite = json!({"type": "URLRewrite", "urlRewrite": {"path": {"type": "ReplaceFullPath", "replaceFullPath": "/a HTTP/1.1"}}});
     let regex = json!([{"matches": [{"path": {"type": "RegularExpression", "value": "a)|(.*"}}]}]);
+    let large = json!({"path": {"type": "RegularExpression", "value": "[a-z]{1,1500}"}});
     let invalid = [
+        json!([{"matches": vec![large; 64]}]),
         set("a", "b\r\nc: d"),
         set("Content-Length", "0"),
         filtered(rewrite),
@@ -105,7 +107,7 @@ fn an_invalid_route_shows_why_and_affects_no_other() {
         json!([rule("/missing", "gone"), rule("/web", "web")]),
     );
     let (table, outcome) = objects.build();
-    let mut expected = vec![["UnsupportedValue", ""]; 5];
+    let mut expected = vec![["UnsupportedValue", ""]; 6];
     expected.extend([["NoMatchingListenerHostname", ""], ["", "BackendNotFound"]]);
     assert_eq!(reasons(&outcome), expected);
     let found =

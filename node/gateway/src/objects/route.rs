@@ -10,9 +10,10 @@ use reconcile::informer::Key;
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::regexes::Regexes;
 use super::{Object, Reference, filters};
 use crate::GROUP;
-use crate::rule::{BackendRef, Match, PathMatch, Pattern, Rule, ServicePort, regex};
+use crate::rule::{BackendRef, Match, PathMatch, Pattern, Rule, ServicePort};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RouteKind {
@@ -79,8 +80,9 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
             json: parent.to_string().into(),
         })
     });
+    let regexes = &Regexes::default();
     let rules = array(spec, "/rules").iter().enumerate().map(|(index, it)| {
-        let parsed = rule(it, kind, namespace).map(Arc::new);
+        let parsed = rule(it, kind, namespace, regexes).map(Arc::new);
         parsed.map_err(|cause| format!("spec.rules[{index}]: {cause}"))
     });
     let route = Route {
@@ -95,7 +97,7 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
     Object::new(object.metadata, &object.data["status"], route)
 }
 
-fn rule(rule: &Value, kind: RouteKind, namespace: &str) -> Result<Rule, String> {
+fn rule(rule: &Value, kind: RouteKind, namespace: &str, regexes: &Regexes) -> Result<Rule, String> {
     if let Some(field) = ["retry", "sessionPersistence"]
         .iter()
         .find(|it| rule.get(it).is_some())
@@ -129,7 +131,7 @@ fn rule(rule: &Value, kind: RouteKind, namespace: &str) -> Result<Rule, String> 
     Ok(Rule {
         matches: matches
             .iter()
-            .map(|it| condition(it, kind))
+            .map(|it| condition(it, kind, regexes))
             .collect::<Result<_, _>>()?,
         filters: filters::parse(array(rule, "/filters"))?,
         backends: array(rule, "/backendRefs")
@@ -142,16 +144,21 @@ fn rule(rule: &Value, kind: RouteKind, namespace: &str) -> Result<Rule, String> 
     })
 }
 
-fn condition(condition: &Value, kind: RouteKind) -> Result<Match, String> {
-    let header = |it: &Value| Ok((filters::header_name(text(it, "/name"))?, pattern(it)?));
-    let parameter = |it: &Value| Ok((text(it, "/name").to_owned(), pattern(it)?));
+fn condition(condition: &Value, kind: RouteKind, regexes: &Regexes) -> Result<Match, String> {
+    let header = |it: &Value| {
+        Ok((
+            filters::header_name(text(it, "/name"))?,
+            pattern(it, regexes)?,
+        ))
+    };
+    let parameter = |it: &Value| Ok((text(it, "/name").to_owned(), pattern(it, regexes)?));
     let method = condition["method"].as_str();
     let headers: Result<Box<[(HeaderName, Pattern)]>, String> =
         array(condition, "/headers").iter().map(header).collect();
     Ok(Match {
         path: match kind {
-            RouteKind::Http => http_path(&condition["path"])?,
-            RouteKind::Grpc => grpc_path(&condition["method"])?,
+            RouteKind::Http => http_path(&condition["path"], regexes)?,
+            RouteKind::Grpc => grpc_path(&condition["method"], regexes)?,
         },
         method: method
             .map(|it| it.parse().map_err(|_| format!("invalid method {it:?}")))
@@ -164,24 +171,24 @@ fn condition(condition: &Value, kind: RouteKind) -> Result<Match, String> {
     })
 }
 
-fn http_path(path: &Value) -> Result<PathMatch, String> {
+fn http_path(path: &Value, regexes: &Regexes) -> Result<PathMatch, String> {
     let value = text(path, "/value");
     match text(path, "/type") {
         "" | "PathPrefix" => Ok(PathMatch::prefix(value)),
         "Exact" => Ok(PathMatch::Exact(value.into())),
-        "RegularExpression" => regex(value).map(PathMatch::Regex),
+        "RegularExpression" => Ok(PathMatch::Regex(regexes.compile(value)?)),
         other => Err(format!("path type {other} is not supported")),
     }
 }
 
-fn grpc_path(method: &Value) -> Result<PathMatch, String> {
+fn grpc_path(method: &Value, regexes: &Regexes) -> Result<PathMatch, String> {
     let is_regex = text(method, "/type") == "RegularExpression";
     Ok(match (text(method, "/service"), text(method, "/method")) {
         ("", "") => PathMatch::default(),
         (service, name) if is_regex || service.is_empty() => {
             let part = |given: &str| match given {
                 "" => Ok("[^/]+".to_owned()),
-                _ if is_regex => regex(given).map(|_| {
+                _ if is_regex => regexes.compile(given).map(|_| {
                     given
                         .trim_start_matches('^')
                         .trim_end_matches('$')
@@ -189,7 +196,7 @@ fn grpc_path(method: &Value) -> Result<PathMatch, String> {
                 }),
                 _ => Ok(regex::escape(given)),
             };
-            PathMatch::Regex(regex(&format!(
+            PathMatch::Regex(regexes.compile(&format!(
                 "/(?:{})/(?:{})",
                 part(service)?,
                 part(name)?
@@ -200,11 +207,11 @@ fn grpc_path(method: &Value) -> Result<PathMatch, String> {
     })
 }
 
-fn pattern(condition: &Value) -> Result<Pattern, String> {
+fn pattern(condition: &Value, regexes: &Regexes) -> Result<Pattern, String> {
     let value = text(condition, "/value");
     match text(condition, "/type") {
         "" | "Exact" => Ok(Pattern::Exact(value.to_owned())),
-        "RegularExpression" => regex(value).map(Pattern::Regex),
+        "RegularExpression" => Ok(Pattern::Regex(regexes.compile(value)?)),
         other => Err(format!("match type {other} is not supported")),
     }
 }

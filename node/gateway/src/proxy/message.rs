@@ -9,6 +9,8 @@ use crate::filter::with_query;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+/// As in DNS. Routing hashes every suffix of a name.
+const MAX_HOST_LENGTH: usize = 253;
 
 /// Gives a request a `Host` header, and a target that is a path without dot segments. `None` if it is malformed.
 pub(super) fn normalize(request: &mut Parts) -> Option<HeaderValue> {
@@ -66,7 +68,7 @@ pub(super) fn host_name(header: &HeaderValue) -> Option<&str> {
         .rsplit_once(':')
         .filter(|it| !it.1.contains(']'))
         .map_or(text, |it| it.0);
-    Some(name.trim_end_matches('.'))
+    Some(name.trim_end_matches('.')).filter(|it| it.len() <= MAX_HOST_LENGTH)
 }
 
 /// Removes hop-by-hop headers, and those by which a client could claim another origin.

@@ -127,7 +127,9 @@ async fn requests_are_rewritten_and_cannot_claim_another_origin() {
 async fn malformed_and_oversized_requests_reach_no_backend() {
     let (_proxy, address) = plain(json!([rule("/public", "web")]), &[echo_server().await]).await;
     let large = format!("Cookie: {}\r\n", "x".repeat(2 * BUFFER_SIZE as usize));
+    let long_host = format!("GET http://{}example/public", "a.".repeat(124));
     for (line, headers, status) in [
+        (long_host.as_str(), "", "400"),
         ("GET /public/./a/..", "", "200"),
         ("GET /public/../admin", "", "404"),
         ("GET /public/%2E%2e/admin", "", "404"),

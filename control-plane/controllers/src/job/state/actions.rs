@@ -73,9 +73,10 @@ impl JobState<'_> {
         } else {
             0
         };
-        let missing = wanted.saturating_sub(active + ending).min(BURST);
+        let missing = wanted.saturating_sub(active + ending);
         if missing > 0 {
-            self.create(missing, &mut actions);
+            let burst = pods::burst(&self.spec.template, BURST);
+            self.create(missing.min(burst), &mut actions);
         }
         actions
     }

@@ -1,7 +1,6 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::history;
 
 fn set(replicas: i32, more: Value) -> StatefulSet {
     let mut set = json!({
@@ -132,4 +131,19 @@ fn the_status_counts_revisions_until_all_have_the_new_one() {
         (Some(2), Some(2))
     );
     assert_eq!(status.current_revision.as_deref(), Some("new"));
+}
+
+#[test]
+fn a_parallel_set_creates_a_bounded_number_of_pods_at_once() {
+    let created = |more: Value| {
+        let mut set = set(i32::MAX, more);
+        set.spec.pod_management_policy = Some("Parallel".to_owned());
+        steps(&set, &[]).split(' ').count()
+    };
+    assert_eq!(created(json!({"ordinals": {"start": 7}})), 500);
+    let large = json!({"name": "c", "args": ["x".repeat(1_000_000)]});
+    assert_eq!(
+        created(json!({"template": {"spec": {"containers": [large]}}})),
+        4
+    );
 }

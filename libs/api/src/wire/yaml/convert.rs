@@ -12,6 +12,9 @@ use crate::status::text::quote;
 use crate::wire::nesting::STORED_NESTING;
 use crate::wire::{DecodeError, canon};
 
+/// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
+const ALIASED_BYTES_MAX: usize = 16 << 20;
+
 /// The value of a document, and messages about keys that are there twice.
 pub(super) fn convert(nodes: &[Node]) -> Result<(Value, Vec<String>), DecodeError> {
     let mut converter = Converter {
@@ -21,6 +24,7 @@ pub(super) fn convert(nodes: &[Node]) -> Result<(Value, Vec<String>), DecodeErro
         depth: 0,
         made: 0,
         made_by_alias: 0,
+        aliased_bytes: 0,
         key: None,
         number: None,
     };
@@ -42,6 +46,7 @@ struct Converter<'d> {
     depth: usize,
     made: u64,
     made_by_alias: u64,
+    aliased_bytes: usize,
     /// What JSON has no form for is reported when all is read: a key first, then a number.
     key: Option<String>,
     number: Option<String>,
@@ -57,7 +62,7 @@ struct Made {
 
 impl<'d> Converter<'d> {
     fn value(&mut self, at: usize) -> Result<Value, DecodeError> {
-        self.count()?;
+        self.count(at)?;
         match &self.nodes[at].kind {
             Kind::Scalar { text, tag, plain } => {
                 let scalar = resolve::tagged(text, tag.as_deref(), *plain)?;
@@ -100,12 +105,19 @@ impl<'d> Converter<'d> {
     }
 
     /// Counts what is made, and stops where nearly all of it comes from aliases: go-yaml's rule.
-    fn count(&mut self) -> Result<(), DecodeError> {
+    fn count(&mut self, at: usize) -> Result<(), DecodeError> {
         const ALIAS_RATIO_RANGE_LOW: f64 = 400_000.0;
         const ALIAS_RATIO_RANGE_HIGH: f64 = 4_000_000.0;
         self.made += 1;
         if !self.aliases.is_empty() {
             self.made_by_alias += 1;
+            self.aliased_bytes += size_of::<Value>();
+            if let Kind::Scalar { text, .. } = &self.nodes[at].kind {
+                self.aliased_bytes += text.len();
+            }
+        }
+        if self.aliased_bytes > ALIASED_BYTES_MAX {
+            return Err(fault("document contains excessive aliasing"));
         }
         if self.made_by_alias <= 100 || self.made <= 1000 {
             return Ok(());
@@ -194,7 +206,7 @@ impl<'d> Converter<'d> {
 
     /// A key as Go shows it, and as JSON has it, or what upstream says of one that JSON cannot have.
     fn key(&mut self, at: usize) -> Result<(String, Result<String, String>), DecodeError> {
-        self.count()?;
+        self.count(at)?;
         let (text, tag, plain) = match &self.nodes[at].kind {
             Kind::Scalar { text, tag, plain } => (text, tag, *plain),
             Kind::Alias { of, .. } => {
@@ -244,13 +256,13 @@ impl<'d> Converter<'d> {
     }
 
     fn merge_one(&mut self, at: usize, made: &mut Made) -> Result<(), DecodeError> {
-        self.count()?;
+        self.count(at)?;
         let nodes: &'d [Node] = self.nodes;
         match &nodes[at].kind {
             Kind::Map(_) => self.entries(at, made),
             Kind::Alias { of, .. } if matches!(nodes[*of].kind, Kind::Map(_)) => {
                 self.follow(at, |converter| {
-                    converter.count()?;
+                    converter.count(*of)?;
                     converter.entries(*of, made)
                 })
             }

@@ -149,6 +149,13 @@ fn bombs_are_refused() {
         text.push_str(&format!("a{at}: &a{at} [{items}]\n"));
     }
     assert_eq!(error(&text), "yaml: document contains excessive aliasing");
+    let (long, aliases) = ("x".repeat(200_000), "*a,".repeat(90));
+    for text in [
+        format!("a: &a {long}\nb: [{aliases}]"),
+        format!("a: &a {{? {long} : 1}}\nb: [{aliases}]"),
+    ] {
+        assert_eq!(error(&text), "yaml: document contains excessive aliasing");
+    }
     assert_eq!(error(&"[".repeat(100_000)), "yaml: exceeded max depth");
     assert_eq!(error(&"- ".repeat(100_000)), "yaml: exceeded max depth");
     assert_eq!(error(&"{a: ".repeat(100_000)), "yaml: exceeded max depth");

@@ -1,0 +1,38 @@
+//! The regular expressions of one route, which share a memory limit.
+
+use std::cell::Cell;
+
+use regex::bytes::{Regex, RegexBuilder};
+
+/// The sizes that a compiled expression counts as, in bytes. The regex crate reports only whether one fits a size.
+const SIZES: [usize; 2] = [16 << 10, 256 << 10];
+const TOTAL_SIZE: usize = 8 << 20;
+
+/// Counts the memory of the expressions that it has compiled.
+#[derive(Default)]
+pub(super) struct Regexes(Cell<usize>);
+
+impl Regexes {
+    /// Compiles an expression that must match the whole text.
+    pub(super) fn compile(&self, expression: &str) -> Result<Regex, String> {
+        let build = |text: &str| {
+            SIZES.into_iter().find_map(|size| {
+                let mut builder = RegexBuilder::new(text);
+                builder.size_limit(size).dfa_size_limit(size).unicode(false);
+                Some((builder.build().ok()?, size))
+            })
+        };
+        // Alone first: an unbalanced one could escape the anchors.
+        let built = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
+        let (regex, size) = built
+            .ok_or_else(|| format!("invalid or too large regular expression {expression:?}"))?;
+        self.0.set(self.0.get() + size);
+        if self.0.get() > TOTAL_SIZE {
+            return Err(format!(
+                "the route's regular expressions exceed the limit of {} MiB: use fewer or simpler ones",
+                TOTAL_SIZE >> 20
+            ));
+        }
+        Ok(regex)
+    }
+}
