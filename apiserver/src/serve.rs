@@ -4,6 +4,8 @@
 //! accept ─ TLS (a client certificate is requested here and verified in authn) ─ hyper ─▶ chain
 //! ```
 
+#[cfg(test)]
+mod tests;
 mod tunnel;
 
 use std::convert::Infallible;
@@ -148,7 +150,10 @@ where
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .keep_alive_interval(Some(Duration::from_secs(30)));
+    let first = tls::FirstRequest::default();
+    let requests = first.clone();
     let service = service_fn(move |mut request: Request<Incoming>| {
+        requests.arrived();
         request.extensions_mut().insert(peer.clone());
         let answer = answer.clone();
         async move {
@@ -165,6 +170,7 @@ where
     tokio::pin!(serving);
     tokio::select! {
         ended = &mut serving => return ended,
+        () = first.overdue(HEADER_READ_TIMEOUT) => return Ok(()),
         _ = stop.wait_for(|stopped| *stopped) => serving.as_mut().graceful_shutdown(),
     }
     serving.await

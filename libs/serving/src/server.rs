@@ -152,7 +152,10 @@ where
     H: Fn(Parts, Chain) -> F + Send + Sync + 'static,
     F: Future<Output = Response> + Send + 'static,
 {
+    let first = tls::FirstRequest::default();
+    let requests = first.clone();
     let service = service_fn(move |request: Request<Incoming>| {
+        requests.arrived();
         // hyper drops the body of a response to HEAD only in HTTP/1.
         let is_head = request.method() == Method::HEAD && request.version() == Version::HTTP_2;
         let response = handle(request.into_parts().0, chain.clone());
@@ -166,10 +169,11 @@ where
         .http1()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_READ_TIMEOUT);
-    if let Err(error) = builder
-        .serve_connection(TokioIo::new(stream), service)
-        .await
-    {
+    let served = tokio::select! {
+        served = builder.serve_connection(TokioIo::new(stream), service) => served,
+        () = first.overdue(HEADER_READ_TIMEOUT) => Ok(()),
+    };
+    if let Err(error) = served {
         tracing::debug!(%error, "failed to serve connection");
     }
 }

@@ -20,6 +20,7 @@ mod curves;
 mod deprecated;
 mod error;
 mod files;
+mod first_request;
 mod https;
 mod keys;
 mod names;
@@ -38,6 +39,7 @@ pub use client::{Client, ClientStream, Trust};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use deprecated::in_root::*;
 pub use error::{Error, Rejected, go_error_text};
+pub use first_request::FirstRequest;
 pub use https::HttpsOptions;
 pub use names::common_name_in;
 pub use server::{Server, ServerStream};

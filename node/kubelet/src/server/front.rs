@@ -71,7 +71,10 @@ pub(super) async fn serve(
                 }
             };
             let shown = Arc::new(tls::Server::shown(&stream));
+            let first = tls::FirstRequest::default();
+            let requests = first.clone();
             let service = service_fn(move |request: Request<Incoming>| {
+                requests.arrived();
                 let (server, shown) = (server.clone(), shown.clone());
                 async move {
                     // hyper drops the body of a response to HEAD only in HTTP/1.
@@ -90,7 +93,11 @@ pub(super) async fn serve(
                 .timer(TokioTimer::new())
                 .header_read_timeout(HEADER_READ_TIMEOUT);
             let io = TokioIo::new(stream);
-            if let Err(error) = builder.serve_connection_with_upgrades(io, service).await {
+            let served = tokio::select! {
+                served = builder.serve_connection_with_upgrades(io, service) => served,
+                () = first.overdue(HEADER_READ_TIMEOUT) => Ok(()),
+            };
+            if let Err(error) = served {
                 tracing::debug!(%error, "failed to serve connection");
             }
         }
