@@ -102,7 +102,7 @@ fn wanted(subject: &Subject<'_>) -> Vec<Port> {
     if let Some(kubelet) = subject
         .has_node()
         .then(|| up.node.roles.kubelet(Vec::new()))
-        .and_then(Result::ok)
+        .and_then(|config| Some(config.ok()?.settings))
     {
         add(
             kubelet.address,

@@ -181,7 +181,7 @@ impl NodeArgs {
         let mut warnings = Vec::new();
         if !self.kubelet_arg.is_empty() {
             let given = &self.kubelet_arg;
-            warnings.extend(parse("kubelet", Vec::new(), given, kubelet::run::configure)?.1);
+            warnings.extend(parse("kubelet", Vec::new(), given, kubelet::run::configure_all)?.1);
             refused::check_kubelet_file(&self.kubelet_file()?)?;
         }
         if !self.kube_proxy_arg.is_empty() {
@@ -192,12 +192,18 @@ impl NodeArgs {
     }
 
     /// The kubelet's settings. Fields of the user's `--config` file replace Pintle's flags too.
-    pub(crate) fn kubelet(&self, mut own: Vec<String>) -> anyhow::Result<kubelet::Settings> {
+    pub(crate) fn kubelet(&self, mut own: Vec<String>) -> anyhow::Result<kubelet::Config> {
         let file = self.kubelet_file()?;
         for (flag, field) in KUBELET_FIELDS {
             own.retain(|own| name_of(own) != flag || file.get(field).is_none());
         }
-        Ok(parse("kubelet", own, &self.kubelet_arg, kubelet::run::configure)?.0)
+        Ok(parse(
+            "kubelet",
+            own,
+            &self.kubelet_arg,
+            kubelet::run::configure_all,
+        )?
+        .0)
     }
 
     /// The Service proxy.

@@ -146,6 +146,7 @@ memorySwap: {}
 logging: {flushFrequency: 0, options: {json: {infoBufferSize: '0'}}}
 readOnlyPort: 0
 podPidsLimit: 100
+podsPerCore: 10
 maxPod: 3
 nodeStatusUpdateFrequency: often
 nodeStatusReportFrequency: 0s
@@ -153,18 +154,18 @@ evictionHard: {imagefs.available: 15%, memory.available: 1Gi}
 systemReserved: {cpu: much, memory: 1Gi}
 ";
     expect(
-        "kubelet --config=config --kube-reserved=pid=100 --eviction-hard=imagefs.inodesFree<5%",
+        "kubelet --config=config --kube-reserved=pid=100,gpu=1 --eviction-hard=imagefs.inodesFree<5%",
         ("config", config),
         "kubelet: ",
         &[
             "authentication.webhook.enabled",
             "cgroupDriver",
-            "podPidsLimit",
+            "podsPerCore",
             "maxPod",
             "nodeStatusUpdateFrequency",
             "evictionHard[imagefs.available]",
             "systemReserved.cpu",
-            "--kube-reserved=pid",
+            "--kube-reserved=gpu",
             "--eviction-hard=imagefs.inodesFree<5%",
         ],
     );

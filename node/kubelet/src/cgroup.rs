@@ -9,6 +9,7 @@
 //! Both cgroup v1 (one hierarchy per controller) and v2 are supported.
 
 mod host;
+mod limits;
 mod qos;
 
 use std::fs;
@@ -21,6 +22,7 @@ use crate::pod::PodExt;
 use crate::resources::{self, Class};
 use crate::settings::Settings;
 pub(crate) use host::Host;
+pub(crate) use limits::NodeLimits;
 pub(crate) use qos::QosWeights;
 
 /// Where cgroups are mounted.
@@ -60,12 +62,16 @@ fn class_path(settings: &Settings, class: Class) -> String {
 /// # Errors
 ///
 /// If it cannot be made.
-pub(crate) fn prepare(settings: &Settings, pod: &Pod) -> io::Result<()> {
+pub(crate) fn prepare(settings: &Settings, limits: &NodeLimits, pod: &Pod) -> io::Result<()> {
     if !settings.cgroups_per_qos {
         return Ok(());
     }
     let path = parent(settings, pod);
-    let path = path.trim_start_matches('/');
+    create(path.trim_start_matches('/'), pod)?;
+    limits.apply(settings, &path)
+}
+
+fn create(path: &str, pod: &Pod) -> io::Result<()> {
     if Path::new(UNIFIED).exists() {
         delegate(Path::new(MOUNT), Path::new(path))?;
         let place = Path::new(MOUNT).join(path);

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 
+use crate::budget::{Budget, Exceeded};
 use crate::env::Variables;
 use crate::expand::expand;
 use crate::plan::{HASH, RESOURCES, amounts, hash};
@@ -44,15 +45,12 @@ pub struct Parts<'a> {
     pub filtered: bool,
 }
 
-/// Builds the CRI config of a container.
+/// Builds the CRI config of a container. A command line that would expand beyond its limit stays as it is written.
 #[must_use]
 pub fn config(pod: &Pod, member: &Member<'_>, parts: Parts<'_>) -> cri::ContainerConfig {
     let container = &member.container;
-    let lookup = |name: &str| parts.variables.get(name).map(String::as_str);
-    let expanded = |list: &Option<Vec<String>>| {
-        let list = list.iter().flatten();
-        list.map(|text| expand(text, lookup)).collect()
-    };
+    let written = || [&container.command, &container.args].map(|it| it.clone().unwrap_or_default());
+    let [command, args] = command_line(member, parts.variables).unwrap_or_else(|_| written());
     let mut labels = sandbox::labels(pod);
     labels.insert(NAME.to_owned(), container.name.clone());
     cri::ContainerConfig {
@@ -65,8 +63,8 @@ pub fn config(pod: &Pod, member: &Member<'_>, parts: Parts<'_>) -> cri::Containe
             user_specified_image: container.image.clone().unwrap_or_default(),
             ..cri::ImageSpec::default()
         }),
-        command: expanded(&container.command),
-        args: expanded(&container.args),
+        command,
+        args,
         working_dir: container.working_dir.clone().unwrap_or_default(),
         envs: (parts.variables.iter())
             .map(|(key, value)| cri::KeyValue {
@@ -94,6 +92,24 @@ pub fn config(pod: &Pod, member: &Member<'_>, parts: Parts<'_>) -> cri::Containe
         stop_signal: stop_signal(member).into(),
         ..cri::ContainerConfig::default()
     }
+}
+
+/// The command and the arguments, with their variables expanded.
+pub(crate) fn command_line(
+    member: &Member<'_>,
+    variables: &Variables,
+) -> Result<[Vec<String>; 2], Exceeded> {
+    let mut budget = Budget::for_arguments();
+    let lookup = |name: &str| variables.get(name).map(String::as_str);
+    let mut expanded = |list: &Option<Vec<String>>| {
+        let list = list.iter().flatten();
+        list.map(|text| expand(text, &mut budget, lookup))
+            .collect::<Result<_, _>>()
+    };
+    Ok([
+        expanded(&member.container.command)?,
+        expanded(&member.container.args)?,
+    ])
 }
 
 fn annotations(pod: &Pod, member: &Member<'_>, attempt: u32) -> HashMap<String, String> {

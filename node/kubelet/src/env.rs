@@ -9,15 +9,20 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{EnvVarSource, Pod, Service};
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::{ConfigMap, EnvVarSource, Pod, Secret, Service};
 pub use services::variables as of_services;
 
+use crate::budget::{Budget, Exceeded};
 use crate::downward_api;
 use crate::expand::expand;
 use crate::pod::{Member, PodExt};
 use crate::references::Values;
 use crate::resources::List;
 use crate::worker_state::Failure;
+
+/// What a variable takes beside its name and value: a pointer, `=` and a null byte.
+const OVERHEAD: usize = 10;
 
 /// What variables are made from, besides the pod.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +46,7 @@ pub type Variables = BTreeMap<String, String>;
 ///
 /// # Errors
 ///
-/// If something is named that is not there and has to be.
+/// If something is named that is not there and has to be, or the variables are too large.
 pub fn variables(
     pod: &Pod,
     member: &Member<'_>,
@@ -49,27 +54,40 @@ pub fn variables(
 ) -> Result<Variables, Failure> {
     let links = pod.spec().enable_service_links != Some(false);
     let mut all = of_services(sources.services, pod.namespace(), links);
+    let mut budget = Budget::for_variables();
+    let exceeded = |error: Exceeded| fail(error.to_string());
     for source in member.container.env_from.iter().flatten() {
         let prefix = source.prefix.as_deref().unwrap_or_default();
         let data = if let Some(from) = &source.config_map_ref {
-            whole_config_map(sources.values, &from.name, from.optional)?
+            let map = config_map(sources.values, &from.name, from.optional)?;
+            map.and_then(|it| it.data.clone()).unwrap_or_default()
         } else if let Some(from) = &source.secret_ref {
-            whole_secret(sources.values, &from.name, from.optional)?
+            let secret = secret(sources.values, &from.name, from.optional)?;
+            let data = secret.and_then(|it| it.data.as_ref()).into_iter().flatten();
+            data.map(|(key, value)| (key.clone(), text(value)))
+                .collect()
         } else {
-            Vec::new()
+            Variables::new()
         };
-        let data = data.into_iter();
-        all.extend(data.map(|(key, value)| (format!("{prefix}{key}"), value)));
+        for (key, value) in data {
+            let size = prefix.len() + key.len() + value.len() + OVERHEAD;
+            budget.spend(size).map_err(exceeded)?;
+            all.insert(format!("{prefix}{key}"), value);
+        }
     }
     for variable in member.container.env.iter().flatten() {
         let value = match (&variable.value, &variable.value_from) {
             (_, Some(source)) => match one(pod, member, source, sources)? {
-                Some(value) => value,
+                Some(value) => {
+                    budget.spend(value.len()).map_err(exceeded)?;
+                    value
+                }
                 None => continue,
             },
             (value, None) => {
                 let text = value.as_deref().unwrap_or_default();
-                expand(text, |name| all.get(name).map(String::as_str))
+                let lookup = |name: &str| all.get(name).map(String::as_str);
+                expand(text, &mut budget, lookup).map_err(exceeded)?
             }
         };
         all.insert(variable.name.clone(), value);
@@ -108,8 +126,9 @@ fn one(
             .map_err(fail);
     }
     if let Some(from) = &source.config_map_key_ref {
-        let data = whole_config_map(sources.values, &from.name, from.optional)?;
-        return key(data, &from.key, from.optional, || {
+        let map = config_map(sources.values, &from.name, from.optional)?;
+        let value = map.and_then(|it| it.data.as_ref()?.get(&from.key).cloned());
+        return key(value, from.optional, || {
             format!(
                 "couldn't find key {} in ConfigMap {}/{}",
                 from.key,
@@ -119,8 +138,9 @@ fn one(
         });
     }
     if let Some(from) = &source.secret_key_ref {
-        let data = whole_secret(sources.values, &from.name, from.optional)?;
-        return key(data, &from.key, from.optional, || {
+        let secret = secret(sources.values, &from.name, from.optional)?;
+        let value = secret.and_then(|it| it.data.as_ref()?.get(&from.key).map(text));
+        return key(value, from.optional, || {
             format!(
                 "couldn't find key {} in Secret {}/{}",
                 from.key,
@@ -135,43 +155,38 @@ fn one(
 }
 
 fn key(
-    data: Vec<(String, String)>,
-    key: &str,
+    value: Option<String>,
     optional: Option<bool>,
     missing: impl Fn() -> String,
 ) -> Result<Option<String>, Failure> {
-    match data.into_iter().find(|(name, _)| name == key) {
-        Some((_, value)) => Ok(Some(value)),
-        None if optional == Some(true) => Ok(None),
-        None => Err(fail(missing())),
+    match value {
+        None if optional != Some(true) => Err(fail(missing())),
+        value => Ok(value),
     }
 }
 
-fn whole_config_map(
-    values: &Values,
+fn config_map<'a>(
+    values: &'a Values,
     name: &str,
     optional: Option<bool>,
-) -> Result<Vec<(String, String)>, Failure> {
-    match values.config_maps.get(name).and_then(Option::as_ref) {
-        Some(map) => Ok(map.data.clone().unwrap_or_default().into_iter().collect()),
-        None if optional == Some(true) => Ok(Vec::new()),
-        None => Err(fail(format!("configmap {name:?} not found"))),
+) -> Result<Option<&'a ConfigMap>, Failure> {
+    match values.config_maps.get(name).and_then(Option::as_deref) {
+        None if optional != Some(true) => Err(fail(format!("configmap {name:?} not found"))),
+        map => Ok(map),
     }
 }
 
-fn whole_secret(
-    values: &Values,
+fn secret<'a>(
+    values: &'a Values,
     name: &str,
     optional: Option<bool>,
-) -> Result<Vec<(String, String)>, Failure> {
-    match values.secrets.get(name).and_then(Option::as_ref) {
-        Some(secret) => Ok(secret
-            .data
-            .iter()
-            .flatten()
-            .map(|(key, value)| (key.clone(), String::from_utf8_lossy(&value.0).into_owned()))
-            .collect()),
-        None if optional == Some(true) => Ok(Vec::new()),
-        None => Err(fail(format!("secret {name:?} not found"))),
+) -> Result<Option<&'a Secret>, Failure> {
+    match values.secrets.get(name).and_then(Option::as_deref) {
+        None if optional != Some(true) => Err(fail(format!("secret {name:?} not found"))),
+        secret => Ok(secret),
     }
+}
+
+fn text(bytes: &ByteString) -> String {
+    String::from_utf8_lossy(&bytes.0).into_owned()
 }

@@ -6,10 +6,17 @@
 #[cfg(test)]
 mod tests;
 
-/// Puts values in the place of names.
-#[must_use]
-pub(crate) fn expand<'a>(text: &str, lookup: impl Fn(&str) -> Option<&'a str>) -> String {
+use crate::budget::{Budget, Exceeded};
+
+/// Replaces references with their values, whose bytes are taken from `budget`.
+pub(crate) fn expand<'a>(
+    text: &str,
+    budget: &mut Budget,
+    lookup: impl Fn(&str) -> Option<&'a str>,
+) -> Result<String, Exceeded> {
     let mut result = String::with_capacity(text.len());
+    // So that each unclosed `$(` does not search the rest of the text again.
+    let unclosed = text.rsplit(')').next().map_or(0, str::len);
     let mut rest = text;
     while let Some(at) = rest.find('$') {
         result.push_str(&rest[..at]);
@@ -17,9 +24,14 @@ pub(crate) fn expand<'a>(text: &str, lookup: impl Fn(&str) -> Option<&'a str>) -
         if let Some(more) = after.strip_prefix('$') {
             result.push('$');
             rest = more;
-        } else if let Some((name, more)) = name(after) {
+        } else if after.len() > unclosed
+            && let Some((name, more)) = name(after)
+        {
             match lookup(name) {
-                Some(value) => result.push_str(value),
+                Some(value) => {
+                    budget.spend(value.len())?;
+                    result.push_str(value);
+                }
                 None => {
                     result.push_str("$(");
                     result.push_str(name);
@@ -33,7 +45,7 @@ pub(crate) fn expand<'a>(text: &str, lookup: impl Fn(&str) -> Option<&'a str>) -
         }
     }
     result.push_str(rest);
-    result
+    Ok(result)
 }
 
 /// The name between parentheses at the beginning, and what follows.

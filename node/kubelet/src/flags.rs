@@ -38,6 +38,12 @@ pub(crate) struct Options {
     /// Directory for the client certificate and the self-signed serving certificate (default: pki in --root-dir)
     #[arg(long, value_name = "DIR")]
     pub(crate) cert_dir: Option<PathBuf>,
+    /// Maximum number of processes in a pod; -1 for no limit
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    pub(crate) pod_max_pids: Option<i64>,
+    /// OOM score adjustment of the kubelet's process [default: -999]
+    #[arg(long, value_name = "SCORE", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
+    pub(crate) oom_score_adj: Option<i32>,
 }
 
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.

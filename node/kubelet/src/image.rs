@@ -2,6 +2,7 @@
 //!
 //! Source of rules and texts: Kubernetes, `pkg/kubelet/images`.
 
+mod access;
 pub mod docker_config;
 mod keyring;
 mod name;
@@ -23,6 +24,7 @@ use crate::events::Recorder;
 use crate::pod::{Member, PodExt};
 use crate::security::ImageUser;
 use crate::worker_state::Failure;
+use access::Access;
 use docker_config::{DockerConfig, is_denied};
 
 /// The maximum image pull backoff.
@@ -34,6 +36,7 @@ pub(crate) struct Images {
     cri: Cri,
     events: Recorder,
     logins: DockerConfig,
+    access: Access,
     pauses: Mutex<PullBackoffs>,
 }
 
@@ -85,6 +88,7 @@ impl Images {
     pub(crate) fn new(cri: Cri, events: Recorder, root_dir: &Path) -> Self {
         Self {
             logins: DockerConfig::of_kubelet(root_dir),
+            access: Access::new(root_dir),
             cri,
             events,
             pauses: Mutex::new(PullBackoffs {
@@ -108,7 +112,7 @@ impl Images {
             self.record_event(need, EventType::Warning, "InspectFailed", &message);
             missing("InvalidImageName", message)
         })?;
-        let there = self.cri.image(&full).await.map_err(|error| {
+        let there = self.accessible(need, &full).await.map_err(|error| {
             let text = text(&error);
             let message = format!("Failed to inspect image {:?}: {text}", need.image);
             self.record_event(need, EventType::Warning, "InspectFailed", &message);
@@ -139,6 +143,38 @@ impl Images {
             }
             _ => self.pull(need, &full).await,
         }
+    }
+
+    /// The image on the node, if there is one that the pod may use without pulling it.
+    async fn accessible(
+        &self,
+        need: &ImageRequest<'_>,
+        full: &str,
+    ) -> Result<Option<cri::Image>, Status> {
+        let Some(image) = self.cri.image(full).await? else {
+            return Ok(None);
+        };
+        // It was imported by an administrator.
+        if image.pinned {
+            return Ok(Some(image));
+        }
+        // In this order, since a pull is recorded before its note is removed.
+        let unfinished = self.access.unfinished()?;
+        let credentials = keyring::find(full, need.secrets);
+        if let Some(is_allowed) = self.access.allows(&image.id, &credentials)? {
+            return Ok(is_allowed.then_some(image));
+        }
+        for name in unfinished {
+            if self
+                .cri
+                .image(&name)
+                .await?
+                .is_some_and(|it| it.id == image.id)
+            {
+                return Ok(None);
+            }
+        }
+        Ok(Some(image))
     }
 
     async fn pull(&self, need: &ImageRequest<'_>, full: &str) -> Result<PulledImage, ImageError> {
@@ -177,15 +213,41 @@ impl Images {
         }
     }
 
-    /// Tries the pod's pull secrets, and then the node's logins.
+    /// Tries the pod's pull secrets, and then the node's logins. Records who may use the image.
     async fn try_all(&self, need: &ImageRequest<'_>, full: &str) -> Result<cri::Image, Status> {
         let mut last = None;
         for auth in keyring::find(full, need.secrets) {
-            match self.try_one(need, full, Some(auth)).await {
-                Ok(image) => return Ok(image),
+            // An image that all pods could use stays theirs.
+            let anonymous = ImageRequest {
+                secrets: &[],
+                ..*need
+            };
+            let public = self.accessible(&anonymous, full).await?;
+            let pull = self.access.begin(full)?;
+            match self.try_one(need, full, Some(auth.clone())).await {
+                Ok(image) => {
+                    if public.is_none_or(|it| it.id != image.id) {
+                        self.access.grant(&image.id, Some(&auth))?;
+                    }
+                    pull.finish();
+                    return Ok(image);
+                }
                 Err(error) => last = Some(error),
             }
+            pull.finish();
         }
+        let image = self.try_logins(need, full, last).await?;
+        self.access.grant(&image.id, None)?;
+        Ok(image)
+    }
+
+    /// Pulls as every pod of the node may. `last` is the error of the pod's last pull secret.
+    async fn try_logins(
+        &self,
+        need: &ImageRequest<'_>,
+        full: &str,
+        mut last: Option<Status>,
+    ) -> Result<cri::Image, Status> {
         let has_secrets = last.is_some();
         let logins = self.logins.credentials(full).await;
         for auth in logins.auths {

@@ -13,9 +13,11 @@
 pub mod action;
 pub mod admit;
 pub mod back_off;
+mod budget;
 mod cgroup;
 mod clean;
 mod cleanups;
+mod config;
 pub mod container;
 mod credentials;
 pub mod cri;
@@ -71,6 +73,7 @@ pub mod worker_state;
 mod workers;
 
 pub use clean::{clear, clear_own};
+pub use config::Config;
 pub use hooks::Hooks;
 pub use image::docker_config;
 pub use serve::{Error, serve, serve_with_hooks, serve_with_shutdown};

@@ -4,18 +4,25 @@ use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use reconcile::process;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
+use crate::config::Config;
 use crate::credentials::{self, Sources};
 use crate::flags::{File, Options, ignored};
+use crate::hooks::NoHooks;
 use crate::settings::Settings;
 
 /// A pod worker needs more than the default of 2 MiB in a debug build. Pages that are never touched cost no memory.
 const THREAD_STACK: usize = 16 << 20;
+/// The kernel kills every pod before the kubelet.
+const OOM_SCORE_ADJ: i32 = -999;
+const PIDS_LIMIT: &str = "--pod-max-pids (podPidsLimit)";
 
 /// Runs until a signal comes. Containers go on afterwards.
 #[must_use]
@@ -44,20 +51,33 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 ///
 /// A flag or the config file is invalid.
 pub fn configure(arguments: Vec<String>) -> Result<(Settings, Warnings), String> {
+    let (config, mut warnings) = configure_all(arguments)?;
+    if config.pod_pids_limit.is_some() {
+        warnings.add(PIDS_LIMIT, "the embedding program does not pass it on");
+    }
+    Ok((config.settings, warnings))
+}
+
+/// As [`configure`], with the options that [`Settings`] has no field for.
+///
+/// # Errors
+///
+/// As [`configure`].
+pub fn configure_all(arguments: Vec<String>) -> Result<(Config, Warnings), String> {
     let parsed = unenforced::parse::<Options>(arguments, &ignored::flags());
     let (options, mut warnings) = parsed.map_err(|error| error.to_string())?;
-    let (settings, file) = load(&options, &mut warnings)?;
+    let (config, file) = load(&options, &mut warnings)?;
     if file.rotate_certificates == Some(true) {
         warnings.add_field(
             "rotateCertificates",
             "the embedding program supplies the credentials",
         );
     }
-    Ok((settings, warnings))
+    Ok((config, warnings))
 }
 
 /// Merges the flags over the config file.
-fn load(options: &Options, warnings: &mut Warnings) -> Result<(Settings, File), String> {
+fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), String> {
     let flags = &options.flags;
     let file = match &flags.config {
         Some(path) => File::read(path)?,
@@ -67,15 +87,32 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Settings, File), 
     let settings = flags.settings(&file, &machine.nodename().to_string_lossy())?;
     warnings.extend(&file.warnings);
     ignored::check(&settings, warnings);
-    Ok((settings, file))
+    let pod_pids_limit = options
+        .pod_max_pids
+        .or(file.pod_pids_limit)
+        .filter(|it| *it > 0);
+    if pod_pids_limit.is_some() && !settings.cgroups_per_qos {
+        warnings.add(
+            PIDS_LIMIT,
+            "with --cgroups-per-qos=false pods have no cgroups",
+        );
+    }
+    let oom_score_adj = options.oom_score_adj.or(file.oom_score_adj);
+    let config = Config {
+        settings,
+        pod_pids_limit,
+        oom_score_adj: oom_score_adj.or(Some(OOM_SCORE_ADJ)),
+    };
+    Ok((config, file))
 }
 
 fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
     let flags = &options.flags;
     process::log(flags.v);
-    let (mut settings, file) = load(options, &mut warnings)?;
+    let (mut config, file) = load(options, &mut warnings)?;
     warnings.log();
-    check(&settings)?;
+    let settings = &mut config.settings;
+    check(settings)?;
     let kubeconfig = flags.kubeconfig.clone();
     let cert_dir = options
         .cert_dir
@@ -100,19 +137,24 @@ fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
         .enable_all()
         .build()
         .map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(wait_for_signal(settings, sources));
+    let ended = runtime.block_on(wait_for_signal(config, sources));
     // Whoever still looks up a name or writes a file has nobody to tell.
     runtime.shutdown_background();
     ended
 }
 
-async fn wait_for_signal(settings: Settings, sources: Sources) -> Result<(), String> {
+async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), String> {
     let client = credentials::connect(sources).await?;
     let fail = |error: std::io::Error| error.to_string();
     let mut terminate = signal(SignalKind::terminate()).map_err(fail)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(fail)?;
     let stop = CancellationToken::new();
-    let serving = crate::serve(settings, client, stop.clone());
+    let serving = config.serve(
+        client,
+        stop.clone(),
+        watch::channel(None).1,
+        Arc::new(NoHooks),
+    );
     tokio::pin!(serving);
     tokio::select! {
         ended = &mut serving => return ended.map_err(|error| error.to_string()),

@@ -15,8 +15,9 @@ use reconcile::queue::Queue;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::cgroup::QosWeights;
+use crate::cgroup::{NodeLimits, QosWeights};
 use crate::cleanups::Cleanups;
+use crate::config::Config;
 use crate::cri::Cri;
 use crate::csi::{self, Csi};
 use crate::devices::{self, DeviceManager};
@@ -108,18 +109,41 @@ pub async fn serve_with_hooks(
     shutdown: watch::Receiver<Option<Duration>>,
     hooks: Arc<dyn Hooks>,
 ) -> Result<(), Error> {
-    tokio::select! {
-        () = stop.cancelled() => Ok(()),
-        ended = run(settings, client, shutdown, hooks) => ended,
+    Config::from(settings)
+        .serve(client, stop, shutdown, hooks)
+        .await
+}
+
+impl Config {
+    /// As [`serve_with_hooks`].
+    ///
+    /// # Errors
+    ///
+    /// As [`serve`].
+    pub async fn serve(
+        self,
+        client: Client,
+        stop: CancellationToken,
+        shutdown: watch::Receiver<Option<Duration>>,
+        hooks: Arc<dyn Hooks>,
+    ) -> Result<(), Error> {
+        if let Some(Err(error)) = self.oom_score_adj.map(sys::process::set_oom_score_adj) {
+            tracing::warn!(%error, "failed to set the kubelet's OOM score");
+        }
+        tokio::select! {
+            () = stop.cancelled() => Ok(()),
+            ended = run(self, client, shutdown, hooks) => ended,
+        }
     }
 }
 
 async fn run(
-    mut settings: Settings,
+    mut config: Config,
     client: Client,
     shutdown: watch::Receiver<Option<Duration>>,
     hooks: Arc<dyn Hooks>,
 ) -> Result<(), Error> {
+    let settings = &mut config.settings;
     for folder in [
         settings.root_dir.join("pods"),
         // Drivers' manifests require these two.
@@ -132,14 +156,14 @@ async fn run(
             source,
         })?;
     }
-    let listeners = front::open(&mut settings).await?;
+    let listeners = front::open(settings).await?;
     let endpoint = &settings.runtime_endpoint;
     let cri = Cri::new(endpoint).map_err(|source| Error::Endpoint {
         endpoint: endpoint.clone(),
         source,
     })?;
     let (runtime, version) = version(&cri, endpoint).await;
-    let shared = Arc::new(share(settings, client, cri, runtime, &version, hooks));
+    let shared = Arc::new(share(config, client, cri, runtime, &version, hooks));
     let nodes = shared.nodes.clone();
     let pods: Store<Pod> = Store::default();
     let mirrors = Notify::new();
@@ -196,19 +220,21 @@ async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
 }
 
 fn share(
-    settings: Settings,
+    config: Config,
     client: Client,
     cri: Cri,
     runtime: String,
     version: &str,
     hooks: Arc<dyn Hooks>,
 ) -> Shared {
+    let settings = config.settings;
     let events = Recorder::start(client.clone(), &settings.node_name);
     let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
     Shared {
         csi: Csi::restore(&settings.root_dir),
         devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),
         qos: QosWeights::new(&machine.allocatable),
+        limits: NodeLimits::new(&settings, machine.memory, config.pod_pids_limit),
         cleanups: Cleanups::default(),
         machine,
         pressures: Pressures::default(),

@@ -9,7 +9,7 @@ use reconcile::FailureLog;
 use reconcile::informer::Store;
 use reconcile::queue::Queue;
 
-use crate::cgroup::QosWeights;
+use crate::cgroup::{NodeLimits, QosWeights};
 use crate::cleanups::Cleanups;
 use crate::cri::Cri;
 use crate::csi::Csi;
@@ -43,6 +43,8 @@ pub(crate) struct Shared {
     pub(crate) devices: Arc<DeviceManager>,
     /// The CPU weights of the QoS cgroups.
     pub(crate) qos: QosWeights,
+    /// The limits that protect the node from its pods.
+    pub(crate) limits: NodeLimits,
     /// Runs the blocking steps of pod teardown.
     pub(crate) cleanups: Cleanups,
     /// The extensions of an embedding program.

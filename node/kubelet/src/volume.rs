@@ -11,6 +11,7 @@
 //! The volumes in the pod's directory are brought up to date on every pod sync. [External](external) ones are set up
 //! once per mount.
 
+mod beneath;
 pub(crate) mod external;
 mod local;
 mod mount;
@@ -29,6 +30,7 @@ use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Vol
 pub use local::is_mounted_by_a_pod;
 pub use mount::{remove, unmount_below};
 
+use crate::budget::Budget;
 pub use crate::evict::disk_usage::disk_usage;
 use crate::pod::PodExt;
 use crate::pod_certificates::PodCertificates;
@@ -100,11 +102,12 @@ pub(crate) fn prepare_with(
     mut places: VolumeLocations,
     now: Timestamp,
 ) -> Result<VolumeLocations, Unmounted> {
+    let budget = &mut Budget::for_files();
     for volume in sources.pod.spec().volumes.iter().flatten() {
         if places.contains_key(&volume.name) {
             continue;
         }
-        let place = one(folder, volume, sources, certificates, now)
+        let place = one(folder, volume, sources, certificates, budget, now)
             .map_err(|cause| unmounted(&volume.name, &cause))?;
         places.insert(volume.name.clone(), place);
     }
@@ -123,6 +126,7 @@ fn one(
     volume: &Volume,
     sources: &Sources<'_>,
     certificates: Certificates<'_>,
+    budget: &mut Budget,
     now: Timestamp,
 ) -> Result<VolumeLocation, String> {
     let context = sources.pod.spec().security_context.as_ref();
@@ -148,8 +152,8 @@ fn one(
         }
         return Ok(VolumeLocation::Path(path));
     }
-    let mut files: Payload = payload::payload(volume, sources)?.unwrap_or_default();
-    files.extend(certificates.files(volume, sources)?);
+    let mut files: Payload = payload::limited(volume, sources, budget)?.unwrap_or_default();
+    files.extend(certificates.files(volume, sources, budget)?);
     if kind != CONFIG_MAP {
         // What may be secret does not touch the disk.
         mount::memory(&path, None).map_err(text)?;

@@ -127,3 +127,16 @@ fn services_are_told() {
     let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
     assert_eq!(all, expected.into());
 }
+
+#[test]
+fn variables_that_double_fail_the_container() {
+    let doubled = (0..40)
+        .map(|it| json!({"name": format!("V{}", it + 1), "value": format!("$(V{it})$(V{it})")}));
+    let env: Vec<Value> = doubled.collect();
+    let failure = made(json!({"name": "a", "env": env}), &[]).unwrap_err();
+    let expected = "the container's environment variables exceed the limit of 8 MiB";
+    assert_eq!(
+        failure,
+        Failure::new("CreateContainerConfigError", expected)
+    );
+}

@@ -75,7 +75,7 @@ fn stat(directory: &Dir, name: &CStr) -> io::Result<Option<Stat>> {
     }
 }
 
-fn allocated(stat: &Stat) -> i64 {
+pub(super) fn allocated(stat: &Stat) -> i64 {
     // The type of the field depends on the architecture.
     i64::try_from(i128::from(stat.st_blocks) * 512).unwrap_or(i64::MAX)
 }

@@ -7,6 +7,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,7 @@ use reconcile::events::EventType;
 use reconcile::pod_resources::TypedPod;
 use tokio::sync::watch;
 
-use super::disk_usage::disk_usage;
+use super::disk_usage::{allocated, disk_usage};
 use super::{PERIOD, REASON, rank};
 use crate::pod::{Kind, PodExt};
 use crate::sandbox::{self, UID};
@@ -47,8 +48,10 @@ struct Limits {
 struct Usage {
     /// Of emptyDirs on disk, by volume name.
     volumes: BTreeMap<String, i64>,
-    /// The writable layer and the logs of each container.
+    /// The writable layer, the logs and the termination messages of each container.
     containers: BTreeMap<String, i64>,
+    /// The pod's `/etc/hosts`.
+    hosts: i64,
 }
 
 /// Enforces a pod's limits, if it has any, until the pod ends.
@@ -105,15 +108,21 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
     let names = names.filter(|name| is_total_needed || limits.volumes.contains_key(*name));
     usage.volumes = names.map(|name| (name.clone(), 0)).collect();
     let settings = &shared.settings;
-    let volumes = volume::pod_folder(&settings.root_dir, pod.uid());
-    let volumes = volumes.join("volumes/kubernetes.io~empty-dir");
+    let folder = volume::pod_folder(&settings.root_dir, pod.uid());
+    let volumes = folder.join("volumes/kubernetes.io~empty-dir");
     let logs = sandbox::log_directory(&settings.pod_logs_dir, pod);
     let walk = tokio::task::spawn_blocking(move || {
-        for (parent, used) in [(volumes, &mut usage.volumes), (logs, &mut usage.containers)] {
-            for (name, bytes) in used {
+        let add = |parent: &Path, used: &mut BTreeMap<String, i64>| {
+            used.iter_mut().try_for_each(|(name, bytes)| {
                 *bytes = bytes.saturating_add(disk_usage(&parent.join(name))?);
-            }
-        }
+                io::Result::Ok(())
+            })
+        };
+        add(&volumes, &mut usage.volumes)?;
+        add(&logs, &mut usage.containers)?;
+        add(&folder.join("containers"), &mut usage.containers)?;
+        let hosts = rustix::fs::stat(folder.join("etc-hosts"));
+        usage.hosts = hosts.as_ref().map_or(0, allocated);
         Ok(usage)
     });
     walk.await?
@@ -185,7 +194,7 @@ impl Limits {
             ));
         }
         let parts = usage.volumes.values().chain(usage.containers.values());
-        let total = parts.copied().fold(0, i64::saturating_add);
+        let total = parts.copied().fold(usage.hosts, i64::saturating_add);
         if let Some(limit) = self.pod.as_ref().filter(|limit| total > limit.value()) {
             return Some(format!(
                 "Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "

@@ -1,4 +1,4 @@
-use super::expand;
+use super::{Budget, expand};
 
 #[test]
 fn names_are_replaced_and_others_left_alone() {
@@ -17,9 +17,11 @@ fn names_are_replaced_and_others_left_alone() {
         ("$$(A)", "$(A)"),
         ("$$$(A)", "$1"),
         ("$(A", "$(A"),
+        ("$(A)$($$", "1$($"),
         ("$A $", "$A $"),
         ("ü$(A)ü", "ü1ü"),
     ] {
-        assert_eq!(expand(text, lookup), expected, "{text:?}");
+        let expanded = expand(text, &mut Budget::for_variables(), lookup);
+        assert_eq!(expanded.as_deref(), Ok(expected), "{text:?}");
     }
 }

@@ -42,6 +42,8 @@ pub struct File {
     tls_cert_file: Option<PathBuf>,
     tls_private_key_file: Option<PathBuf>,
     pub(crate) rotate_certificates: Option<bool>,
+    pub(crate) pod_pids_limit: Option<i64>,
+    pub(crate) oom_score_adj: Option<i32>,
     authentication: Authentication,
     node_status_update_frequency: Option<String>,
     node_status_report_frequency: Option<String>,

@@ -26,12 +26,12 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("streamingConnectionIdleTimeout", "the kubelet does not close idle streams"),
     // Isolation and resources.
     no_effect("cgroupDriver", "cgroups are managed through cgroupfs").unless("cgroupfs"),
-    no_effect("kubeletCgroups systemCgroups kubeReservedCgroup systemReservedCgroup enforceNodeAllocatable qosReserved", "reservations lower the node's allocatable resources; no cgroup enforces them").unless("none"),
+    no_effect("kubeletCgroups systemCgroups kubeReservedCgroup systemReservedCgroup qosReserved", ONLY_PODS).unless("none"),
+    no_effect("enforceNodeAllocatable", ONLY_PODS).unless("pods"),
     no_effect("cpuManagerPolicy cpuManagerPolicyOptions cpuManagerReconcilePeriod reservedSystemCPUs topologyManagerPolicy topologyManagerPolicyOptions topologyManagerScope", "containers are not pinned to CPUs or NUMA nodes").unless("none"),
     no_effect("memoryManagerPolicy reservedMemory", "memory is not pinned to NUMA nodes").unless("None"),
     no_effect("cpuCFSQuota", "CPU limits are always enforced").unless("true"),
     no_effect("cpuCFSQuotaPeriod", "the period is 100ms").unless("100ms"),
-    no_effect("podPidsLimit", "the processes of a pod are not limited").unless("-1"),
     no_effect("podsPerCore", "only maxPods limits the number of pods").unless("0"),
     no_effect("failSwapOn", "the kubelet starts whether or not swap is on").unless("false"),
     no_effect("memorySwap", "the swap of containers cannot be configured"),
@@ -76,9 +76,9 @@ const FLAGS: &[Rule] = &[
     accepted("healthz-bind-address", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
     accepted("streaming-connection-idle-timeout", "the kubelet does not close idle streams"),
     accepted("cgroup-driver", "cgroups are managed through cgroupfs").unless("cgroupfs"),
-    accepted("kubelet-cgroups runtime-cgroups system-cgroups kube-reserved-cgroup system-reserved-cgroup enforce-node-allocatable qos-reserved", "reservations lower the node's allocatable resources; no cgroup enforces them").unless("none"),
+    accepted("kubelet-cgroups runtime-cgroups system-cgroups kube-reserved-cgroup system-reserved-cgroup qos-reserved", ONLY_PODS).unless("none"),
+    accepted("enforce-node-allocatable", ONLY_PODS).unless("pods"),
     accepted("cpu-manager-policy cpu-manager-policy-options cpu-manager-reconcile-period reserved-cpus topology-manager-policy topology-manager-policy-options topology-manager-scope memory-manager-policy reserved-memory", "containers are not pinned to CPUs or NUMA nodes").unless("none"),
-    accepted("pod-max-pids", "the processes of a pod are not limited").unless("-1"),
     accepted("pods-per-core", "only --max-pods limits the number of pods").unless("0"),
     accepted("fail-swap-on fail-cgroupv1 protect-kernel-defaults", "the kubelet does not check this at start").unless("false"),
     accepted("allowed-unsafe-sysctls", "pods with unsafe sysctls are rejected"),
@@ -91,7 +91,7 @@ const FLAGS: &[Rule] = &[
     accepted("cloud-provider provider-id", "the Node gets neither a provider ID nor the taint of an uninitialized node"),
     accepted("hairpin-mode make-iptables-util-chains", "the pod network is left to the runtime and kube-proxy"),
     accepted("volume-plugin-dir", "FlexVolume drivers are not supported"),
-    accepted("oom-score-adj max-open-files", "the limits of the kubelet's process are inherited"),
+    accepted("max-open-files", "the limits of the kubelet's process are inherited"),
     accepted("feature-gates", "no feature can be switched on or off"),
 ];
 
@@ -105,6 +105,7 @@ pub(crate) fn flags() -> Vec<Rule> {
     .concat()
 }
 
+const ONLY_PODS: &str = "reservations are enforced on all pods together, and on no other cgroup";
 const SHARED_DISK: &str = "images count towards nodefs, whose thresholds apply";
 
 /// Warns of the eviction signals that are skipped; `setting` names one in the form of its source.
@@ -129,7 +130,7 @@ pub(super) fn reservations(
     for (name, amount) in reserved {
         let is_allocatable = matches!(
             name.as_str(),
-            "cpu" | "memory" | "ephemeral-storage" | "pods"
+            "cpu" | "memory" | "ephemeral-storage" | "pods" | "pid"
         ) || name.starts_with("hugepages-");
         if !is_allocatable {
             warnings.add(setting(name), "this resource cannot be reserved");

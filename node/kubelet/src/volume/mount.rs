@@ -3,10 +3,9 @@
 use std::ffi::CString;
 use std::fs;
 use std::io;
-use std::os::fd::AsRawFd as _;
+use std::os::fd::OwnedFd;
 use std::path::Path;
 
-use rustix::fs::{Mode, OFlags};
 use rustix::mount::MountFlags;
 
 /// Mounts a file system in memory, of at most `size` bytes, unless something is mounted there.
@@ -37,17 +36,9 @@ pub(super) fn huge_pages(path: &Path, page_size: i64) -> io::Result<()> {
     Ok(())
 }
 
-/// Bind mounts `source`, which must be inside `root`, at `target`. It is opened first and checked afterwards, so that
-/// it cannot be swapped for a symlink in between.
-pub(super) fn bind(root: &Path, source: &Path, target: &Path) -> io::Result<()> {
-    let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let opened = rustix::fs::open(source, flags, Mode::empty())?;
-    let name = format!("/proc/self/fd/{}", opened.as_raw_fd());
-    if !fs::read_link(&name)?.starts_with(root) {
-        return Err(io::Error::other(
-            "subPath no longer resolves inside its volume",
-        ));
-    }
+/// Bind mounts an open file or directory at `target`.
+pub(super) fn bind(source: &OwnedFd, target: &Path) -> io::Result<()> {
+    let name = super::beneath::path_of(source);
     sys::mount::detach(target)?;
     if let Some(parent) = target.parent() {
         fs::create_dir_all(parent)?;
@@ -57,7 +48,7 @@ pub(super) fn bind(root: &Path, source: &Path, target: &Path) -> io::Result<()> 
     } else {
         fs::File::options().create(true).append(true).open(target)?;
     }
-    rustix::mount::mount_bind(name.as_str(), target)?;
+    rustix::mount::mount_bind(&name, target)?;
     Ok(())
 }
 

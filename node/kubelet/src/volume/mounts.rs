@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, Path};
 
 use k8s_openapi::api::core::v1::{Pod, VolumeMount};
 use proto::cri;
 
-use super::{VolumeLocation, VolumeLocations, external, mount};
+use super::{VolumeLocation, VolumeLocations, beneath, external, mount};
+use crate::budget::Budget;
 use crate::env::Variables;
 use crate::expand::expand;
 use crate::pod::{Member, PodExt};
@@ -176,7 +177,7 @@ fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String
     let path = match mount.sub_path_expr.as_deref() {
         Some(pattern) if !pattern.is_empty() => {
             let missing = std::cell::Cell::new(false);
-            let path = expand(pattern, |name| {
+            let path = expand(pattern, &mut Budget::for_sub_path(), |name| {
                 let value = variables.get(name).map(String::as_str);
                 missing.set(missing.get() || value.is_none());
                 value
@@ -184,7 +185,7 @@ fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String
             if missing.get() {
                 return Err(format!("missing value for {pattern:?}"));
             }
-            path
+            path.map_err(|error| error.to_string())?
         }
         _ => plain,
     };
@@ -207,19 +208,12 @@ fn within(volume: &Path, sub_path: &str, target: &Path) -> Result<(), String> {
     let fail = |error: std::io::Error| {
         format!("failed to prepare subPath for volumeMount {sub_path:?}: {error}")
     };
-    let root = volume.canonicalize().map_err(fail)?;
-    let mut place: PathBuf = root.clone();
-    for part in Path::new(sub_path) {
-        place.push(part);
-        if fs::symlink_metadata(&place).is_err() {
-            fs::create_dir(&place).map_err(fail)?;
-            let like = fs::metadata(&root).map_err(fail)?.permissions();
-            fs::set_permissions(&place, like).map_err(fail)?;
-        }
-        place = place.canonicalize().map_err(fail)?;
-        if !place.starts_with(&root) {
+    let source = match beneath::open_or_create(volume, Path::new(sub_path)) {
+        Err(beneath::Error::Outside) => {
             return Err(format!("subpath {sub_path:?} not within volume path"));
         }
-    }
-    mount::bind(&root, &place, target).map_err(fail)
+        Err(beneath::Error::Io(error)) => return Err(fail(error)),
+        Ok(source) => source,
+    };
+    mount::bind(&source, target).map_err(fail)
 }

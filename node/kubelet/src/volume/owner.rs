@@ -7,11 +7,13 @@ mod tests;
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::Pod;
+use rustix::fs::{AtFlags, FileType, Gid};
 
+use super::beneath;
 use crate::pod::PodExt as _;
 
 /// The permissions that files gain.
@@ -59,23 +61,26 @@ impl FsGroup {
 
 /// Changes a whole tree. The root comes last, so that it matches only once the walk is complete.
 pub(super) fn give(path: &Path, group: u32) -> io::Result<()> {
-    let metadata = fs::symlink_metadata(path)?;
-    if metadata.is_dir() {
-        for entry in fs::read_dir(path)? {
-            match give(&entry?.path(), group) {
-                // Another pod has removed it.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                given => given?,
-            }
+    beneath::walk(path, &|file, stat| {
+        if stat.st_gid != group {
+            rustix::fs::chownat(
+                file,
+                "",
+                None,
+                Some(Gid::from_raw(group)),
+                AtFlags::EMPTY_PATH,
+            )?;
         }
-    }
-    if metadata.gid() != group {
-        lchown(path, None, Some(group))?;
-    }
-    let more = if metadata.is_dir() { DIRECTORY } else { FILE };
-    let mode = metadata.mode() & 0o7777;
-    if mode | more != mode && !metadata.is_symlink() {
-        fs::set_permissions(path, fs::Permissions::from_mode(mode | more))?;
-    }
-    Ok(())
+        let more = match FileType::from_raw_mode(stat.st_mode) {
+            FileType::Symlink => 0,
+            FileType::Directory => DIRECTORY,
+            _ => FILE,
+        };
+        let mode = stat.st_mode & 0o7777;
+        if mode | more != mode {
+            let permissions = fs::Permissions::from_mode(mode | more);
+            fs::set_permissions(beneath::path_of(file), permissions)?;
+        }
+        Ok(())
+    })
 }

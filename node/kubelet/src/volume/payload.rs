@@ -14,6 +14,7 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, DownwardAPIVolumeFile, KeyToPath, Pod, ProjectedVolumeSource, Secret, Volume,
 };
 
+use crate::budget::Budget;
 use crate::pod::PodExt;
 use crate::pod_certificates::{Credentials, PodCertificates};
 use crate::references::Values;
@@ -61,8 +62,17 @@ pub struct Sources<'a> {
 ///
 /// # Errors
 ///
-/// If something is not there that has to be, in upstream's words.
+/// If something is not there that has to be, in upstream's words, or the files are too large.
 pub fn payload(volume: &Volume, sources: &Sources<'_>) -> Result<Option<Payload>, String> {
+    limited(volume, sources, &mut Budget::for_files())
+}
+
+/// As [`payload`], with a budget that all volumes of the pod share.
+pub(super) fn limited(
+    volume: &Volume,
+    sources: &Sources<'_>,
+    budget: &mut Budget,
+) -> Result<Option<Payload>, String> {
     let mut files = Payload::new();
     if let Some(source) = &volume.config_map {
         let set = Selection {
@@ -70,21 +80,25 @@ pub fn payload(volume: &Volume, sources: &Sources<'_>) -> Result<Option<Payload>
             mode: source.default_mode.unwrap_or(MODE),
             optional: source.optional == Some(true),
         };
-        files = sources.config_map(&source.name, &set)?;
+        files = sources.config_map(&source.name, &set, budget)?;
     } else if let Some(source) = &volume.secret {
         let set = Selection {
             items: source.items.as_deref(),
             mode: source.default_mode.unwrap_or(MODE),
             optional: source.optional == Some(true),
         };
-        files = sources.secret(source.secret_name.as_deref().unwrap_or_default(), &set)?;
+        files = sources.secret(
+            source.secret_name.as_deref().unwrap_or_default(),
+            &set,
+            budget,
+        )?;
     } else if let Some(source) = &volume.downward_api {
         let mode = source.default_mode.unwrap_or(MODE);
         for item in source.items.iter().flatten() {
-            files.insert(item.path.clone(), sources.downward(item, mode)?);
+            files.insert(item.path.clone(), sources.downward(item, mode, budget)?);
         }
     } else if let Some(source) = &volume.projected {
-        files = sources.projected(source)?;
+        files = sources.projected(source, budget)?;
     } else {
         return Ok(None);
     }
@@ -100,7 +114,12 @@ pub(crate) struct Certificates<'a> {
 
 impl Certificates<'_> {
     /// The files of a volume's trust bundles and pod certificates, which [`payload`] leaves out.
-    pub(crate) fn files(self, volume: &Volume, sources: &Sources<'_>) -> Result<Payload, String> {
+    pub(crate) fn files(
+        self,
+        volume: &Volume,
+        sources: &Sources<'_>,
+        budget: &mut Budget,
+    ) -> Result<Payload, String> {
         let mut files = Payload::new();
         let Some(projected) = &volume.projected else {
             return Ok(files);
@@ -109,6 +128,7 @@ impl Certificates<'_> {
         for (index, source) in projected.sources.iter().flatten().enumerate() {
             if let Some(source) = &source.cluster_trust_bundle {
                 let anchors = trust_bundles::project(source, self.bundles)?;
+                charge(budget, anchors.len())?;
                 files.insert(source.path.clone(), file(&anchors));
             }
             if let Some(source) = &source.pod_certificate {
@@ -136,25 +156,40 @@ struct Selection<'a> {
 }
 
 impl Sources<'_> {
-    fn config_map(&self, name: &str, set: &Selection<'_>) -> Result<Payload, String> {
+    fn config_map(
+        &self,
+        name: &str,
+        set: &Selection<'_>,
+        budget: &mut Budget,
+    ) -> Result<Payload, String> {
         let map = self.values.config_maps.get(name).and_then(Option::as_ref);
         match map {
-            Some(map) => select(bytes(map), set, "configmap"),
+            Some(map) => select(bytes(map), set, "configmap", budget),
             None if set.optional => Ok(Payload::new()),
             None => Err(format!("configmap {name:?} not found")),
         }
     }
 
-    fn secret(&self, name: &str, set: &Selection<'_>) -> Result<Payload, String> {
+    fn secret(
+        &self,
+        name: &str,
+        set: &Selection<'_>,
+        budget: &mut Budget,
+    ) -> Result<Payload, String> {
         let secret = self.values.secrets.get(name).and_then(Option::as_ref);
         match secret {
-            Some(secret) => select(secret_bytes(secret), set, "secret"),
+            Some(secret) => select(secret_bytes(secret), set, "secret", budget),
             None if set.optional => Ok(Payload::new()),
             None => Err(format!("secret {name:?} not found")),
         }
     }
 
-    fn downward(&self, item: &DownwardAPIVolumeFile, mode: i32) -> Result<File, String> {
+    fn downward(
+        &self,
+        item: &DownwardAPIVolumeFile,
+        mode: i32,
+        budget: &mut Budget,
+    ) -> Result<File, String> {
         let text = if let Some(field) = &item.field_ref {
             let path = &field.field_path;
             downward_api::field(self.pod, path, self.ips, self.host_ips)
@@ -167,6 +202,7 @@ impl Sources<'_> {
         } else {
             String::new()
         };
+        charge(budget, text.len())?;
         Ok(File {
             data: text.into_bytes(),
             mode: bits(item.mode.unwrap_or(mode)),
@@ -174,7 +210,11 @@ impl Sources<'_> {
         })
     }
 
-    fn projected(&self, source: &ProjectedVolumeSource) -> Result<Payload, String> {
+    fn projected(
+        &self,
+        source: &ProjectedVolumeSource,
+        budget: &mut Budget,
+    ) -> Result<Payload, String> {
         let mode = source.default_mode.unwrap_or(MODE);
         let mut files = Payload::new();
         for source in source.sources.iter().flatten() {
@@ -184,21 +224,22 @@ impl Sources<'_> {
                     mode,
                     optional: source.optional == Some(true),
                 };
-                files.extend(self.config_map(&source.name, &set)?);
+                files.extend(self.config_map(&source.name, &set, budget)?);
             } else if let Some(source) = &source.secret {
                 let set = Selection {
                     items: source.items.as_deref(),
                     mode,
                     optional: source.optional == Some(true),
                 };
-                files.extend(self.secret(&source.name, &set)?);
+                files.extend(self.secret(&source.name, &set, budget)?);
             } else if let Some(source) = &source.downward_api {
                 for item in source.items.iter().flatten() {
-                    files.insert(item.path.clone(), self.downward(item, mode)?);
+                    files.insert(item.path.clone(), self.downward(item, mode, budget)?);
                 }
             } else if let Some(source) = &source.service_account_token {
                 let token = self.tokens.get(source);
                 let token = token.ok_or("failed to fetch token")?;
+                charge(budget, token.len())?;
                 files.insert(source.path.clone(), self.credential(token, mode));
             }
         }
@@ -249,23 +290,39 @@ fn secret_bytes(secret: &Secret) -> BTreeMap<&str, &[u8]> {
         .collect()
 }
 
-fn select(data: BTreeMap<&str, &[u8]>, set: &Selection<'_>, kind: &str) -> Result<Payload, String> {
-    let file = |data: &[u8], mode: i32| File {
-        data: data.to_vec(),
-        mode: bits(mode),
-        user: None,
+/// Takes the pages of a file from the budget.
+fn charge(budget: &mut Budget, bytes: usize) -> Result<(), String> {
+    let pages = bytes.max(1).next_multiple_of(4096);
+    budget.spend(pages).map_err(|error| error.to_string())
+}
+
+fn select(
+    data: BTreeMap<&str, &[u8]>,
+    set: &Selection<'_>,
+    kind: &str,
+    budget: &mut Budget,
+) -> Result<Payload, String> {
+    let mut file = |data: &[u8], mode: i32| {
+        charge(budget, data.len()).map(|()| File {
+            data: data.to_vec(),
+            mode: bits(mode),
+            user: None,
+        })
     };
     let Some(items) = set.items.filter(|items| !items.is_empty()) else {
         let all = data.into_iter();
-        return Ok(all
-            .map(|(key, data)| (key.to_owned(), file(data, set.mode)))
-            .collect());
+        return all
+            .map(|(key, data)| Ok((key.to_owned(), file(data, set.mode)?)))
+            .collect();
     };
     let mut files = Payload::new();
     for item in items {
         match data.get(item.key.as_str()) {
             Some(data) => {
-                files.insert(item.path.clone(), file(data, item.mode.unwrap_or(set.mode)));
+                files.insert(
+                    item.path.clone(),
+                    file(data, item.mode.unwrap_or(set.mode))?,
+                );
             }
             None if set.optional => {}
             None => {

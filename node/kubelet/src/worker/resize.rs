@@ -34,7 +34,7 @@ impl Worker {
         self.resize_error = None;
         self.memory.resized.insert(id.to_owned(), amounts(&member));
         // Setup has raised the pod's limits. On cgroup v1, its CPU quota can be lowered only after its containers'.
-        if let Err(error) = cgroup::prepare(&self.shared.settings, pod) {
+        if let Err(error) = cgroup::prepare(&self.shared.settings, &self.shared.limits, pod) {
             tracing::warn!(pod = pod.full_name(), %error, "failed to resize the pod cgroup");
         }
         Ok(())

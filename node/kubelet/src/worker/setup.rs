@@ -39,7 +39,7 @@ impl Worker {
             self.fail(pod, "FailedMount", &error.to_string());
             after(INITIAL_BACKOFF)
         })?;
-        if let Err(error) = cgroup::prepare(&self.shared.settings, pod) {
+        if let Err(error) = cgroup::prepare(&self.shared.settings, &self.shared.limits, pod) {
             let message = format!("failed to create the pod's cgroup: {error}");
             self.fail(pod, "FailedCreatePodContainer", &message);
             return Err(after(RETRY_INTERVAL));

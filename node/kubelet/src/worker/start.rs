@@ -265,6 +265,7 @@ impl Worker {
         devices.add_variables(&mut variables);
         let hosts = self.hosts(pod, &ips);
         let invalid = |message: String| fail(Failure::new("CreateContainerConfigError", message));
+        container::command_line(member, &variables).map_err(|error| invalid(error.to_string()))?;
         for warning in propagation::prepare(pod, member, &places).map_err(invalid)? {
             self.container_event(
                 pod,

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use proto::cri::DnsConfig;
@@ -25,6 +26,14 @@ pub(super) fn set_owner(directory: &Path, uid: u32, gid: u32) -> io::Result<()> 
     ["hostname", "hosts", "resolv.conf"]
         .iter()
         .try_for_each(|name| std::os::unix::fs::chown(directory.join(name), Some(uid), Some(gid)))
+}
+
+/// The bytes by which containers have enlarged them. `hosts` is left out: its size is the machine's, and pods have the
+/// kubelet's.
+pub(super) fn growth(directory: &Path) -> u64 {
+    const USUAL_SIZE: u64 = 64 << 10;
+    let size = |name| fs::metadata(directory.join(name)).map_or(0, |it| it.blocks() * 512);
+    (size("hostname") + size("resolv.conf")).saturating_sub(USUAL_SIZE)
 }
 
 fn resolv_conf(dns: &DnsConfig) -> String {

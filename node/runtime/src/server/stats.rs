@@ -1,5 +1,5 @@
 //! CRI container and pod stats: CPU and memory from cgroups, network from the pod's namespace, and disk from the
-//! container's writable layer.
+//! container's writable layer, with the other files of the runtime's that it can write to.
 
 use std::fs;
 use std::path::Path;
@@ -20,8 +20,10 @@ impl Runtime {
         let groups = self.tree.group(&container::group(&pod, &record.id));
         let running = matches!(*container.state.borrow(), State::Running(_));
         let usage = (running && !groups.is_empty()).then(|| usage::read(&groups));
-        let upper = self.paths.container(&record.id).join("upper");
-        let (bytes, files) = disk(&upper);
+        let directory = self.paths.container(&record.id);
+        let [layer, volumes] = ["upper", "volumes"].map(|name| disk(&directory.join(name)));
+        let bytes = layer.0 + volumes.0 + super::files::growth(&self.paths.pod(&record.pod));
+        let files = layer.1 + volumes.1;
         Ok(ContainerStats {
             attributes: Some(ContainerAttributes {
                 id: record.id,

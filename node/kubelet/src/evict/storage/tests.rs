@@ -31,6 +31,7 @@ fn volumes_are_checked_first_then_the_pod_then_its_containers() {
         limits.excess(&Usage {
             volumes: [("v".to_owned(), v << 20)].into(),
             containers: [("a".to_owned(), a << 20), ("b".to_owned(), b << 20)].into(),
+            hosts: 0,
         })
     };
     assert_eq!(excess(1, 2, 1), None);

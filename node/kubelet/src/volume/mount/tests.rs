@@ -5,7 +5,7 @@ use rustix::thread::UnshareFlags;
 
 use super::*;
 use crate::volume::payload::{File, Payload};
-use crate::volume::{mounts, writer};
+use crate::volume::{beneath, mounts, writer};
 
 /// Runs `test` on a thread with its own mount namespace, in a directory whose path has a space.
 pub(in crate::volume) fn in_mount_namespace(test: impl FnOnce(&Path) + Send) {
@@ -30,11 +30,12 @@ fn removing_a_pod_behind_a_symlink_keeps_the_files_of_its_sub_paths() {
         fs::create_dir_all(root.join("real/pod/memory")).unwrap();
         std::os::unix::fs::symlink("real", root.join("kubelet")).unwrap();
         let pod = root.join("kubelet/pod");
+        let open = |path| beneath::open_or_create(&volume, Path::new(path)).unwrap();
         // Each container restart repeats these.
         for _ in 0..2 {
             memory(&pod.join("memory"), None).unwrap();
-            bind(&volume, &volume.join("part"), &pod.join("sub/0")).unwrap();
-            bind(&volume, &volume.join("part/file"), &pod.join("sub/1")).unwrap();
+            bind(&open("part"), &pod.join("sub/0")).unwrap();
+            bind(&open("part/file"), &pod.join("sub/1")).unwrap();
         }
         let table = sys::mount::table().unwrap();
         let ours = table.iter().filter(|mount| mount.point.starts_with(root));

@@ -81,3 +81,14 @@ fn projections_lie_side_by_side() {
         made(json!({ "name": "v", "projected": { "sources": sources, "defaultMode": 0o600 } }));
     assert_eq!(shown(&files.unwrap()), ["name 600 web", "one 600 1"]);
 }
+
+#[test]
+fn a_key_cannot_be_repeated_without_limit() {
+    let volume = |count: usize| {
+        let items = (0..count).map(|it| json!({"key": "one", "path": it.to_string()}));
+        json!({"name": "v", "configMap": {"name": "c", "items": items.collect::<Value>()}})
+    };
+    assert_eq!(made(volume(16_384)).unwrap().len(), 16_384);
+    let error = made(volume(16_385)).unwrap_err();
+    assert!(error.ends_with("exceed the limit of 64 MiB"), "{error}");
+}

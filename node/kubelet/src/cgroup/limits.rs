@@ -1,0 +1,88 @@
+//! The limits that keep pods from taking the memory and the process IDs that the node needs.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use api::quantity::Quantity;
+
+use super::{MOUNT, UNIFIED, class_path, set, uses_more_than};
+use crate::resources::Class;
+use crate::settings::Settings;
+
+/// Without a reservation, the node keeps one in this many process IDs. That is less than `pid.available` evicts at.
+const DEFAULT_PID_SHARE: i64 = 32;
+
+/// The limits of all pods together, and of each one's processes.
+#[derive(Debug)]
+pub(crate) struct NodeLimits {
+    memory: i64,
+    pids: Option<i64>,
+    pod_pids: Option<i64>,
+}
+
+impl NodeLimits {
+    /// `memory` is the node's capacity.
+    pub(crate) fn new(settings: &Settings, memory: i64, pod_pids: Option<i64>) -> Self {
+        let reserved = |name| Some(Quantity::parse(settings.reserved.get(name)?).ok()?.value());
+        let read = |name| {
+            let text = fs::read_to_string(Path::new("/proc/sys/kernel").join(name));
+            text.ok()?.trim().parse::<i64>().ok()
+        };
+        let pids = ["pid_max", "threads-max"]
+            .into_iter()
+            .filter_map(read)
+            .min();
+        Self {
+            memory: memory
+                .saturating_sub(reserved("memory").unwrap_or(0))
+                .max(0),
+            pids: pids.map(|all| {
+                let kept = reserved("pid").unwrap_or(all / DEFAULT_PID_SHARE);
+                all.saturating_sub(kept).max(0)
+            }),
+            pod_pids,
+        }
+    }
+
+    /// Sets them for a pod whose cgroup is `path`.
+    ///
+    /// # Errors
+    ///
+    /// If a limit on the pod's processes is configured and cannot be set.
+    pub(super) fn apply(&self, settings: &Settings, path: &str) -> io::Result<()> {
+        let all = class_path(settings, Class::Guaranteed);
+        let (memory, cgroup) = (self.memory.to_string(), directory("memory", &all));
+        let pids = self.pids.map(|it| it.to_string());
+        for (file, value) in [
+            (cgroup.join("memory.limit_in_bytes"), Some(&memory)),
+            // The kernel would meet a limit below the usage by killing pods.
+            (
+                cgroup.join("memory.max"),
+                Some(&memory).filter(|it| !uses_more_than(&cgroup, it)),
+            ),
+            (directory("pids", &all).join("pids.max"), pids.as_ref()),
+        ] {
+            // A rootless node may lack the controller.
+            if let Some(value) = value.filter(|_| file.exists()) {
+                set(&file, value);
+            }
+        }
+        let Some(limit) = self.pod_pids else {
+            return Ok(());
+        };
+        let file = directory("pids", path).join("pids.max");
+        fs::write(&file, limit.to_string()).map_err(|error| {
+            let text = format!("failed to set podPidsLimit in {}: {error}", file.display());
+            io::Error::new(error.kind(), text)
+        })
+    }
+}
+
+fn directory(controller: &str, cgroup: &str) -> PathBuf {
+    let hierarchy = match Path::new(UNIFIED).exists() {
+        true => PathBuf::from(MOUNT),
+        false => Path::new(MOUNT).join(controller),
+    };
+    hierarchy.join(cgroup.trim_start_matches('/'))
+}
