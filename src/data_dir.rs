@@ -32,6 +32,8 @@ pub(crate) const NODE_ID: &str = "pintle.id";
 pub(crate) const NODE_NAME: &str = "pintle.node";
 /// Records where the server keeps its snapshots. A purge leaves the snapshots themselves.
 pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
+/// Counts the starts in a row that have crashed, and the present one.
+pub(crate) const CRASHES: &str = "pintle.crashes";
 /// The store member's files.
 pub(crate) const MEMBER: &str = "store/member";
 /// Lists the entries that were there first, one on each line.
@@ -58,6 +60,7 @@ const CLUSTER_ENTRIES: &[&str] = &[
     membership::NAME,
     NODE_NAME,
     SNAPSHOT_TARGET,
+    CRASHES,
     lifecycle::NAME,
     PREEXISTING,
     lock::NAME,

@@ -36,6 +36,8 @@ pub(crate) mod rbac;
 mod refusal;
 mod renewal;
 pub(crate) mod role_args;
+mod runtimes;
+mod safe_mode;
 mod serve;
 pub(crate) mod service_cidr;
 pub(crate) mod shared_flags;
@@ -49,7 +51,6 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Context;
 use futures::{FutureExt as _, future};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
@@ -64,6 +65,8 @@ use cluster_cidr::ClusterCidr;
 use flags::ServerFlags;
 use log::LogFlags;
 use node_config::{NodeConfig, NodeFlags};
+use runtimes::Runtimes;
+use safe_mode::CrashCount;
 use service_cidr::ServiceCidr;
 
 /// How long node components get at shutdown to send their last updates to the API server.
@@ -139,16 +142,18 @@ impl Up {
         addons::settle(&self.data_dir)?;
         encryption::settle(&self.data_dir)?;
         self.server.snapshots.record(&self.data_dir)?;
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .thread_stack_size(apiserver::run::THREAD_STACK)
-            .enable_all()
-            .build()
-            .context("failed to start the async runtime")?;
+        let runtimes = Runtimes::start()?;
         self.node.warn_unused(self.server.no_node);
         role_args::log(warnings);
-        runtime
-            .block_on(self.run_until_signal(node_config))?
-            .finish()
+        let crashes = CrashCount::begin(&self.data_dir, self.server.safe_mode);
+        let counting = runtimes.api.spawn(crashes.end_when_stable());
+        let exit = runtimes.api.block_on(async {
+            let exit = self.run_until_signal(node_config, &runtimes).await;
+            counting.abort();
+            let _ = counting.await;
+            exit
+        });
+        exit?.finish()
     }
 
     /// Checks the flags for snapshots and for the roles, and returns the warnings about them.
@@ -158,7 +163,11 @@ impl Up {
         Ok([self.server.roles.check()?, self.node.roles.check()?].concat())
     }
 
-    async fn run_until_signal(&self, node_config: Option<NodeConfig>) -> anyhow::Result<Exit> {
+    async fn run_until_signal(
+        &self,
+        node_config: Option<NodeConfig>,
+        runtimes: &Runtimes,
+    ) -> anyhow::Result<Exit> {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let node_config = node_config.as_ref();
@@ -172,7 +181,10 @@ impl Up {
         tokio::pin!(moved);
         let peer = self.refresh_membership()?;
         let peer = peer.as_ref();
-        let _firewall = firewall::start(node_config, peer);
+        let _firewall = {
+            let _entered = runtimes.node.enter();
+            firewall::start(node_config, peer)
+        };
         let pki = self.certificates(node_config)?;
         if let Some(peer) = peer.filter(|peer| peer.is_contested) {
             let interrupted = async {
@@ -188,7 +200,7 @@ impl Up {
         let (ready, api_ready) = oneshot::channel();
         let serving = self.serve(&pki, node_config, peer, stopped, ready);
         tokio::pin!(serving);
-        let starting = self.start_components(&pki, node_config, peer, api_ready);
+        let starting = self.start_components(&pki, node_config, peer, api_ready, runtimes);
         tokio::pin!(starting);
         let mut running: Option<CancellationToken> = None;
         let mut components = JoinSet::new();

@@ -7,7 +7,7 @@ use apiserver::flags::Options;
 use super::addons::Addon;
 use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
-use super::{Up, encryption, imported};
+use super::{Up, encryption, imported, safe_mode};
 use crate::data_dir::membership::Peer;
 
 impl Up {
@@ -72,6 +72,9 @@ impl Up {
         super::role_args::log(&warnings);
         let addons = self.server.addons.enabled(&self.data_dir);
         options.enforces_network_policy = addons.has(Addon::NetworkPolicy);
+        if self.server.safe_mode {
+            safe_mode::restrict(&mut options);
+        }
         Ok(options)
     }
 }

@@ -16,8 +16,9 @@ use super::cluster_cidr::ClusterCidr;
 use super::greeting::next_steps;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
+use super::runtimes::Runtimes;
 use super::service_cidr::ServiceCidr;
-use super::{Up, memory, rbac, say, usage};
+use super::{Up, memory, rbac, safe_mode, say, usage};
 use crate::admin_kubeconfig::Access;
 use crate::control_plane;
 use crate::data_dir::membership::Peer;
@@ -40,6 +41,7 @@ impl Up {
         node_config: Option<&NodeConfig>,
         peer: Option<&Peer>,
         api_ready: oneshot::Receiver<Ready>,
+        runtimes: &Runtimes,
     ) -> anyhow::Result<Running> {
         let began = Instant::now();
         // If it never becomes ready, `serve` returns the error.
@@ -49,6 +51,23 @@ impl Up {
         let stop = CancellationToken::new();
         let pods = ClusterCidr::read(&self.data_dir)?;
         let admin = rbac::client(&server, "system:apiserver", &["system:masters"]);
+        let host = match address.ip() {
+            ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
+            ip => ip,
+        };
+        let url = format!("https://{}", SocketAddr::new(host, address.port()));
+        if self.server.safe_mode {
+            Access::new(url.clone(), pki).write(&self.data_dir)?;
+            let next_steps = next_steps(&url, &self.data_dir, "events --all-namespaces");
+            say(&format!("{next_steps}\n\n{}", safe_mode::GREETING));
+            notify::ready();
+            let components = JoinSet::new();
+            return Ok(Running {
+                stop,
+                components,
+                admin,
+            });
+        }
         let enabled = self.server.addons.enabled(&self.data_dir);
         let privileged = rbac::client(&server, "system:pintle-addons", &["system:masters"]);
         let addons = Arc::new(Controllers::new(privileged.clone(), enabled.clone()));
@@ -56,27 +75,31 @@ impl Up {
         let mut ports = self.server.ports();
         ports.extend(node_config.map(NodeConfig::kubelet_port).transpose()?);
         let manifests = self.server.addons.manifests(&self.data_dir);
-        addons.start(
-            node_config.map(|_| annotations.clone()),
-            ports,
-            manifests,
-            &stop,
-        );
-        let flags = (&self.server, pods);
-        let controlling = control_plane::run(&server, pki, flags, peer, addons.clone(), &stop)?;
-        let controlling = tokio::spawn(controlling);
+        let controlling = {
+            let _entered = runtimes.controllers.enter();
+            addons.start(
+                node_config.map(|_| annotations.clone()),
+                ports,
+                manifests,
+                &stop,
+            );
+            usage::start(&server, &stop);
+            let flags = (&self.server, pods);
+            tokio::spawn(control_plane::run(
+                &server,
+                pki,
+                flags,
+                peer,
+                addons.clone(),
+                &stop,
+            )?)
+        };
         // A shutdown waits for the components, and so for the Leases to be released.
         let released = async move {
             let _ = controlling.await;
             anyhow::anyhow!("controller manager and scheduler exited")
         };
-        usage::start(&server, &stop);
         crate::join::admit_nodes(&server, &self.data_dir, &stop).await;
-        let host = match address.ip() {
-            ip if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
-            ip => ip,
-        };
-        let url = format!("https://{}", SocketAddr::new(host, address.port()));
         Access::new(url.clone(), pki).write(&self.data_dir)?;
         let Some(node_config) = node_config else {
             super::dns::allow_nodes(&server, &stop);
@@ -108,7 +131,10 @@ impl Up {
             reserved_ports: self.server.ports(),
         };
         let own = Some(OwnServer { server, agents });
-        let mut components = node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?;
+        let mut components = {
+            let _entered = runtimes.node.enter();
+            node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?
+        };
         components.spawn(released);
         let (name, ready) = (node_config.name.clone(), node_config.ready(admin.clone()));
         let greeting = next_steps(&url, &self.data_dir, "nodes");

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use apiserver::server::Server;
 use dns::{Dns, NodeDns, Ports};
 use kube::Client;
+use nftables::Prefix;
 use proxy::LocalDns;
 use reconcile::supervise;
 use tokio::sync::watch;
@@ -18,13 +19,21 @@ use super::service_cidr::ServiceCidr;
 
 /// The cluster domain.
 pub(super) const ZONE: &str = "cluster.local";
+/// Where a CNI plugin may take pods' addresses from, beside the cluster CIDR.
+const PRIVATE_NETWORKS: [&str; 5] = [
+    "10.0.0.0/8",
+    "100.64.0.0/10",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "fc00::/7",
+];
 
 /// Starts this node's DNS server. The result holds its addresses while it serves.
 pub(super) fn start(
     proxy: Client,
     server: Option<Arc<Server>>,
     node_config: &NodeConfig,
-    services: ServiceCidr,
+    (services, pods): (ServiceCidr, Prefix),
     stop: &CancellationToken,
 ) -> watch::Receiver<Option<LocalDns>> {
     let (address, cluster_ip) = (node_config.address, services.dns());
@@ -44,6 +53,12 @@ pub(super) fn start(
             tcp: SocketAddr::new(address, ports.tcp),
         }));
     };
+    let own = pods.to_string();
+    let others = PRIVATE_NETWORKS
+        .iter()
+        .filter(|_| !node_config.has_own_bridge());
+    let networks = others.copied().chain([own.as_str()]);
+    let networks = networks.filter_map(|it| it.parse().ok()).collect();
     let stop = stop.clone();
     tokio::spawn(async move {
         let granted = async {
@@ -52,7 +67,7 @@ pub(super) fn start(
             Some(rbac::dns(&server, &stop).await)
         };
         let publisher = stop.run_until_cancelled(granted).await.flatten();
-        let dns = NodeDns::new(dns, publisher, report);
+        let dns = NodeDns::new(dns, publisher, report).only_for(networks);
         supervise(vec![Arc::new(dns)], proxy, stop).await;
     });
     receiver

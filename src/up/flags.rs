@@ -26,6 +26,9 @@ pub(crate) struct ServerFlags {
     /// Run only the control plane (store, API server, controllers, scheduler); does not require root
     #[arg(long)]
     pub(crate) no_node: bool,
+    /// Run only the store and the API, on loopback and without admission webhooks or policies, to delete an object that crashes the server; pods keep running
+    #[arg(long)]
+    pub(crate) safe_mode: bool,
     /// IPv4 range for the cluster IPs of Services; only a new cluster can choose it [default: 10.96.0.0/12]
     #[arg(long)]
     pub(crate) service_cidr: Option<ServiceCidr>,
@@ -63,6 +66,10 @@ impl ServerFlags {
 
     /// Where the API server listens.
     pub(crate) fn listens_at(&self, peer: Option<&Peer>) -> IpAddr {
+        // Requests would get past the webhooks and policies that protect the cluster.
+        if self.safe_mode {
+            return Ipv4Addr::LOCALHOST.into();
+        }
         let is_alone = peer.is_none_or(|peer| peer.address.ip().is_loopback());
         let own = match self.no_node && is_alone {
             true => Ipv4Addr::LOCALHOST,

@@ -68,16 +68,21 @@ impl NodeConfig {
         }
     }
 
+    /// Whether Pintle gives the pods their addresses.
+    pub(super) fn has_own_bridge(&self) -> bool {
+        self.runtime.is_none() && self.cni_conf_dir.is_none()
+    }
+
     /// The kubelet's HTTPS port.
     pub(crate) fn kubelet_port(&self) -> anyhow::Result<u16> {
-        Ok(self.roles.kubelet(Vec::new())?.port)
+        Ok(self.roles.kubelet(Vec::new())?.settings.port)
     }
 
     fn kubelet(
         &self,
         tls: &KubeletTlsConfig,
         services: ServiceCidr,
-    ) -> anyhow::Result<kubelet::Settings> {
+    ) -> anyhow::Result<kubelet::Config> {
         let mut own = vec![
             format!("--cluster-dns={}", services.dns()),
             format!("--cluster-domain={ZONE}"),
@@ -89,14 +94,15 @@ impl NodeConfig {
                 .as_deref()
                 .map(|path| path_flag("pod-manifest-path", path)),
         );
-        let mut settings = self.roles.kubelet(own)?;
+        let mut config = self.roles.kubelet(own)?;
+        let mut settings = config.settings;
         settings
             .certificate
             .get_or_insert_with(|| (tls.cert_file.clone(), tls.key_file.clone()));
         settings
             .client_ca_file
             .get_or_insert_with(|| tls.client_ca_file.clone());
-        Ok(kubelet::Settings {
+        config.settings = kubelet::Settings {
             node_name: self.name.clone(),
             node_ips: vec![self.address],
             runtime_endpoint: self.endpoint(),
@@ -104,7 +110,8 @@ impl NodeConfig {
             pod_logs_dir: self.data_dir.join("logs"),
             cgroup_root: self.id.cgroup_root(),
             ..settings
-        })
+        };
+        Ok(config)
     }
 }
 
@@ -168,8 +175,7 @@ pub(crate) fn start(
     let pods = cluster_cidr.network;
     tokio::spawn(cluster_cidr.report_exhaustion(client.clone(), node_config.name.clone()));
     // CNI plugins may route pod addresses that are not known here.
-    let has_own_bridge = node_config.runtime.is_none() && node_config.cni_conf_dir.is_none();
-    let forwarded = (has_own_bridge && node_config.firewall_rules).then_some(pods);
+    let forwarded = (node_config.has_own_bridge() && node_config.firewall_rules).then_some(pods);
     let state_dir = node_config.id.firewall_dir();
     let uplink = Uplink::prepare(node_config.address, services.0, forwarded, &state_dir)
         .context("failed to record the state of IP forwarding")?;
@@ -186,7 +192,7 @@ pub(crate) fn start(
             tokio::spawn(stop.clone().run_until_cancelled_owned(importing));
         }
     }
-    let (settings, shutdown) = (
+    let (config, shutdown) = (
         node_config.kubelet(tls, services)?,
         node_config.shutdown.subscribe(),
     );
@@ -197,15 +203,15 @@ pub(crate) fn start(
         may_enforce_policies: true,
         reserved_ports: Vec::new(),
     });
-    context.reserved_ports.push(settings.port);
+    context.reserved_ports.push(config.settings.port);
     let hooks = agents::start(context, client.clone(), node_config, services, stop);
-    let serving = kubelet::serve_with_hooks(settings, client, stop.clone(), shutdown, hooks);
+    let serving = config.serve(client, stop.clone(), shutdown, hooks);
     spawn_component(&mut components, "kubelet", serving);
     // A server has started it before its store.
     if node_config.firewall_rules && server.is_none() {
         tokio::spawn(super::firewall::of(node_config).run(stop.clone()));
     }
-    let local_dns = dns::start(proxy.clone(), server, node_config, services, stop);
+    let local_dns = dns::start(proxy.clone(), server, node_config, (services, pods), stop);
     let node = node_config.name.clone();
     let routes = PodRoutes { node: node.clone() };
     let rules = Proxy {

@@ -10,6 +10,7 @@
 mod addons;
 mod chaos;
 mod cluster;
+mod containment;
 mod flags;
 mod import;
 mod join;

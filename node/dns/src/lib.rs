@@ -8,6 +8,7 @@
 //! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
 //! expect. Queries are served from memory and never cause a request to the API server.
 
+mod clients;
 mod config;
 mod forward;
 mod model;
@@ -26,6 +27,7 @@ use kube::Client;
 use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
+use crate::clients::Clients;
 use crate::forward::Forwarder;
 pub use crate::node::NodeDns;
 pub use crate::serve::Ports;
@@ -59,7 +61,7 @@ impl Controller for Dns {
         let announce = |ports, source: Arc<Source>, _| async move {
             publish::keep(publisher, self, ports, &source.published).await;
         };
-        let ended = self.serve(&client, &stop, announce).await;
+        let ended = self.serve(&client, Arc::default(), &stop, announce).await;
         if stop.is_cancelled() {
             publish::withdraw(&client, self).await;
         }
@@ -72,6 +74,7 @@ impl Dns {
     async fn serve<F: Future<Output = ()>>(
         &self,
         client: &Client,
+        clients: Arc<Clients>,
         stop: &CancellationToken,
         announce: impl FnOnce(Ports, Arc<Source>, Arc<Forwarder>) -> F,
     ) -> Result<(), Error> {
@@ -83,11 +86,12 @@ impl Dns {
         let serving = async {
             // Before, names that exist would be denied.
             source.synced().await;
-            let (mut server, ports) = serve::start(self.listen, source.clone(), forwarder.clone())
-                .await
-                .map_err(|error| {
-                    Error::Malformed(format!("failed to listen on {}: {error}", self.listen))
-                })?;
+            let (mut server, ports) =
+                serve::start(self.listen, clients, source.clone(), forwarder.clone())
+                    .await
+                    .map_err(|error| {
+                        Error::Malformed(format!("failed to listen on {}: {error}", self.listen))
+                    })?;
             let publishing = announce(ports, source.clone(), forwarder);
             let served = tokio::select! {
                 ended = server.block_until_done() => ended,

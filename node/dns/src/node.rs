@@ -7,16 +7,19 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use ipnet::IpNet;
 use kube::Client;
 use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
+use crate::clients::Clients;
 use crate::{Dns, Ports, config, publish};
 
 /// A DNS server that reports its ports instead of relying on the Service's endpoints.
 pub struct NodeDns {
     dns: Dns,
     publisher: Option<Client>,
+    pods: Option<Vec<IpNet>>,
     report: Arc<dyn Fn(Option<Ports>) + Send + Sync>,
 }
 
@@ -31,8 +34,16 @@ impl NodeDns {
         Self {
             dns,
             publisher,
+            pods: None,
             report: Arc::new(report),
         }
+    }
+
+    /// Refuses all clients but those in the pods' networks, this machine and, with a publisher, the other nodes.
+    #[must_use]
+    pub fn only_for(mut self, pods: Vec<IpNet>) -> Self {
+        self.pods = Some(pods);
+        self
     }
 }
 
@@ -43,9 +54,10 @@ impl Controller for NodeDns {
     }
 
     /// `client` must be allowed to list and watch Services, EndpointSlices, Namespaces and the ConfigMap `kube-dns`,
-    /// and to get Nodes.
+    /// and to get Nodes. With a publisher and [`Self::only_for`], it must also list and watch them.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let (dns, reader) = (&self.dns, &client);
+        let clients = &Arc::new(Clients::new(self.pods.clone()));
         let announce = |ports, source: Arc<crate::Source>, forwarder: Arc<crate::Forwarder>| async move {
             (self.report)(Some(ports));
             let configuring = config::follow(reader, &dns.node, &forwarder);
@@ -54,11 +66,12 @@ impl Controller for NodeDns {
             };
             tokio::join!(
                 configuring,
+                clients.follow(reader),
                 publish::keep(publisher, dns, ports, &source.published),
                 publish::prune(publisher, reader, dns, &source),
             );
         };
-        let ended = dns.serve(&client, &stop, announce).await;
+        let ended = dns.serve(&client, clients.clone(), &stop, announce).await;
         (self.report)(None);
         if let Some(publisher) = self.publisher.as_ref().filter(|_| stop.is_cancelled()) {
             publish::withdraw(publisher, dns).await;

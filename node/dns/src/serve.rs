@@ -15,6 +15,7 @@ use hickory_server::zone_handler::MessageResponseBuilder;
 use rand::seq::SliceRandom;
 use tokio::net::{TcpListener, UdpSocket};
 
+use crate::clients::Clients;
 use crate::forward::{Forwarder, PAYLOAD, Reply};
 use crate::source::Source;
 use crate::zone::{Answer, alias};
@@ -38,6 +39,7 @@ pub struct Ports {
 /// Binds the sockets and starts serving queries.
 pub(crate) async fn start(
     listen: SocketAddr,
+    clients: Arc<Clients>,
     source: Arc<Source>,
     forwarder: Arc<Forwarder>,
 ) -> io::Result<(Server<Handler>, Ports)> {
@@ -47,7 +49,11 @@ pub(crate) async fn start(
         udp: udp.local_addr()?.port(),
         tcp: tcp.local_addr()?.port(),
     };
-    let mut server = Server::new(Handler { source, forwarder });
+    let mut server = Server::new(Handler {
+        clients,
+        source,
+        forwarder,
+    });
     server.register_socket(udp);
     server.register_listener(tcp, TCP_IDLE_TIMEOUT, RESPONSE_BUFFER);
     Ok((server, ports))
@@ -55,6 +61,7 @@ pub(crate) async fn start(
 
 /// Resolves queries from the zone or through the forwarder.
 pub(crate) struct Handler {
+    clients: Arc<Clients>,
     source: Arc<Source>,
     forwarder: Arc<Forwarder>,
 }
@@ -123,6 +130,10 @@ impl RequestHandler for Handler {
 
 impl Handler {
     async fn reply(&self, request: &Request, signed: bool, metadata: &mut Metadata) -> Reply {
+        if !self.clients.allows(request.src().ip()) {
+            metadata.recursion_available = false;
+            return Reply::of(ResponseCode::Refused);
+        }
         if request.metadata.op_code != OpCode::Query {
             return Reply::of(ResponseCode::NotImp);
         }
