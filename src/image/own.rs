@@ -6,11 +6,14 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
-use super::{Image, import};
+use super::Image;
+use crate::node_images::import_archive;
 use crate::own_image::write;
 use crate::roles;
 
 const DEFAULT_TAG: &str = concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"));
+/// The default of the releases 0.1.0 and 0.1.1, which manifests refer to. It is added to [`DEFAULT_TAG`], but not printed.
+const DEFAULT_ALIAS: &str = "localhost/pintle:0.1.0";
 
 /// The flags of `pintle image self`.
 #[derive(clap::Args)]
@@ -31,12 +34,23 @@ impl Own {
     /// Builds the image and prints its names.
     pub(super) async fn run(&self, image: &Image, out: &mut dyn Write) -> anyhow::Result<()> {
         let names = self.names()?;
+        let is_default = self.tag.is_empty() && self.kubeadm.is_none();
+        let alias = is_default.then(|| DEFAULT_ALIAS.to_owned());
+        self.store(image, &Vec::from_iter(names.iter().cloned().chain(alias)))
+            .await?;
+        Ok(writeln!(out, "{}", names.join("\n"))?)
+    }
+
+    /// Imports the image, or writes it to `--output`.
+    async fn store(&self, image: &Image, names: &[String]) -> anyhow::Result<()> {
         let Some(output) = &self.output else {
             let connected = image.connect().await;
             let node =
                 connected.context("failed to reach a runtime (--output writes a file instead)")?;
-            let archive = write(&node.temp_dir, &names, &[])?;
-            return import(&node, archive.path(), "", out).await;
+            let archive = write(&node.temp_dir, names, &[])?;
+            return import_archive(&node.channel, archive.path(), "")
+                .await
+                .map(drop);
         };
         // Renaming over a device such as /dev/stdout would replace it.
         let is_file = std::fs::symlink_metadata(output)
@@ -47,9 +61,10 @@ impl Own {
             "--output {} is not a regular file",
             output.display()
         );
-        let written = write(osutil::fs::parent(output), &names, &[])?.persist(output);
-        written.with_context(|| format!("failed to write {}", output.display()))?;
-        Ok(writeln!(out, "{}", names.join("\n"))?)
+        let written = write(osutil::fs::parent(output), names, &[])?.persist(output);
+        written
+            .map(drop)
+            .with_context(|| format!("failed to write {}", output.display()))
     }
 
     /// The fully qualified names, without duplicates.

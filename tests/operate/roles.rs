@@ -275,3 +275,21 @@ fn image_self_rejects_bad_input_and_writes_nothing() {
         assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
     }
 }
+
+#[test]
+fn image_self_keeps_the_default_name_of_earlier_releases() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = "\"$0\" image self --output image.tar; tar -xOf image.tar index.json";
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-ec", script]).current_dir(&directory);
+    let output = harness::output(shell.arg(harness::binary("pintle").unwrap()), LIMIT).unwrap();
+    let printed = String::from_utf8(output.stdout).unwrap();
+    let (name, index) = printed.split_once('\n').unwrap();
+    assert_eq!(
+        name,
+        concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"))
+    );
+    for name in [name, "localhost/pintle:0.1.0"] {
+        assert!(index.contains(&format!("\"{name}\"")), "{index}");
+    }
+}
