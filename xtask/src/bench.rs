@@ -2,9 +2,10 @@
 //!
 //! `bench plane ...` measures the control plane at scale and beside Kubernetes' own; `bench apiserver` is short for
 //! `bench plane compare`. `bench node ...` measures a whole cluster on this machine, and `bench gateway` compares the
-//! built-in proxy with nginx. `bench failover ...` compares the store with etcd under faults. All other arguments
-//! go to `load`, which compares the store with etcd.
+//! built-in proxy with nginx. `bench failover ...` compares the store with etcd under faults, and `bench cluster`
+//! measures local clusters. All other arguments go to `load`, which compares the store with etcd.
 
+mod cluster;
 mod earlier;
 
 use std::ops::Range;
@@ -24,7 +25,10 @@ const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-
 
 /// Builds what is measured, then runs the table; `arguments` go to the load generator.
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
-    crate::peers::run(workspace)?;
+    // Nothing can be installed from within the namespaces of `bench cluster`.
+    if crate::isolation::binary().is_none() {
+        crate::peers::run(workspace)?;
+    }
     match arguments.split_first() {
         Some((first, rest)) if first == "apiserver" => {
             if !rest.is_empty() {
@@ -38,6 +42,7 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
             measure(workspace, "release/nodeload", rest)
         }
+        Some((first, rest)) if first == "cluster" => cluster::run(workspace, rest),
         Some((first, rest)) if first == "failover" => failover(workspace, rest),
         Some((first, _)) if first == "gateway" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;

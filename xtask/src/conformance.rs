@@ -1,21 +1,14 @@
-//! `cargo xtask conformance`: Kubernetes' own e2e suite, unchanged, against nodes in network namespaces.
+//! `cargo xtask conformance`: Kubernetes' own e2e suite, unchanged, against a cluster of `pintle cluster create`.
 //!
-//! ```text
-//! namespace of node1, 192.0.2.1                      namespace of node2, 192.0.2.2
-//! pintle up, the registry, the suite  ◀── veth ──▶   pintle join
-//! ```
-//!
-//! With `--ha` there are five nodes and a router; see [`topology`]. No namespace has another link, so no test can reach
-//! this machine's network.
+//! The suite and the registry run on the cluster's host, which is [a set of namespaces](crate::isolation), so no test
+//! can reach this machine's network.
 
 mod cluster;
 mod example;
 mod gateway;
 mod ginkgo;
-mod isolation;
 mod leftovers;
 mod report;
-mod topology;
 
 use std::fs;
 use std::io::Write as _;
@@ -26,21 +19,18 @@ use anyhow::{Context as _, ensure};
 use crate::images::stand_ins::{self, StandIns};
 use crate::images::upstream::{self, Upstream};
 use crate::images::{Manifest, Reference, applications};
-use crate::{cargo, peers, process, run_visibly, say};
+use crate::local_cluster::Host;
+use crate::{isolation, peers, process, say};
 use cluster::Cluster;
 use ginkgo::{Ginkgo, Selection, Suite};
 use report::Report;
-use topology::Topology;
-
-/// Files that the nodes need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 1] = [("/usr/sbin/ip", "iproute2")];
 
 /// The options of `cargo xtask conformance`.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     #[command(flatten)]
     selection: Selection,
-    /// Test three servers and two nodes on two subnets, instead of one server and one node on one link
+    /// Test three servers and two nodes, two of the five behind a router, instead of one server and one node
     #[arg(long)]
     ha: bool,
     /// Test this binary instead of a release build of the workspace
@@ -66,13 +56,11 @@ enum Images {
 /// Runs the selected tests and prints the report. Fails unless all of them pass.
 pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     if let Some(pintle) = isolation::binary() {
-        return run_isolated(workspace, options, &pintle);
+        return run_isolated(workspace, options, pintle);
     }
     ensure!(peers::is_root()?, "the nodes need root");
-    let pintle = pintle(workspace, options)?;
     programs(workspace, options)?;
     peers::versioned_kubectl(workspace)?;
-    peers::install(&PACKAGES)?;
     peers::install(match options.real_images {
         true => &upstream::PACKAGES,
         false => &stand_ins::PACKAGES,
@@ -82,13 +70,12 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     }
     let is_storage = options.selection.suite == Some(Suite::Storage);
     let _leftovers = is_storage.then(leftovers::Leftovers::track);
-    isolation::enter(&pintle)
+    isolation::enter(workspace, options.pintle.as_deref())
 }
 
 /// The run itself. Everything is built and installed by now.
-fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::Result<()> {
+fn run_isolated(workspace: &Path, options: &Options, pintle: PathBuf) -> anyhow::Result<()> {
     let programs = programs(workspace, options)?;
-    let kubectl = peers::versioned_kubectl(workspace)?;
     let output = options.output.clone();
     let output = std::path::absolute(output.unwrap_or(workspace.join("target/conformance")))?;
     let directory = create_run_directory(&output)?;
@@ -107,38 +94,53 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: &Path) -> anyhow::R
     };
 
     process::catch_interrupts()?;
-    let topology = match options.ha {
-        true => Topology::HighlyAvailable,
-        false => Topology::Pair,
-    };
     say(&format!(
-        "== starting {} nodes; logs are in {}",
-        topology.machines().len(),
+        "== creating the cluster; logs go to {}",
         directory.display()
     ))?;
-    let mut cluster = Cluster::start(pintle, &kubectl, &directory, topology, images)?;
+    let before = Host::state()?;
+    let host = Host { pintle, directory };
+    let cluster = Cluster::start(&host, options.ha, images)?;
+    test(workspace, options, cluster, &programs, &host.directory)?;
+    let after = Host::state()?;
+    ensure!(
+        after == before,
+        "the cluster has left changes on its host\nbefore:\n{before}\nafter:\n{after}"
+    );
+    say("ok: the host's links, rules, mounts and cgroups are as before")
+}
+
+/// Runs the selected tests, and deletes the cluster.
+fn test(
+    workspace: &Path,
+    options: &Options,
+    mut cluster: Cluster,
+    programs: &Path,
+    directory: &Path,
+) -> anyhow::Result<()> {
+    let kubectl = peers::versioned_kubectl(workspace)?;
     match options.selection.suite {
         Some(Suite::Gateway) => {
             return gateway::run(
-                &mut cluster,
-                &programs,
+                &cluster,
+                programs,
                 &kubectl,
-                &directory,
+                directory,
                 &options.selection.flags,
             );
         }
-        Some(Suite::Example) => return example::run(workspace, &mut cluster, &kubectl, &directory),
+        Some(Suite::Example) => return example::run(workspace, &mut cluster, &kubectl, directory),
         _ => {}
     }
     let ginkgo = Ginkgo {
-        programs: &programs,
+        programs,
         kubectl: &kubectl,
-        directory: &directory,
+        directory,
         selection: &options.selection,
     };
     let mut report = Report::default();
-    let outcome = ginkgo.run(&mut cluster, &mut report);
-    say("== removing the nodes")?;
+    let outcome = ginkgo.run(&cluster, &mut report);
+    say("== deleting the cluster")?;
     drop(cluster);
 
     let summary = report.to_string();
@@ -157,16 +159,6 @@ impl Images {
             Self::Upstream(upstream) => upstream.resolve(reference),
         }
     }
-}
-
-fn pintle(workspace: &Path, options: &Options) -> anyhow::Result<PathBuf> {
-    if let Some(binary) = &options.pintle {
-        return existing(binary);
-    }
-    let build = ["build", "--release", "--bin", "pintle"];
-    run_visibly(cargo().args(build).current_dir(workspace))?;
-    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    Ok(workspace.join(target).join("release/pintle"))
 }
 
 fn programs(workspace: &Path, options: &Options) -> anyhow::Result<PathBuf> {

@@ -95,7 +95,7 @@ impl Run {
         let registry = Registry::start(listener, &directory.join("registry.log"), move |name| {
             Ok(images.resolve(name))
         })?;
-        registry.write_hosts(&directory.join("hosts"))?;
+        registry.write_hosts(&directory.join("hosts"), Ipv4Addr::LOCALHOST.into())?;
         for host in REGISTRIES {
             std::os::unix::fs::symlink("_default", directory.join("hosts").join(host))?;
         }

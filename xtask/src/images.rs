@@ -9,8 +9,10 @@ mod registry;
 pub(crate) mod stand_ins;
 pub(crate) mod upstream;
 
+use std::path::Path;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -49,6 +51,11 @@ impl Blob {
             digest: format!("sha256:{:x}", Sha256::digest(&data)),
             data: Arc::new(data),
         }
+    }
+
+    pub(crate) fn write(&self, path: &Path) -> anyhow::Result<()> {
+        std::fs::write(path, self.data.as_slice())
+            .with_context(|| format!("failed to write {}", path.display()))
     }
 
     fn descriptor(&self, media_type: &str) -> Value {

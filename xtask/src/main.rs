@@ -13,8 +13,10 @@ mod failures;
 mod guest;
 mod images;
 mod install;
+mod isolation;
 mod kinds;
 mod lint;
+mod local_cluster;
 mod netns;
 mod package;
 mod peers;
@@ -38,7 +40,7 @@ enum Task {
     Ci,
     /// Run a test suite that is too slow for the gate
     Test { suite: suite::Suite },
-    /// Run Kubernetes' conformance tests against two nodes in network namespaces (as root)
+    /// Run Kubernetes' conformance tests against a local cluster (as root)
     Conformance(conformance::Options),
     /// Run the node's tests in a qemu guest with systemd and cgroup v2 (as root)
     Guest(guest::Options),

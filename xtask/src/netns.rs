@@ -25,18 +25,8 @@ impl Namespace {
         let name = format!("pintle-{}-{suffix}", std::process::id());
         ip(&format!("netns add {name}"))?;
         let namespace = Self { name };
-        namespace.ip("link set lo up")?;
+        ip(&format!("-n {} link set lo up", namespace.name))?;
         Ok(namespace)
-    }
-
-    /// The name that `ip netns` knows it by.
-    pub(crate) fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Runs `ip` in the namespace, with arguments that are separated by spaces.
-    pub(crate) fn ip(&self, arguments: &str) -> anyhow::Result<()> {
-        ip(&format!("-n {} {arguments}", self.name)).map(drop)
     }
 
     /// A command that runs in the namespace. `ip netns exec` would mount a new /sys, without the cgroups.

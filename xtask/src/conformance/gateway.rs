@@ -13,7 +13,7 @@ use crate::{run_quietly, say};
 const TIMEOUT: Duration = Duration::from_secs(45 * 60);
 
 pub(super) fn run(
-    cluster: &mut Cluster,
+    cluster: &Cluster,
     programs: &Path,
     kubectl: &Path,
     directory: &Path,
@@ -21,14 +21,14 @@ pub(super) fn run(
 ) -> anyhow::Result<()> {
     wait_for("the GatewayClass", TIMEOUT, || {
         let wait = ["wait", "--for=condition=Accepted", "gatewayclass/pintle"];
-        Ok(run_quietly(cluster.client(kubectl).args(wait)).ok())
+        Ok(run_quietly(cluster.local.client(kubectl).args(wait)).ok())
     })?;
     let (log, report) = (
         directory.join("gateway.log"),
         directory.join("gateway.yaml"),
     );
     say(&format!("== running the tests: {}", log.display()))?;
-    let mut command = cluster.client(&programs.join("gateway.test"));
+    let mut command = cluster.local.client(&programs.join("gateway.test"));
     command
         .args([
             "-test.v",

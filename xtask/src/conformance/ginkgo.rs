@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use rustix::process::Signal;
 
 use super::{Cluster, Report};
+use crate::local_cluster::LocalCluster;
 use crate::process::{Process, wait_for};
 use crate::say;
 
@@ -92,7 +93,7 @@ struct Phase {
 
 impl Ginkgo<'_> {
     /// Runs the tests. Their results go to `report`, also if the run is cut short; a failed test is not an error.
-    pub(super) fn run(&self, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
+    pub(super) fn run(&self, cluster: &Cluster, report: &mut Report) -> anyhow::Result<()> {
         for phase in self.selection.phases() {
             let log = self.directory.join(format!("{}.log", phase.name));
             say(&format!(
@@ -100,7 +101,8 @@ impl Ginkgo<'_> {
                 phase.name,
                 log.display()
             ))?;
-            let mut ginkgo = Process::start_logged(&mut self.command(cluster, &phase), &log)?;
+            let mut ginkgo =
+                Process::start_logged(&mut self.command(&cluster.local, &phase)?, &log)?;
             let outcome = wait_for("ginkgo", TIMEOUT + GRACE_PERIOD, || {
                 cluster.check()?;
                 ginkgo.status()
@@ -120,7 +122,7 @@ impl Ginkgo<'_> {
         Ok(())
     }
 
-    fn command(&self, cluster: &Cluster, phase: &Phase) -> Command {
+    fn command(&self, cluster: &LocalCluster, phase: &Phase) -> anyhow::Result<Command> {
         let mut command = cluster.client(&self.programs.join("ginkgo"));
         command
             .args(["--no-color", "--silence-skips"])
@@ -132,7 +134,7 @@ impl Ginkgo<'_> {
             .args(["--", "--provider=skeleton"])
             .arg(format!("--kubeconfig={}", cluster.kubeconfig().display()))
             // With the kubeconfig's loopback address, the test of HTTP proxies would skip itself.
-            .arg(format!("--host={}", cluster.url()))
+            .arg(format!("--host=https://{}:6443", cluster.address()?))
             .arg(format!("--kubectl-path={}", self.kubectl.display()))
             // Dumps use SSH. And no system pods are to be waited for, since Pintle's roles are not pods.
             .args(["--disable-log-dump", "--dump-logs-on-failure=false"])
@@ -140,7 +142,7 @@ impl Ginkgo<'_> {
         if self.selection.suite == Some(Suite::Storage) {
             command.arg(format!("--storage.testdriver={LOCAL_DRIVER}"));
         }
-        command
+        Ok(command)
     }
 }
 

@@ -66,9 +66,8 @@ pub(crate) fn write_postgres(workspace: &Path) -> anyhow::Result<PathBuf> {
     let archive = postgres(&stand_ins::base()?)?.archive("postgres:17")?;
     let directory = workspace.join("target/peers");
     let path = directory.join("postgres.tar");
-    fs::create_dir_all(&directory)
-        .and_then(|()| fs::write(&path, archive.data.as_slice()))
-        .with_context(|| format!("failed to write {}", path.display()))?;
+    fs::create_dir_all(&directory)?;
+    archive.write(&path)?;
     Ok(path)
 }
 

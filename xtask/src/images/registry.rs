@@ -9,7 +9,7 @@ mod tests;
 use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
@@ -74,9 +74,9 @@ impl Registry {
     }
 
     /// Writes a directory in the layout of containerd's `certs.d` that directs the pulls from every registry to this
-    /// one, with no fallback to the real registry.
-    pub(crate) fn write_hosts(&self, directory: &Path) -> anyhow::Result<()> {
-        let url = format!("http://{}", self.address);
+    /// one at the address `ip`, with no fallback to the real registry.
+    pub(crate) fn write_hosts(&self, directory: &Path, ip: IpAddr) -> anyhow::Result<()> {
+        let url = format!("http://{}", SocketAddr::new(ip, self.address.port()));
         // Clients name the original registry only to a mirror, which is why it is also listed as one.
         let hosts = format!("server = \"{url}\"\n\n[host.\"{url}\"]\n");
         let directory = directory.join("_default");
