@@ -193,6 +193,11 @@ async fn copy_nodes(source: &Cluster, cluster: &mut Cluster) -> anyhow::Result<(
             for name in ["lock", "reserve"] {
                 sys::fs::remove_tree(&to.join(images).join(name))?;
             }
+            // Without these records, private images would be for all pods.
+            let access = Path::new("kubelet/image-access");
+            if from.join(access).exists() {
+                copy::tree(&from.join(access), &to.join(access)).await?;
+            }
         } else if from.join(crate::up::storage::IMAGE).exists() {
             note(&format!(
                 "{} keeps its images in a disk image: only loaded ones are cloned.",
