@@ -8,7 +8,9 @@
 //!
 //! The guest has no network card, and shares no directory with this machine.
 
+mod arm64;
 mod job;
+mod quick_start;
 mod system;
 
 use std::fs;
@@ -48,6 +50,9 @@ pub(crate) struct Options {
     /// Run this bash command instead of the tests
     #[arg(long, conflicts_with_all = ["filters", "test"])]
     command: Option<String>,
+    /// Package this binary for x86-64 or arm64, and run README's quick start with it instead of the tests
+    #[arg(long, value_name = "BINARY", conflicts_with_all = ["filters", "test", "command", "copy"])]
+    quick_start: Option<PathBuf>,
     /// Copy this file or directory to the same path in the guest; can be repeated
     #[arg(long, value_name = "PATH")]
     copy: Vec<PathBuf>,
@@ -88,6 +93,9 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         )
     })?;
 
+    if let Some(binary) = &options.quick_start {
+        return quick_start::run(workspace, &directory, binary, options);
+    }
     let mut job = match &options.command {
         Some(command) => Job::command(command),
         None => Job::tests(workspace, &options.test, &options.filters)?,
@@ -95,11 +103,18 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     for path in &options.copy {
         job.copy(path)?;
     }
-    system::build(&directory, &options.packages)?;
+    run_job(&directory, &job, &options.packages, options)
+}
+
+fn run_job(
+    directory: &Path,
+    job: &Job,
+    packages: &[String],
+    options: &Options,
+) -> anyhow::Result<()> {
+    system::build(directory, packages)?;
     process::catch_interrupts()?;
-    let outcome = job
-        .write(&directory)
-        .and_then(|()| boot(&directory, options));
+    let outcome = job.write(directory).and_then(|()| boot(directory, options));
     // It is not there if writing it failed.
     let _ = fs::remove_file(directory.join(job::DISK));
     outcome
@@ -112,10 +127,7 @@ fn boot(directory: &Path, options: &Options) -> anyhow::Result<()> {
         "== booting the guest; its console is {}",
         console.display()
     ))?;
-    let mut guest = Process::start(&mut qemu(directory, options))?;
-    let timeout = Duration::from_secs(u64::from(options.timeout) * 60);
-    let status = process::wait_for("the guest", timeout, || guest.status())?;
-    ensure!(status.success(), "qemu failed ({status})");
+    run_to_end(&mut qemu(directory, options), options)?;
     match fs::read_to_string(directory.join("status"))?.trim() {
         "0" => Ok(()),
         "" => bail!(
@@ -124,6 +136,16 @@ fn boot(directory: &Path, options: &Options) -> anyhow::Result<()> {
         ),
         code => bail!("the job failed in the guest (exit status: {code})"),
     }
+}
+
+/// Runs qemu until its guest has powered off.
+fn run_to_end(qemu: &mut Command, options: &Options) -> anyhow::Result<()> {
+    process::catch_interrupts()?;
+    let mut guest = Process::start(qemu)?;
+    let timeout = Duration::from_secs(u64::from(options.timeout) * 60);
+    let status = process::wait_for("the guest", timeout, || guest.status())?;
+    ensure!(status.success(), "qemu failed ({status})");
+    Ok(())
 }
 
 fn qemu(directory: &Path, options: &Options) -> Command {

@@ -17,7 +17,8 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 
 use crate::{run_quietly, say};
-use binary::{Architecture, Binary};
+pub(crate) use binary::Architecture;
+use binary::Binary;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const DOCUMENTS: [&str; 3] = ["README.md", "LICENSE", "NOTICE"];

@@ -42,6 +42,12 @@ impl Job {
         }
     }
 
+    /// A job that runs a bash command in a directory.
+    pub(super) fn command_in(directory: &Path, command: &str) -> Self {
+        let directory = quote(&directory.to_string_lossy());
+        Self::command(&format!("cd {directory} && {command}"))
+    }
+
     /// Builds the test binaries. The job runs them all, one test at a time, and fails if one fails.
     pub(super) fn tests(
         workspace: &Path,

@@ -15,7 +15,7 @@ pub(super) const KERNEL: &str = "vmlinuz";
 pub(super) const INITRD: &str = "initrd.img";
 pub(super) const DISK: &str = "root.img";
 
-const SUITE: &str = "trixie";
+pub(super) const SUITE: &str = "trixie";
 
 /// The system itself, then what the tests run.
 const PACKAGES: &str = "linux-image-cloud-amd64,initramfs-tools,zstd,systemd,systemd-sysv,systemd-resolved,dbus,udev,\

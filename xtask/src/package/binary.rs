@@ -23,7 +23,7 @@ const LIBGCC: &str = "libgcc_s.so.1";
 
 /// A CPU architecture that has packages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Architecture {
+pub(crate) enum Architecture {
     #[value(name = "x86_64", alias = "amd64")]
     X86_64,
     #[value(alias = "arm64")]
@@ -31,6 +31,10 @@ pub(super) enum Architecture {
 }
 
 impl Architecture {
+    pub(crate) fn of(binary: &Path) -> anyhow::Result<Self> {
+        Ok(Binary::read(binary)?.architecture)
+    }
+
     pub(super) fn host() -> anyhow::Result<Self> {
         let host = std::env::consts::ARCH;
         let found = [Self::X86_64, Self::Aarch64]
