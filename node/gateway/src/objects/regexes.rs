@@ -1,6 +1,7 @@
 //! The regular expressions of one route, which share a memory limit.
 
 use std::cell::Cell;
+use std::fmt;
 
 use regex::bytes::{Regex, RegexBuilder};
 
@@ -12,9 +13,16 @@ const TOTAL_SIZE: usize = 8 << 20;
 #[derive(Default)]
 pub(super) struct Regexes(Cell<usize>);
 
+/// Why an expression is refused.
+#[derive(Debug)]
+pub(super) enum Error {
+    Invalid(String),
+    OverLimit,
+}
+
 impl Regexes {
     /// Compiles an expression that must match the whole text.
-    pub(super) fn compile(&self, expression: &str) -> Result<Regex, String> {
+    pub(super) fn compile(&self, expression: &str) -> Result<Regex, Error> {
         let build = |text: &str| {
             SIZES.into_iter().find_map(|size| {
                 let mut builder = RegexBuilder::new(text);
@@ -24,15 +32,36 @@ impl Regexes {
         };
         // Alone first: an unbalanced one could escape the anchors.
         let built = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
-        let (regex, size) = built
-            .ok_or_else(|| format!("invalid or too large regular expression {expression:?}"))?;
+        let (regex, size) = built.ok_or_else(|| Error::Invalid(expression.to_owned()))?;
         self.0.set(self.0.get() + size);
         if self.0.get() > TOTAL_SIZE {
-            return Err(format!(
-                "the route's regular expressions exceed the limit of {} MiB: use fewer or simpler ones",
-                TOTAL_SIZE >> 20
-            ));
+            return Err(Error::OverLimit);
         }
         Ok(regex)
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Invalid(expression) => write!(
+                out,
+                "invalid or too large regular expression {expression:?}"
+            ),
+            Self::OverLimit => write!(
+                out,
+                "the route's regular expressions exceed the limit of {} MiB: use fewer or simpler ones",
+                TOTAL_SIZE >> 20
+            ),
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// The message of a route's condition.
+impl From<Error> for String {
+    fn from(error: Error) -> Self {
+        error.to_string()
     }
 }

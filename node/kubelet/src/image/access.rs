@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! <root>/image-access/pulled/<hash of an image's ID>    hashes of the credentials that have pulled it, or `*`
-//! <root>/image-access/pulling/<hash of an image's name> that name, while a pull with a secret is under way
+//! <root>/image-access/pulling/<hash of an image's name> that name, while a pull with a secret is in progress
 //! ```
 
 #[cfg(test)]
@@ -54,7 +54,7 @@ impl Access {
         Ok(record.map(|it| it.contains(EVERYONE) || held.any(|hash| it.contains(&hash))))
     }
 
-    /// The names of the images whose pulls with a secret are under way, or were interrupted.
+    /// The names of the images whose pulls with a secret are in progress, or were interrupted.
     pub(super) fn unfinished(&self) -> io::Result<Vec<String>> {
         let _pulls = self.pulls.lock();
         match fs::read_dir(&self.pulling) {
