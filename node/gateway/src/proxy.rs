@@ -7,10 +7,11 @@
 mod activity;
 mod body;
 mod connection;
-mod direct;
 mod forward;
+mod framing;
 mod message;
 mod pool;
+mod retry;
 #[cfg(test)]
 mod tests;
 
@@ -41,6 +42,8 @@ const BACKLOG: u32 = 4096;
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The most bytes of a message's header, and of a connection's buffer in each direction.
 const BUFFER_SIZE: u32 = 64 << 10;
+/// The most fields of an HTTP/1 message's header.
+const MAX_HEADERS: usize = 1000;
 
 type SharedTable = Arc<RwLock<Table>>;
 

@@ -1,6 +1,7 @@
 //! The body of a forwarded message, which is streamed with backpressure.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -9,7 +10,7 @@ use hyper::body::Incoming;
 use tokio::time::Sleep;
 
 use super::activity::InFlight;
-use super::pool::{DirectLease, Lease};
+use super::pool::{Lease, Slot};
 
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -17,10 +18,10 @@ pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Default)]
 pub(super) struct Body {
     pub(super) stream: Option<Incoming>,
-    /// The connection that it comes from, which can be reused after its end.
+    /// The HTTP/1 connection that it comes from, which can be reused after its end.
     pub(super) lease: Option<Lease>,
-    /// In place of both, for the response to a request without a body.
-    pub(super) direct: Option<DirectLease>,
+    /// The HTTP/2 stream to an endpoint that it keeps open.
+    pub(super) slot: Option<Arc<Slot>>,
     pub(super) deadline: Option<Pin<Box<Sleep>>>,
     pub(super) in_flight: Option<InFlight>,
 }
@@ -48,32 +49,27 @@ impl http_body::Body for Body {
         {
             return Poll::Ready(Some(Err("the route's timeout has passed".into())));
         }
-        if let Some(lease) = &mut self.direct {
-            return lease.connection.poll_frame(cx);
-        }
         let Some(stream) = &mut self.stream else {
             return Poll::Ready(None);
         };
         let frame = ready!(Pin::new(stream).poll_frame(cx));
-        if frame.is_none() {
+        // Nothing polls a body after its trailers.
+        if frame
+            .as_ref()
+            .is_none_or(|it| it.as_ref().is_ok_and(Frame::is_trailers))
+        {
             self.stream = None;
         }
         Poll::Ready(frame.map(|it| it.map_err(Into::into)))
     }
 
     fn is_end_stream(&self) -> bool {
-        if let Some(lease) = &self.direct {
-            return lease.connection.is_end_stream();
-        }
         self.stream
             .as_ref()
             .is_none_or(http_body::Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
-        if let Some(lease) = &self.direct {
-            return lease.connection.size_hint();
-        }
         self.stream
             .as_ref()
             .map_or(SizeHint::with_exact(0), http_body::Body::size_hint)
@@ -82,9 +78,6 @@ impl http_body::Body for Body {
 
 impl Drop for Body {
     fn drop(&mut self) {
-        if let Some(lease) = self.direct.take() {
-            lease.release();
-        }
         if let Some(lease) = self
             .lease
             .take()

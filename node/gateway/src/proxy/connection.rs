@@ -21,7 +21,7 @@ use tokio_rustls::TlsAcceptor;
 use super::activity::{Activity, Watched};
 use super::body::BoxError;
 use super::pool::{Pool, STREAM_WINDOW};
-use super::{BUFFER_SIZE, SharedTable, forward};
+use super::{BUFFER_SIZE, MAX_HEADERS, SharedTable, forward};
 use crate::certificate;
 
 const MAX_STREAMS: u32 = 100;
@@ -60,6 +60,7 @@ impl Site {
         let mut http = auto::Builder::new(TokioExecutor::new());
         http.http1()
             .max_buf_size(BUFFER_SIZE as usize)
+            .max_headers(MAX_HEADERS)
             // Copying a small response costs less than a vectored write.
             .writev(false)
             .header_read_timeout(None);

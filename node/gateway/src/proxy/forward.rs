@@ -1,30 +1,19 @@
 //! One request: finds its rule, applies the filters, and sends it to an endpoint.
 
 use std::borrow::Cow;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use http::header::{LOCATION, UPGRADE};
+use http::header::LOCATION;
 use http::request::Parts;
 use http::{Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::body::{Body, BoxError};
+use super::body::Body;
 use super::connection::Connection;
-use super::message;
-use super::pool::Pool;
-use crate::backend::Backend;
+use super::{framing, message, retry};
 use crate::table::Action;
-
-/// One for each attempt. A deleted pod's address does not respond at all, so the first is short.
-const CONNECT_TIMEOUTS: [Duration; 3] = [
-    Duration::from_millis(1500),
-    Duration::from_secs(3),
-    Duration::from_secs(5),
-];
 
 pub(super) async fn handle(connection: &Connection, request: Request<Incoming>) -> Response<Body> {
     let in_flight = connection.activity.begin();
@@ -72,6 +61,9 @@ async fn forward(
         let backend = chosen
             .and_then(|it| action.backends[it].as_ref())
             .ok_or(invalid)?;
+        let body = Body::new(body);
+        let length = http_body::Body::size_hint(&body).exact();
+        framing::check_request(&mut request.headers, length)?;
         let is_upgrade =
             message::prepare_request(&mut request, &connection.client, connection.is_tls);
         let upgrade = request
@@ -83,13 +75,12 @@ async fn forward(
             .try_for_each(|it| it.change_request(&mut request, matched));
         let converted = changed.and_then(|()| message::convert(&mut request, backend.is_http2));
         converted.map_err(|_| StatusCode::BAD_REQUEST)?;
+        if length.is_none() && !backend.is_http2 {
+            framing::set_chunked(&mut request.headers);
+        }
 
         let mut deadline = rule.timeout.map(|it| Box::pin(sleep(it)));
-        let sending = std::pin::pin!(send(
-            &connection.pool,
-            backend,
-            Request::from_parts(request, Body::new(body))
-        ));
+        let sending = std::pin::pin!(retry::send(&connection.pool, backend, request, body));
         let mut response = match &mut deadline {
             None => sending.await?,
             Some(deadline) => tokio::select! {
@@ -99,11 +90,13 @@ async fn forward(
         };
         response.body_mut().deadline = deadline;
         *response.version_mut() = Version::HTTP_11;
-        if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        let status = response.status();
+        if status == StatusCode::SWITCHING_PROTOCOLS {
             response.body_mut().lease = None;
             let client = upgrade.ok_or(StatusCode::BAD_GATEWAY)?;
             *connection.tunnel.lock() = Some((client, hyper::upgrade::on(&mut response)));
         } else {
+            framing::check_response(response.headers_mut(), status)?;
             message::prepare_response(response.headers_mut());
         }
         response
@@ -145,83 +138,6 @@ fn choose(action: &Action) -> Option<usize> {
         (_, total) => rand::random_range(0..total),
     };
     weights.position(|weight| rest.checked_sub(weight).map(|left| rest = left).is_none())
-}
-
-/// Tries further endpoints if nothing was sent, or if the request is idempotent and has no body.
-async fn send(
-    pool: &Arc<Pool>,
-    backend: &Backend,
-    mut request: Request<Body>,
-) -> Result<Response<Body>, StatusCode> {
-    let is_repeatable = request.method().is_idempotent() && request.body().stream.is_none();
-    let is_direct = is_repeatable && !backend.is_http2 && !request.headers().contains_key(UPGRADE);
-    let mut failed = Vec::new();
-    for limit in CONNECT_TIMEOUTS {
-        let address = backend
-            .next(&failed)
-            .ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-        // The other idle connections may be as stale as the one that has failed.
-        let may_reuse = failed.is_empty();
-        if is_direct {
-            let idle = may_reuse.then(|| pool.reuse_direct(address)).flatten();
-            if let Some(lease) =
-                or_connect(idle, address, limit, || pool.connect_direct(address)).await
-            {
-                match lease.send(&request).await {
-                    Ok(response) => return Ok(response),
-                    Err(error) => {
-                        tracing::debug!(%address, %error, "failed to send request to endpoint")
-                    }
-                }
-            }
-        } else {
-            let idle = may_reuse
-                .then(|| pool.reuse(address, backend.is_http2))
-                .flatten();
-            let connect = || pool.connect(address, backend.is_http2);
-            if let Some(sender) = or_connect(idle, address, limit, connect).await {
-                let copy = is_repeatable.then(|| Box::new(copy(&request)));
-                // Boxed, so that the future of every other request is small.
-                let mut error = match Box::pin(sender.send(request)).await {
-                    Ok(response) => return Ok(response),
-                    Err(error) => error,
-                };
-                let unsent = error.take_message();
-                tracing::debug!(%address, error = %error.into_error(), "failed to send request to endpoint");
-                request = unsent
-                    .or(copy.map(|it| *it))
-                    .ok_or(StatusCode::BAD_GATEWAY)?;
-            }
-        }
-        failed.push(address);
-    }
-    Err(StatusCode::BAD_GATEWAY)
-}
-
-/// The idle connection if there is one, or else a new one.
-async fn or_connect<T, F: Future<Output = Result<T, BoxError>>>(
-    idle: Option<T>,
-    address: SocketAddr,
-    limit: Duration,
-    connect: impl FnOnce() -> F,
-) -> Option<T> {
-    if idle.is_some() {
-        return idle;
-    }
-    let connected = Box::pin(timeout(limit, connect())).await;
-    let connected = connected.unwrap_or_else(|elapsed| Err(elapsed.into()));
-    connected
-        .inspect_err(|error| tracing::debug!(%address, %error, "failed to connect to endpoint"))
-        .ok()
-}
-
-fn copy(request: &Request<Body>) -> Request<Body> {
-    let mut copy = Request::new(Body::default());
-    *copy.method_mut() = request.method().clone();
-    *copy.uri_mut() = request.uri().clone();
-    *copy.version_mut() = request.version();
-    *copy.headers_mut() = request.headers().clone();
-    copy
 }
 
 fn empty(status: StatusCode) -> Response<Body> {

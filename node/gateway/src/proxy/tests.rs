@@ -1,5 +1,8 @@
 //! The proxy between real sockets on loopback.
 
+mod messages;
+mod multiplexing;
+
 use std::convert::Infallible;
 
 use bytes::Bytes;
