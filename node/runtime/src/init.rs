@@ -6,13 +6,17 @@
 
 mod devices;
 mod kernel_mounts;
+mod masks;
+mod mount_point;
 mod mounts;
 mod null;
-mod path;
 pub(crate) mod pause;
 mod pid_namespace;
 mod process;
 mod root;
+mod rootfs;
+pub(crate) mod seal;
+mod terminal;
 mod user;
 mod users;
 mod volumes;
@@ -74,7 +78,8 @@ fn execute(
         confine_on_exec(profile)?;
     }
     // This uses the host's `/proc` too.
-    sys::process::set_oom_score_adj(process.oom_score_adj)
+    beneath::procfs::open("self/oom_score_adj")
+        .and_then(|_| sys::process::set_oom_score_adj(process.oom_score_adj))
         .map_err(|error| explain("write", "oom_score_adj", error))?;
     let sources = match task {
         Task::Start(spec) => Some((spec, root::enter(spec, last, users.as_ref())?)),
@@ -91,8 +96,7 @@ fn execute(
 
 /// Requests an AppArmor profile for the next `exec`. This uses the host's `/proc`, which an image cannot replace.
 fn confine_on_exec(profile: &str) -> Result<(), Failure> {
-    let path = "/proc/thread-self/attr/apparmor/exec";
-    std::fs::write(path, format!("exec {profile}"))
+    beneath::procfs::write("thread-self/attr/apparmor/exec", &format!("exec {profile}"))
         .map_err(|error| explain("apply AppArmor profile", profile, error))
 }
 

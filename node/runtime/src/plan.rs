@@ -5,7 +5,9 @@
 
 pub(crate) mod capabilities;
 pub(crate) mod devices;
+mod environment;
 pub(crate) mod mounts;
+pub(crate) mod sysctls;
 pub(crate) mod users;
 
 use std::path::Path;
@@ -18,8 +20,6 @@ use proto::cri::{
 
 use crate::spec::{Device, Process, Spec, User};
 use crate::{id, image};
-
-const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// All that decides how a container is made.
 pub(crate) struct SpecInputs<'a> {
@@ -89,6 +89,7 @@ pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
 pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(), String> {
     let security = security(config);
     arguments(config, image)?;
+    environment::of(config, image, "").map_err(|error| error.to_string())?;
     user(&security, &image.user)?;
     capabilities::of(&security)?;
     mounts::image_volumes(image, config)?;
@@ -133,7 +134,8 @@ fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
     let directory = directory.into_iter().find(|one| !one.is_empty());
     Ok(Process {
         arguments: arguments(config, image)?,
-        environment: environment(config, image, facts.hostname),
+        environment: environment::of(config, image, facts.hostname)
+            .map_err(|error| error.to_string())?,
         directory: directory.map_or("/", String::as_str).to_owned(),
         user: user(&security, &image.user)?,
         terminal: config.tty,
@@ -160,24 +162,6 @@ fn arguments(config: &ContainerConfig, image: &image::Config) -> Result<Vec<Stri
         true => Err("no command specified".to_owned()),
         false => Ok(all),
     }
-}
-
-fn environment(config: &ContainerConfig, image: &image::Config, hostname: &str) -> Vec<String> {
-    let mut all: Vec<String> = vec![PATH.to_owned(), format!("HOSTNAME={hostname}")];
-    if config.tty {
-        all.push("TERM=xterm".to_owned());
-    }
-    let given = config.envs.iter();
-    let given = given.map(|one| format!("{}={}", one.key, String::from_utf8_lossy(&one.value)));
-    for entry in image.env.iter().cloned().chain(given) {
-        let name = entry.split('=').next().unwrap_or_default();
-        let same = |other: &String| other.split('=').next() == Some(name);
-        match all.iter().position(same) {
-            Some(index) => all[index] = entry,
-            None => all.push(entry),
-        }
-    }
-    all
 }
 
 fn user(security: &LinuxContainerSecurityContext, image: &str) -> Result<User, String> {

@@ -11,38 +11,35 @@
 
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::{Path, PathBuf};
 
-use rustix::mount::{
-    FsMountFlags, FsOpenFlags, MountAttrFlags, MountFlags, UnmountFlags, fsconfig_create,
-    fsconfig_set_string, fsmount, fsopen, mount, unmount,
-};
+use rustix::mount::{UnmountFlags, unmount};
 
-use super::{Failure, explain, mounts, path};
+use super::{Failure, explain, mount_point, mounts, rootfs};
 use crate::spec::{Source, Spec};
 
-/// The mount point of the tmpfs that holds the node's procfs.
-pub(super) struct HiddenProc(PathBuf);
+/// The tmpfs at `/proc` that holds the node's procfs.
+pub(super) struct HiddenProc(OwnedFd);
 
 impl HiddenProc {
     /// Mounts a clone of the node's `/proc` in the new root.
     pub(super) fn attach(node_proc: &OwnedFd) -> Result<Self, Failure> {
-        let failed = |error: io::Error| explain("prepare", "/proc", error);
-        let cover = |point: &Path| {
-            let mounted = mount("tmpfs", point, "tmpfs", MountFlags::empty(), c"size=4k");
-            mounted.map_err(|error| failed(error.into()))
+        let root = rootfs::open()?;
+        let hide = || -> io::Result<Self> {
+            let tmpfs = || rootfs::new_file_system("tmpfs", "size=4k", rootfs::INERT);
+            let holder = tmpfs()?;
+            rootfs::attach(&holder, &mount_point::plain(&root, "/proc", "proc")?)?;
+            rootfs::attach(node_proc, &root.create("/proc/node", true)?)?;
+            rootfs::attach(&tmpfs()?, &root.find("/proc/node")?)?;
+            Ok(Self(holder))
         };
-        let point = path::create(Path::new("/proc"), true).map_err(failed)?;
-        cover(&point)?;
-        cover(&mounts::attach(node_proc, &point.join("node"))?)?;
-        Ok(Self(point))
+        hide().map_err(|error| explain("mount", "/proc", error))
     }
 
     /// Makes the container's procfs, and removes the node's.
     pub(super) fn replace(self, spec: &Spec) -> Result<Vec<(usize, OwnedFd)>, Failure> {
         let trees = detached(spec, "proc")?;
-        unmount(&self.0, UnmountFlags::DETACH)
-            .map_err(|error| explain("unmount", self.0.display(), error.into()))?;
+        unmount(rootfs::path_of(&self.0), UnmountFlags::DETACH)
+            .map_err(|error| explain("unmount", "/proc", error.into()))?;
         Ok(trees)
     }
 }
@@ -50,22 +47,14 @@ impl HiddenProc {
 /// Makes the spec's file systems of one type, and returns them with the indices of their mounts.
 pub(super) fn detached(spec: &Spec, fs_type: &str) -> Result<Vec<(usize, OwnedFd)>, Failure> {
     let mut trees = Vec::new();
-    for (index, entry) in spec.mounts.iter().enumerate() {
-        if !matches!(&entry.source, Source::New { kind, .. } if kind == fs_type) {
-            continue;
+    for (index, mount) in spec.mounts.iter().enumerate() {
+        if matches!(&mount.source, Source::New { kind, .. } if kind == fs_type) {
+            let tree = mounts::new_file_system(mount);
+            trees.push((
+                index,
+                tree.map_err(|error| explain("mount", &mount.target, error))?,
+            ));
         }
-        let mut attributes = MountAttrFlags::MOUNT_ATTR_NOSUID
-            | MountAttrFlags::MOUNT_ATTR_NODEV
-            | MountAttrFlags::MOUNT_ATTR_NOEXEC;
-        attributes.set(MountAttrFlags::MOUNT_ATTR_RDONLY, entry.read_only);
-        let make = || {
-            let context = fsopen(fs_type, FsOpenFlags::FSOPEN_CLOEXEC)?;
-            fsconfig_set_string(&context, "source", fs_type)?;
-            fsconfig_create(&context)?;
-            fsmount(&context, FsMountFlags::FSMOUNT_CLOEXEC, attributes)
-        };
-        let tree = make().map_err(|error| explain("mount", &entry.target, error.into()))?;
-        trees.push((index, tree));
     }
     Ok(trees)
 }

@@ -1,107 +1,39 @@
-//! Container mounts, masked paths and read-only paths, applied after `pivot_root`.
+//! A container's mounts, made after `pivot_root`.
 
-use std::fs;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, StatVfsMountFlags};
-use rustix::mount::{
-    MountFlags, MountPropagationFlags, MoveMountFlags, mount, mount_bind, mount_change,
-    mount_remount, move_mount,
-};
+use beneath::{Entry, Root};
+use rustix::fs::{AtFlags, StatxFlags};
+use rustix::mount::{MountAttrFlags, MountFlags, MountPropagationFlags, mount_change};
 
-use super::{Failure, explain, path, root};
+use super::rootfs::{self, INERT, path_of, restrict};
+use super::{Failure, explain, mount_point, root};
 use crate::spec::{Group, Mount, Propagation, Source, Spec};
 
-const ST_NOSYMFOLLOW: StatVfsMountFlags = StatVfsMountFlags::from_bits_retain(0x2000);
-
-/// Makes all of them. `trees` are what comes from the host, `groups` the control groups by hierarchy.
+/// Makes all of them. `trees` are those that exist detached, by index, and `groups` the cgroups by hierarchy.
 pub(super) fn make(
+    root: &Root,
     spec: &Spec,
     trees: Vec<(usize, OwnedFd)>,
-    groups: Vec<(String, OwnedFd)>,
+    groups: &[(String, OwnedFd)],
 ) -> Result<(), Failure> {
-    let mut trees: std::collections::BTreeMap<usize, OwnedFd> = trees.into_iter().collect();
-    let mut groups = Some(groups);
+    mount_point::plain(root, "/proc", "proc").map_err(|error| explain("mount", "/proc", error))?;
+    let mut trees: BTreeMap<usize, OwnedFd> = trees.into_iter().collect();
     for (index, mount) in spec.mounts.iter().enumerate() {
-        let target = Path::new(&mount.target);
-        match &mount.source {
-            Source::Host {
-                propagation,
-                recursive_read_only,
-                devices,
-                ..
-            } => {
-                let tree = trees.remove(&index).ok_or("bind mount has no source")?;
-                let target = &attach(&tree, target)?;
-                let mut flags = MountFlags::empty();
-                flags.set(MountFlags::RDONLY, mount.read_only);
-                flags.set(MountFlags::NODEV, !devices);
-                if !flags.is_empty() {
-                    restrict(target, flags)?;
-                }
-                if *recursive_read_only {
-                    let below = sys::mount::points_below(target)
-                        .map_err(|error| explain("read", "mounts", error))?;
-                    for below in below {
-                        restrict(&below, flags)?;
-                    }
-                }
-                if *propagation == Propagation::Private {
-                    let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
-                    mount_change(target, private).map_err(|error| {
-                        explain("set mount propagation of", target.display(), error.into())
-                    })?;
-                }
-            }
-            Source::Image { .. } => {
-                attach(
-                    &trees.remove(&index).ok_or("image mount has no source")?,
-                    target,
-                )?;
-            }
-            Source::New { .. } => match trees.remove(&index) {
-                Some(tree) => drop(attach(&tree, target)?),
-                None => file_system(mount)?,
-            },
-            Source::Groups if spec.groups.is_empty() => {}
-            Source::Groups => control(groups.take().unwrap_or_default(), mount)?,
-        }
-    }
-    Ok(())
-}
-
-/// Hides what a container shall not see, and protects what it shall not change.
-pub(super) fn hide(spec: &Spec) -> Result<(), Failure> {
-    for path in &spec.read_only_paths {
-        let result = mount_bind(path.as_str(), path.as_str()).map_err(io::Error::from);
-        match result {
-            Ok(()) => restrict(Path::new(path), MountFlags::RDONLY)?,
-            Err(error) if absent(&error) => {}
-            Err(error) => return Err(explain("restrict mount", path, error)),
-        }
-    }
-    for path in &spec.masked_paths {
-        let result = match fs::metadata(path) {
-            Ok(found) if found.is_dir() => {
-                let flags = MountFlags::RDONLY;
-                mount("tmpfs", path.as_str(), "tmpfs", flags, c"size=0k").map_err(io::Error::from)
-            }
-            Ok(_) => mount_bind("/dev/null", path.as_str()).map_err(io::Error::from),
-            Err(error) => Err(error),
+        let made = match &mount.source {
+            Source::Groups if spec.groups.is_empty() => Ok(()),
+            Source::Groups => cgroups(root, groups, mount),
+            _ => trees
+                .remove(&index)
+                .map_or_else(|| new_file_system(mount), Ok)
+                .and_then(|tree| make_one(root, mount, &tree)),
         };
-        match result {
-            Err(error) if !absent(&error) => return Err(explain("mask", path, error)),
-            _ => {}
-        }
+        made.map_err(|error| explain("mount", &mount.target, error))?;
     }
     Ok(())
-}
-
-fn absent(error: &io::Error) -> bool {
-    use io::ErrorKind::{NotADirectory, NotFound};
-    matches!(error.kind(), NotFound | NotADirectory)
 }
 
 /// The control groups of a container, picked up while the host's files can be seen.
@@ -126,102 +58,101 @@ pub(super) fn groups(spec: &Spec) -> Result<Vec<(String, OwnedFd)>, Failure> {
     Ok(trees)
 }
 
-/// Mounts a detached tree, and returns the mount point without symlinks.
-pub(super) fn attach(tree: &OwnedFd, target: &Path) -> Result<PathBuf, Failure> {
-    let failed = |error: io::Error| explain("mount", target.display(), error);
-    let flags = rustix::fs::AtFlags::EMPTY_PATH;
-    let found = rustix::fs::statat(tree, "", flags).map_err(|error| failed(error.into()))?;
-    let kind = rustix::fs::FileType::from_raw_mode(found.st_mode);
-    let point = path::create(target, kind == rustix::fs::FileType::Directory).map_err(failed)?;
-    let flags = MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH;
-    move_mount(tree, "", CWD, &point, flags).map_err(|error| failed(error.into()))?;
-    Ok(point)
-}
-
-/// Adds flags to those that a mount has.
-pub(super) fn restrict(target: &Path, more: MountFlags) -> Result<(), Failure> {
-    let failed =
-        |error: rustix::io::Errno| explain("restrict mount", target.display(), error.into());
-    let now = rustix::fs::statvfs(target).map_err(failed)?.f_flag;
-    let mut flags = MountFlags::BIND | more;
-    for (is, flag) in [
-        (StatVfsMountFlags::NOSUID, MountFlags::NOSUID),
-        (StatVfsMountFlags::NODEV, MountFlags::NODEV),
-        (StatVfsMountFlags::NOEXEC, MountFlags::NOEXEC),
-        (StatVfsMountFlags::NOATIME, MountFlags::NOATIME),
-        (StatVfsMountFlags::NODIRATIME, MountFlags::NODIRATIME),
-        (StatVfsMountFlags::RELATIME, MountFlags::RELATIME),
-        (ST_NOSYMFOLLOW, MountFlags::NOSYMFOLLOW),
-        (StatVfsMountFlags::RDONLY, MountFlags::RDONLY),
-    ] {
-        if now.contains(is) {
-            flags |= flag;
-        }
-    }
-    mount_remount(target, flags, "").map_err(failed)
-}
-
-fn file_system(entry: &Mount) -> Result<(), Failure> {
+/// The detached mount of a [`Source::New`].
+pub(super) fn new_file_system(mount: &Mount) -> io::Result<OwnedFd> {
     let Source::New {
         kind,
         options,
         exec,
         devices,
-    } = &entry.source
+    } = &mount.source
     else {
-        return Ok(());
+        return Err(io::Error::other("it has no source"));
     };
-    let target = Path::new(&entry.target);
-    let failed = |error: io::Error| explain("mount", target.display(), error);
-    let point = path::create(target, true).map_err(failed)?;
-    let mut flags = MountFlags::NOSUID;
-    if !exec {
-        flags |= MountFlags::NOEXEC;
+    let mut attributes = MountAttrFlags::MOUNT_ATTR_NOSUID;
+    attributes.set(MountAttrFlags::MOUNT_ATTR_NOEXEC, !exec);
+    attributes.set(MountAttrFlags::MOUNT_ATTR_NODEV, !devices);
+    attributes.set(MountAttrFlags::MOUNT_ATTR_RDONLY, mount.read_only);
+    rootfs::new_file_system(kind, options, attributes)
+}
+
+/// Mounts a detached tree at a path, which is created if it is missing.
+pub(super) fn attach(root: &Root, tree: &OwnedFd, target: &Path) -> io::Result<Entry> {
+    let point = mount_point::create(root, target, tree)?;
+    rootfs::attach(tree, &point)?;
+    Ok(point)
+}
+
+fn make_one(root: &Root, mount: &Mount, tree: &OwnedFd) -> io::Result<()> {
+    let target = Path::new(&mount.target);
+    match &mount.source {
+        Source::New { kind, .. } if kind == "sysfs" => {
+            rootfs::attach(tree, &mount_point::plain(root, &mount.target, "sysfs")?)
+        }
+        Source::Host {
+            propagation,
+            recursive_read_only,
+            devices,
+            ..
+        } => {
+            let before = recursive_read_only.then(rootfs::mount_points).transpose()?;
+            attach(root, tree, target)?;
+            if *propagation == Propagation::Private {
+                let private = MountPropagationFlags::PRIVATE | MountPropagationFlags::REC;
+                mount_change(path_of(tree), private)?;
+            }
+            let mut flags = MountFlags::empty();
+            flags.set(MountFlags::RDONLY, mount.read_only);
+            flags.set(MountFlags::NODEV, !devices);
+            if !flags.is_empty() {
+                restrict(&path_of(tree), flags)?;
+            }
+            before.map_or(Ok(()), |before| restrict_new(root, &before, flags))
+        }
+        _ => attach(root, tree, target).map(drop),
     }
-    if !devices {
-        flags |= MountFlags::NODEV;
+}
+
+/// Adds flags to every mount that has appeared since the mount points were `before`. `mount_setattr` would do this in
+/// one call, but needs Linux 5.12.
+fn restrict_new(root: &Root, before: &[PathBuf], flags: MountFlags) -> io::Result<()> {
+    let mut points = rootfs::mount_points()?;
+    for old in before {
+        if let Some(index) = points.iter().position(|point| point == old) {
+            points.swap_remove(index);
+        }
     }
-    if entry.read_only {
-        flags |= MountFlags::RDONLY;
+    let mut restricted = BTreeSet::new();
+    for point in BTreeSet::from_iter(points) {
+        let mount = root.find(&point)?;
+        let found = rustix::fs::statx(&mount, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID)?;
+        // Whoever renames directories in the volume could have one mount restricted in place of another.
+        if mount.path() != point || !restricted.insert(found.stx_mnt_id) {
+            let text = format!("its submount {} is hidden or has moved", point.display());
+            return Err(io::Error::other(text));
+        }
+        restrict(&path_of(&mount), flags)?;
     }
-    let options = std::ffi::CString::new(options.as_str()).map_err(|error| error.to_string())?;
-    mount(kind, &point, kind, flags, options.as_c_str()).map_err(|error| failed(error.into()))
+    Ok(())
 }
 
 /// Version 1: a directory of hierarchies, each showing the container's own group. Version 2: the
 /// namespace of control groups has the container's as its root.
-fn control(trees: Vec<(String, OwnedFd)>, entry: &Mount) -> Result<(), Failure> {
-    let new = |kind: &str, options: &str, read_only: bool| Mount {
-        target: entry.target.clone(),
-        source: Source::New {
-            kind: kind.to_owned(),
-            options: options.to_owned(),
-            exec: false,
-            devices: false,
-        },
-        read_only,
-        id_mapped: false,
+fn cgroups(root: &Root, hierarchies: &[(String, OwnedFd)], mount: &Mount) -> io::Result<()> {
+    let target = Path::new(&mount.target);
+    let mut flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    flags.set(MountFlags::RDONLY, mount.read_only);
+    let top = match hierarchies {
+        [] => rootfs::new_file_system("cgroup2", "", INERT)?,
+        _ => rootfs::new_file_system("tmpfs", "mode=755", INERT)?,
     };
-    if trees.is_empty() {
-        return file_system(&new("cgroup2", "", entry.read_only));
-    }
-    file_system(&new("tmpfs", "mode=755", false))?;
-    for (hierarchy, tree) in trees {
-        let target = Path::new(&entry.target).join(&hierarchy);
-        attach(&tree, &target)?;
-        let mut flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
-        if entry.read_only {
-            flags |= MountFlags::RDONLY;
-        }
-        restrict(&target, flags)?;
-        for controller in hierarchy.split(',').filter(|one| *one != hierarchy) {
-            let link = Path::new(&entry.target).join(controller);
-            std::os::unix::fs::symlink(&hierarchy, &link)
-                .map_err(|error| explain("link", link.display(), error))?;
+    attach(root, &top, target)?;
+    for (hierarchy, tree) in hierarchies {
+        attach(root, tree, &target.join(hierarchy))?;
+        restrict(&path_of(tree), flags)?;
+        for controller in hierarchy.split(',').filter(|one| one != hierarchy) {
+            rustix::fs::symlinkat(hierarchy, &top, controller)?;
         }
     }
-    if entry.read_only {
-        restrict(Path::new(&entry.target), MountFlags::RDONLY)?;
-    }
-    Ok(())
+    restrict(&path_of(&top), flags)
 }

@@ -5,18 +5,21 @@ use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
 use std::process::Command;
 
-use rustix::fs::{Gid, OFlags, Uid};
-use rustix::pty::OpenptFlags;
+use beneath::Root;
+use rustix::fs::{Gid, Uid};
+use rustix::io::Errno;
 use rustix::thread::{CapabilitySet, CapabilitySets};
 
 use super::users::UserNamespace;
-use super::{Failure, borrowed, explain, null, path, user};
+use super::{Failure, borrowed, explain, null, rootfs, terminal, user};
 use crate::message::Answer;
 use crate::spec::{Capabilities, IdMap, Identity, Process};
 use crate::wire;
+
+/// The most that is read of `/etc/passwd` and of `/etc/group`.
+const USER_FILE_MAX: u64 = 10 << 20;
 
 /// Becomes the program. Returns only if it fails.
 pub(super) fn run(
@@ -25,29 +28,31 @@ pub(super) fn run(
     mut streams: Vec<OwnedFd>,
     users: Option<UserNamespace>,
 ) -> Result<(), Failure> {
-    let read = |file: &str| path::read(file).unwrap_or_default();
-    let who = user::resolve(&process.user, &read("/etc/passwd"), &read("/etc/group"))
-        .map_err(|error| error.to_string())?;
+    let root = rootfs::open()?;
+    let [passwd, group] = ["/etc/passwd", "/etc/group"].map(|path| user_file(&root, path));
+    let who = user::resolve(&process.user, &passwd?, &group?).map_err(|error| error.to_string())?;
     // A session of its own: signals of the shim's terminal are not for it.
     let _ = rustix::process::setsid();
     let mut master = Vec::new();
     if process.terminal {
-        let (ours, theirs) = terminal()?;
+        let (ours, theirs) =
+            terminal::open(&root).map_err(|error| explain("open", "a terminal", error))?;
         master.push(ours);
         streams = vec![theirs];
     }
-    null::reopen(&mut streams).map_err(|error| explain("open", "/dev/null", error))?;
+    null::reopen(&root, &mut streams).map_err(|error| explain("open", "/dev/null", error))?;
     let owner = users
         .as_ref()
         .map_or(Ok(who.uid), |users| host_uid(&who, users.map))?;
     standard(&streams, owner)?;
-    drop(streams);
+    drop((streams, root));
     users.map_or(Ok(()), UserNamespace::enter)?;
     // Only some directories can be entered before, and others only after becoming the user.
     let directory = process.directory.as_str();
-    let _ = path::create(Path::new(directory), true);
-    let entered = path::open(directory, OFlags::PATH | OFlags::DIRECTORY)
-        .and_then(|opened| Ok(rustix::process::fchdir(opened)?));
+    // The root is opened again, since entering a user namespace may have copied the mounts.
+    let entered = rootfs::open()?
+        .create(directory, true)
+        .and_then(rustix::process::fchdir);
     become_user(&who, process)?;
     if entered.is_err() {
         rustix::process::chdir(directory).map_err(|error| {
@@ -81,6 +86,20 @@ pub(super) fn run(
     Err(format!("exec {path}: {}", crate::text::os(&error)))
 }
 
+/// The text of `/etc/passwd` or `/etc/group`; empty if there is no such regular file in the container.
+fn user_file(root: &Root, path: &str) -> Result<String, Failure> {
+    let is_absent = |error: &io::Error| {
+        let errno = Errno::from_io_error(error);
+        matches!(errno, Some(Errno::NOENT | Errno::NOTDIR | Errno::LOOP))
+    };
+    match root.read(path, USER_FILE_MAX) {
+        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Err(beneath::Error::NotRegular) => Ok(String::new()),
+        Err(beneath::Error::Io(error)) if is_absent(&error) => Ok(String::new()),
+        Err(error) => Err(explain("read", path, error.into())),
+    }
+}
+
 /// The host's ID of the user, if the user namespace maps all of the user's IDs.
 fn host_uid(who: &Identity, map: IdMap) -> Result<u32, Failure> {
     let unmapped = |kind: &str, id: u32, length: u32| {
@@ -92,24 +111,6 @@ fn host_uid(who: &Identity, map: IdMap) -> Result<u32, Failure> {
     }
     let uid = map.uids.to_host(who.uid);
     uid.ok_or_else(|| unmapped("user", who.uid, map.uids.length))
-}
-
-/// A terminal of the container, and its side for the program.
-fn terminal() -> Result<(OwnedFd, OwnedFd), Failure> {
-    let open = || -> io::Result<(OwnedFd, OwnedFd)> {
-        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let master = rustix::pty::openpt(flags)?;
-        rustix::pty::unlockpt(&master)?;
-        let side = rustix::pty::ioctl_tiocgptpeer(&master, flags)?;
-        let name = rustix::pty::ptsname(&master, Vec::new())?;
-        // Those who write to the console of a container write to its terminal.
-        if rustix::process::getpid().is_init() && !fs::exists("/dev/console")? {
-            fs::File::create("/dev/console")?;
-            let _ = rustix::mount::mount_bind(name.as_c_str(), "/dev/console");
-        }
-        Ok((master, side))
-    };
-    open().map_err(|error| explain("open", "a terminal", error))
 }
 
 /// Takes over the standard streams. The user owns them, so that `/dev/stdout` can be opened.

@@ -5,10 +5,11 @@
 //! a mount out of the container. The overlay exists only in this namespace and disappears with it.
 
 use std::fs::File;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, StatVfsMountFlags};
+use beneath::Root;
+use rustix::fs::{CWD, Mode, OFlags, StatVfsMountFlags};
 use rustix::mount::{
     MountFlags, MountPropagationFlags, OpenTreeFlags, UnmountFlags, mount, mount_change, open_tree,
     unmount,
@@ -17,7 +18,7 @@ use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space}
 
 use super::kernel_mounts::{self, HiddenProc};
 use super::users::UserNamespace;
-use super::{Failure, devices, explain, mounts, volumes};
+use super::{Failure, devices, explain, masks, mounts, rootfs, volumes};
 use crate::rootless::in_user_namespace;
 use crate::spec::{Propagation, Source, Spec};
 
@@ -109,20 +110,23 @@ pub(super) fn populate(
     mut sources: Sources,
     users: Option<&UserNamespace>,
 ) -> Result<(), Failure> {
+    let _proc = rootfs::enter_private_proc()?;
     if let Some(hidden) = sources.hidden_proc {
         sources.trees.extend(hidden.replace(spec)?);
     }
     rustix::process::umask(Mode::empty());
     users.map_or(Ok(()), UserNamespace::act_as_root)?;
-    volumes::mount(spec, sources.volumes)?;
-    mounts::make(spec, sources.trees, sources.groups)?;
-    devices::make(spec)?;
-    mounts::hide(spec)?;
+    let root = rootfs::open()?;
+    volumes::mount(&root, spec, sources.volumes)?;
+    mounts::make(&root, spec, sources.trees, &sources.groups)?;
+    devices::make(&root, spec)?;
+    masks::apply(&root, spec)?;
     if spec.read_only {
-        mounts::restrict(Path::new("/"), MountFlags::RDONLY)?;
+        rootfs::restrict(Path::new("/"), MountFlags::RDONLY)
+            .map_err(|error| explain("restrict mount", "/", error))?;
     }
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
-    Ok(())
+    rustix::process::chdir("/").map_err(|error| explain("enter", "/", error.into()))
 }
 
 fn switch(namespace: BorrowedFd<'_>) -> Result<(), Failure> {
@@ -163,15 +167,9 @@ fn image(spec: &Spec, layers: &[PathBuf], part: &str) -> Result<OwnedFd, Failure
     let mut lower = vec![spec.directory.join("work")];
     lower.extend_from_slice(layers);
     overlay(&root, &lower, None, MountFlags::NODEV | MountFlags::RDONLY)?;
-    // Links must not lead out of the image.
-    let flags = OFlags::PATH | OFlags::CLOEXEC;
-    let resolve = ResolveFlags::IN_ROOT;
-    let part = if part.is_empty() { "." } else { part };
-    let found = open(&root).and_then(|root| {
-        rustix::fs::openat2(&root, part, flags, Mode::empty(), resolve)
-            .map_err(|error| explain("open", part, error.into()))
-    });
-    let tree = found.and_then(|found| tree(Path::new(&name(&found))));
+    let found = Root::file_system(&root).and_then(|image| image.find(part));
+    let tree = found.map_err(Into::into).and_then(rootfs::clone_tree);
+    let tree = tree.map_err(|error| explain("open", part, error));
     unmount(&root, UnmountFlags::DETACH)
         .map_err(|error| explain("unmount", root.display(), error.into()))?;
     tree
@@ -184,7 +182,7 @@ fn open(path: &Path) -> Result<OwnedFd, Failure> {
 }
 
 fn name(directory: &OwnedFd) -> String {
-    format!("/proc/self/fd/{}", directory.as_raw_fd())
+    beneath::path_of(directory).display().to_string()
 }
 
 /// Names directories by their descriptors: the kernel takes a page of options at most, and an

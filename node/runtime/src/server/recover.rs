@@ -24,6 +24,7 @@ fn unknown_end() -> End {
 impl Runtime {
     /// Reads all pods and containers, and listens to the shims that are still there.
     pub(super) async fn recover(self: &Arc<Self>) -> Result<(), Error> {
+        self.paths.make_private()?;
         let (pods, containers) = self.paths.read()?;
         for record in containers {
             let state = match files::read(&self.paths.container(&record.id)) {

@@ -137,23 +137,21 @@ fn network(process: i32) -> Option<NetworkUsage> {
     })
 }
 
-/// Bytes and files below a directory.
+/// Bytes and inodes of a directory that a container writes to. One that is too deep to measure is charged with all that
+/// its file system holds, so that depth evades no limit.
 pub(super) fn disk(directory: &Path) -> (u64, u64) {
-    use std::os::unix::fs::MetadataExt as _;
-    let Ok(entries) = fs::read_dir(directory) else {
-        return (0, 0);
-    };
-    let mut sum = (0, 1);
-    for entry in entries.flatten() {
-        let Ok(found) = entry.metadata() else {
-            continue;
-        };
-        if found.is_dir() {
-            let (bytes, files) = disk(&entry.path());
-            sum = (sum.0 + bytes, sum.1 + files);
-        } else {
-            sum = (sum.0 + found.blocks() * 512, sum.1 + 1);
+    match beneath::usage(directory) {
+        Ok(usage) => (usage.bytes, usage.inodes),
+        Err(beneath::Error::TooDeep(_)) => rustix::fs::statvfs(directory).map_or((0, 0), |all| {
+            let blocks = all.f_blocks.saturating_sub(all.f_bfree);
+            (
+                blocks * all.f_frsize,
+                all.f_files.saturating_sub(all.f_ffree),
+            )
+        }),
+        Err(error) => {
+            tracing::warn!(directory = %directory.display(), %error, "failed to measure disk usage");
+            (0, 0)
         }
     }
-    sum
 }

@@ -96,6 +96,17 @@ impl Paths {
         self.root.join("containers").join(id)
     }
 
+    /// Closes the directories of pods and containers to the host's other users: a container can leave a set-uid program
+    /// in them.
+    pub(crate) fn make_private(&self) -> io::Result<()> {
+        use std::os::unix::fs::PermissionsExt as _;
+        ["pods", "containers"].iter().try_for_each(|name| {
+            let directory = self.root.join(name);
+            fs::create_dir_all(&directory)?;
+            fs::set_permissions(directory, fs::Permissions::from_mode(0o700))
+        })
+    }
+
     /// All pods and containers. Directories without a record are what a crash has left.
     pub(crate) fn read(&self) -> io::Result<(Vec<Pod>, Vec<Container>)> {
         Ok((

@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use rustix::process::{WaitOptions, WaitStatus};
@@ -13,12 +12,13 @@ use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space}
 use tokio::sync::oneshot;
 
 use super::ROLE;
+use crate::init::seal::Program;
 
 /// The children of this process. No other code may `wait` for them.
 #[derive(Debug)]
 pub(super) struct Children {
     /// What is started: this binary.
-    program: PathBuf,
+    program: Program,
     /// This process's own namespace of processes.
     own: File,
     waiting: RefCell<HashMap<i32, oneshot::Sender<i32>>>,
@@ -41,8 +41,7 @@ pub(super) struct Child {
 }
 
 impl Children {
-    /// `program` is this binary, by a path that containers cannot write to.
-    pub(super) fn new(program: PathBuf) -> io::Result<Self> {
+    pub(super) fn new(program: Program) -> io::Result<Self> {
         Ok(Self {
             program,
             own: File::open("/proc/self/ns/pid")?,
@@ -57,10 +56,11 @@ impl Children {
         input: OwnedFd,
         has_own_namespace: bool,
     ) -> io::Result<Child> {
+        let program = self.program.sealed()?;
         if has_own_namespace {
             sys::process::unshare(UnshareFlags::NEWPID)?;
         }
-        let child = Command::new(&self.program)
+        let child = Command::new(&program.path)
             .args([ROLE, role])
             .current_dir("/")
             .stdin(Stdio::from(input))

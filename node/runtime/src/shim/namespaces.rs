@@ -8,13 +8,13 @@
 //! helper         unshares, Done ─▶                    configures, Done ─▶                       exits
 //! ```
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::path::Path;
 use std::process::{Command, Stdio};
 
+use beneath::procfs;
 use rustix::fs::{Gid, Uid};
 use rustix::thread::UnshareFlags;
 
@@ -68,7 +68,7 @@ fn join_helper(pod: &Pod, map: IdMap, socket: &UnixStream, helper: u32) -> io::R
     done()?;
     for (file, range) in [("uid_map", map.uids), ("gid_map", map.gids)] {
         let line = format!("0 {} {}", range.host, range.length);
-        fs::write(format!("/proc/{helper}/{file}"), line)?;
+        procfs::write(format!("{helper}/{file}"), &line)?;
     }
     wire::send(socket, &(), &[])?;
     done()?;
@@ -96,22 +96,13 @@ fn configure(pod: &Pod) -> Done {
         // refuses the range if Pintle itself runs in a user namespace.
         let groups = pod.user_namespace.map_or(u32::MAX, |map| map.gids.length);
         let last = (groups - 1).min(i32::MAX.cast_unsigned());
-        let _ = set_sysctl("net.ipv4.ip_unprivileged_port_start", "0");
-        let _ = set_sysctl("net.ipv4.ping_group_range", &format!("0 {last}"));
+        let _ = procfs::write("sys/net/ipv4/ip_unprivileged_port_start", "0");
+        let _ = procfs::write("sys/net/ipv4/ping_group_range", &format!("0 {last}"));
     }
     for (name, value) in &pod.sysctls {
-        set_sysctl(name, value).map_err(|error| format!("failed to set sysctl {name}: {error}"))?;
+        let path = crate::plan::sysctls::path(pod, name).map_err(|error| error.to_string())?;
+        procfs::write(path, value)
+            .map_err(|error| format!("failed to set sysctl {name}: {error}"))?;
     }
     Ok(())
-}
-
-fn set_sysctl(name: &str, value: &str) -> io::Result<()> {
-    // As in sysctl(8), a slash stands for a dot within a component.
-    let exchange = |letter| match letter {
-        '.' => '/',
-        '/' => '.',
-        other => other,
-    };
-    let path: String = name.chars().map(exchange).collect();
-    fs::write(Path::new("/proc/sys").join(path), value)
 }

@@ -4,12 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
-use std::path::{Path, PathBuf};
+use std::os::fd::{AsFd, OwnedFd};
 use std::rc::Rc;
 
-use rustix::fs::{Mode, OFlags};
-use rustix::mount::{FsMountFlags, FsOpenFlags, MountAttrFlags, MountFlags, MountPropagationFlags};
+use rustix::mount::{MountFlags, MountPropagationFlags};
 use rustix::thread::UnshareFlags;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -18,6 +16,7 @@ use tokio::sync::{Notify, broadcast};
 use super::children::{Child, Children};
 use super::container::RunningContainer;
 use super::{namespaces, requests};
+use crate::init::seal::Program;
 use crate::message::{Done, Pod, Unrecorded};
 use crate::wire::{self, Channel};
 
@@ -130,8 +129,7 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
     if pod.network {
         loopback().await?;
     }
-    let program = sealed(&pod.state).unwrap_or_else(|_| "/proc/self/exe".into());
-    let children = Children::new(program)?;
+    let children = Children::new(Program::new(&pod.state))?;
     let pause = if pod.shared_pid {
         Some(start_pause(&children).await?)
     } else {
@@ -166,35 +164,4 @@ async fn loopback() -> io::Result<()> {
     let result = handle.link().set(up).execute().await;
     connection.abort();
     result.map_err(io::Error::other)
-}
-
-/// This binary behind a mount that cannot be written to. The first program of a container can be
-/// made to be `/proc/self/exe`, and would otherwise be able to change the binary of the host.
-fn sealed(state: &Path) -> io::Result<PathBuf> {
-    let program = fs::read_link("/proc/self/exe")?;
-    let (Some(directory), Some(name)) = (program.parent(), program.file_name()) else {
-        return Err(io::ErrorKind::NotFound.into());
-    };
-    let open = |path: &Path| {
-        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        rustix::fs::open(path, flags, Mode::empty())
-    };
-    // An overlay without a writable layer has two others at least.
-    let (first, second) = (open(directory)?, open(state)?);
-    let layers = format!(
-        "/proc/self/fd/{}:/proc/self/fd/{}",
-        first.as_raw_fd(),
-        second.as_raw_fd()
-    );
-    let overlay = rustix::mount::fsopen("overlay", FsOpenFlags::FSOPEN_CLOEXEC)?;
-    rustix::mount::fsconfig_set_string(&overlay, "lowerdir", layers)?;
-    rustix::mount::fsconfig_create(&overlay)?;
-    let attributes = MountAttrFlags::MOUNT_ATTR_RDONLY | MountAttrFlags::MOUNT_ATTR_NOSUID;
-    let mount = rustix::mount::fsmount(&overlay, FsMountFlags::FSMOUNT_CLOEXEC, attributes)?;
-    let path = PathBuf::from(format!("/proc/self/fd/{}", mount.as_raw_fd())).join(name);
-    // The open file keeps the name bound to this version when the binary is replaced on the host.
-    let pinned = rustix::fs::open(&path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
-    // Held as long as there is a shim.
-    std::mem::forget((mount, pinned));
-    Ok(path)
 }

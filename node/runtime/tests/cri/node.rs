@@ -160,6 +160,13 @@ impl Node {
         id
     }
 
+    /// Creates a container that must fail to start, and returns why.
+    pub(crate) async fn start_error(&mut self, pod: &str, config: ContainerConfig) -> String {
+        let id = self.create(pod, config).await;
+        let error = self.start_container(&id).await.unwrap_err();
+        error.message().to_owned()
+    }
+
     pub(crate) async fn status(&mut self, id: &str) -> ContainerStatus {
         let request = ContainerStatusRequest {
             container_id: id.to_owned(),

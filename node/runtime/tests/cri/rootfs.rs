@@ -34,7 +34,7 @@ pub(crate) fn custom(mut config: ContainerConfig) -> ContainerConfig {
     config
 }
 
-fn bind(node: &Node, name: &str, target: &str) -> Mount {
+pub(crate) fn bind(node: &Node, name: &str, target: &str) -> Mount {
     Mount {
         host_path: node.path(name).display().to_string(),
         container_path: target.to_owned(),

@@ -26,7 +26,7 @@ int main(int count, char **arguments) {
 }"#;
 
 /// Compiles a static program into the image's `/bin`.
-fn compile(directory: &Path, name: &str, source: &str, flags: &[&str]) {
+pub(crate) fn compile(directory: &Path, name: &str, source: &str, flags: &[&str]) {
     let (bin, file) = (directory.join("files/bin"), directory.join("source"));
     fs::create_dir_all(&bin).unwrap();
     fs::write(&file, source).unwrap();

@@ -1,31 +1,24 @@
-//! Path resolution confined to a layer's directory, which prevents path traversal and symlink escapes during unpacking.
-//!
-//! Every path is walked from the root, one component at a time, through directory file descriptors: symlinks resolve as
-//! they would in a chroot at the layer's root, and `..` at the root stays at the root.
+//! A layer's directory while it is written. Paths resolve as they would in a chroot at the layer's root.
 //!
 //! A tree may have lower layers. Directories and symlinks that it lacks are then copied up from them, as overlayfs does
 //! on a write.
 
 use std::collections::BTreeSet;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::ffi::OsStr;
+use std::io;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::Path;
-use std::rc::Rc;
 
-use rustix::fs::{self, AtFlags, FileType, Mode, OFlags, XattrFlags};
+use beneath::{Entry, Root, path_of};
+use rustix::fs::{self, AtFlags, FileType, Mode, XattrFlags};
 use rustix::io::{Errno, Result};
 
 use super::below::{LowerLayers, copy};
 use crate::rootless::opaque_attribute;
 
-/// As many links as the kernel follows in one path.
-const LINKS: usize = 40;
-/// The kernel's `PATH_MAX`. A walk holds a descriptor and a path for each component.
-const MAX_PATH: usize = 4096;
-const HANDLE: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
-
 /// A layer's directory, with path resolution that cannot escape it.
 pub(super) struct Tree {
-    root: Rc<OwnedFd>,
+    root: Root,
     /// The last directory that something was put into, as most of what follows goes there as well.
     last: Option<(Vec<u8>, TreeDir)>,
     /// Directories that nobody asked for by name, yet others had to lie in.
@@ -38,12 +31,19 @@ pub(super) struct Tree {
 /// A directory of the tree.
 #[derive(Clone)]
 pub(super) struct TreeDir {
-    pub(super) directory: Rc<OwnedFd>,
+    pub(super) directory: Entry,
     /// Its path without links; empty for the root.
     pub(super) path: Vec<u8>,
 }
 
 impl TreeDir {
+    fn new(directory: Entry) -> Self {
+        Self {
+            path: directory.relative_path().as_os_str().as_bytes().to_vec(),
+            directory,
+        }
+    }
+
     /// The path of something in here.
     pub(super) fn join(&self, name: &[u8]) -> Vec<u8> {
         if self.path.is_empty() {
@@ -55,8 +55,8 @@ impl TreeDir {
 
     /// A path for calls that take no handle.
     pub(super) fn through_proc(&self, name: &[u8]) -> Vec<u8> {
-        let fd = self.directory.as_raw_fd();
-        [format!("/proc/self/fd/{fd}/").as_bytes(), name].concat()
+        let path = path_of(&self.directory).join(OsStr::from_bytes(name));
+        path.into_os_string().into_vec()
     }
 
     /// The type of something in here, or none if there is nothing.
@@ -74,11 +74,7 @@ impl TreeDir {
 
     /// Says that nothing of the layers below is to be seen in this directory.
     pub(super) fn make_opaque(&self, name: &[u8]) -> Result<()> {
-        let path = if name.is_empty() {
-            format!("/proc/self/fd/{}", self.directory.as_raw_fd()).into_bytes()
-        } else {
-            self.through_proc(name)
-        };
+        let path = self.through_proc(name);
         fs::setxattr(&path, opaque_attribute(), b"y", XattrFlags::empty())
     }
 }
@@ -94,9 +90,8 @@ pub(super) enum Found {
 
 impl Tree {
     pub(super) fn open(root: &Path, below: LowerLayers) -> Result<Self> {
-        let root = fs::open(root, HANDLE | OFlags::DIRECTORY, Mode::empty())?;
         Ok(Self {
-            root: Rc::new(root),
+            root: Root::file_system(root)?,
             last: None,
             implied: BTreeSet::new(),
             created: Vec::new(),
@@ -120,10 +115,7 @@ impl Tree {
     }
 
     pub(super) fn root(&self) -> TreeDir {
-        TreeDir {
-            directory: Rc::clone(&self.root),
-            path: Vec::new(),
-        }
+        TreeDir::new(self.root.top().clone())
     }
 
     /// The directory at this path; what is missing of it is made.
@@ -144,126 +136,47 @@ impl Tree {
     }
 
     fn walk(&mut self, path: &[u8], make: bool) -> Result<TreeDir> {
-        let mut places = vec![self.root()];
-        let mut ahead: Vec<Vec<u8>> = components(path);
-        let mut links = 0;
-        while let Some(name) = ahead.pop() {
-            if name == b".." {
-                if places.len() > 1 {
-                    places.pop();
-                }
-                continue;
+        let path = Path::new(OsStr::from_bytes(path));
+        let entry = self.root.resolve(path, |parent, name, _| {
+            if !make {
+                return Ok(());
             }
-            let place = places.last().expect("the root is never popped");
-            if place.path.len() + name.len() >= MAX_PATH {
-                return Err(Errno::NAMETOOLONG);
+            let (place, name) = (TreeDir::new(parent.clone()), name.as_bytes());
+            let path = place.join(name);
+            let (below, is_whiteout) = match place.kind(name)? {
+                None => (self.below.find(&path)?, false),
+                Some(Found::Whiteout) => (None, true),
+                Some(_) => return Ok(()),
+            };
+            if let Some(below) = below {
+                return copy(&below, &place, name);
             }
-            let found = place.kind(&name)?;
-            if make && matches!(found, None | Some(Found::Whiteout)) {
-                let path = place.join(&name);
-                let below = match found {
-                    None => self.below.find(&path)?,
-                    _ => None,
-                };
-                if found.is_some() {
-                    fs::unlinkat(&place.directory, &name, AtFlags::empty())?;
-                }
-                match below {
-                    Some(below) => copy(&below, place, &name)?,
-                    None => {
-                        let mode = Mode::from_raw_mode(0o755);
-                        fs::mkdirat(&place.directory, &name, mode)?;
-                        fs::chmodat(&place.directory, &name, mode, AtFlags::empty())?;
-                        self.created.push(path.len());
-                        self.implied.insert(path);
-                    }
-                }
-                if found.is_some() {
-                    place.make_opaque(&name)?;
-                }
+            if is_whiteout {
+                fs::unlinkat(parent, name, AtFlags::empty())?;
             }
-            let directory = fs::openat(&place.directory, &name, HANDLE, Mode::empty())?;
-            match FileType::from_raw_mode(fs::fstat(&directory)?.st_mode) {
-                FileType::Directory => {
-                    let path = place.join(&name);
-                    places.push(TreeDir {
-                        directory: Rc::new(directory),
-                        path,
-                    });
-                }
-                FileType::Symlink => {
-                    links += 1;
-                    if links > LINKS {
-                        return Err(Errno::LOOP);
-                    }
-                    let target = fs::readlinkat(&place.directory, &name, Vec::new())?;
-                    if target.as_bytes().starts_with(b"/") {
-                        places.truncate(1);
-                    }
-                    ahead.append(&mut components(target.as_bytes()));
-                }
-                _ => return Err(Errno::NOTDIR),
+            let mode = Mode::from_raw_mode(0o755);
+            fs::mkdirat(parent, name, mode)?;
+            fs::chmodat(parent, name, mode, AtFlags::empty())?;
+            self.created.push(path.len());
+            self.implied.insert(path);
+            if is_whiteout {
+                place.make_opaque(name)?;
             }
+            Ok(())
+        })?;
+        match entry.is_directory() {
+            true => Ok(TreeDir::new(entry)),
+            false => Err(Errno::NOTDIR),
         }
-        Ok(places.pop().expect("the root is never popped"))
     }
 
     /// Removes what is there, with all below it.
-    pub(super) fn remove(&mut self, place: &TreeDir, name: &[u8]) -> Result<()> {
+    pub(super) fn remove(&mut self, place: &TreeDir, name: &[u8]) -> io::Result<()> {
         self.last = None;
         let path = place.join(name);
         let below = [&path, b"/".as_slice()].concat();
         self.implied
             .retain(|implied| *implied != path && !implied.starts_with(&below));
-        remove(&place.directory, name)
+        sys::fs::remove_tree(&path_of(&place.directory).join(OsStr::from_bytes(name)))
     }
-}
-
-/// The components of a path, last one first.
-fn components(path: &[u8]) -> Vec<Vec<u8>> {
-    path.split(|byte| *byte == b'/')
-        .rev()
-        .filter(|name| !name.is_empty() && *name != b".")
-        .map(<[u8]>::to_vec)
-        .collect()
-}
-
-/// Deep trees would exhaust the stack, so what is left to do is a list.
-fn remove(directory: &OwnedFd, name: &[u8]) -> Result<()> {
-    match fs::unlinkat(directory, name, AtFlags::empty()) {
-        Err(Errno::ISDIR) => {}
-        other => return other,
-    }
-    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let mut open = vec![(
-        fs::openat(directory, name, flags, Mode::empty())?,
-        name.to_vec(),
-    )];
-    while let Some((current, _)) = open.last() {
-        let mut inner = None;
-        for entry in fs::Dir::read_from(current)? {
-            let entry = entry?;
-            let name = entry.file_name().to_bytes();
-            if name == b"." || name == b".." {
-                continue;
-            }
-            match fs::unlinkat(current, name, AtFlags::empty()) {
-                Ok(()) => {}
-                Err(Errno::ISDIR) => {
-                    let directory = fs::openat(current, name, flags, Mode::empty())?;
-                    inner = Some((directory, name.to_vec()));
-                    break;
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        if let Some(inner) = inner {
-            open.push(inner);
-            continue;
-        }
-        let (_, name) = open.pop().expect("it was the last one");
-        let parent = open.last().map_or(directory, |(parent, _)| parent);
-        fs::unlinkat(parent, &name, AtFlags::REMOVEDIR)?;
-    }
-    Ok(())
 }
