@@ -54,6 +54,9 @@ pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
             if let Err(error) = images.clean(&shared.cri, &free, disk).await {
                 tracing::warn!(%error, "failed to garbage collect unused images");
             }
+            if let Err(error) = shared.images.prune_records().await {
+                tracing::warn!(%error, "failed to prune image pull records");
+            }
         }
         let disk = disk && !reclaim_disk(shared).await;
         if short.contains(&Kind::Memory) || disk {

@@ -217,28 +217,74 @@ impl Images {
     async fn try_all(&self, need: &ImageRequest<'_>, full: &str) -> Result<cri::Image, Status> {
         let mut last = None;
         for auth in keyring::find(full, need.secrets) {
-            // An image that all pods could use stays theirs.
-            let anonymous = ImageRequest {
-                secrets: &[],
-                ..*need
-            };
-            let public = self.accessible(&anonymous, full).await?;
-            let pull = self.access.begin(full)?;
-            match self.try_one(need, full, Some(auth.clone())).await {
-                Ok(image) => {
-                    if public.is_none_or(|it| it.id != image.id) {
-                        self.access.grant(&image.id, Some(&auth))?;
-                    }
-                    pull.finish();
-                    return Ok(image);
-                }
+            match self.try_secret(need, full, &auth).await? {
+                Ok(image) => return Ok(image),
                 Err(error) => last = Some(error),
             }
-            pull.finish();
         }
         let image = self.try_logins(need, full, last).await?;
         self.access.grant(&image.id, None)?;
         Ok(image)
+    }
+
+    /// Pulls with one pull secret. The inner error is the pull's.
+    async fn try_secret(
+        &self,
+        need: &ImageRequest<'_>,
+        full: &str,
+        auth: &cri::AuthConfig,
+    ) -> Result<Result<cri::Image, Status>, Status> {
+        let anonymous = ImageRequest {
+            secrets: &[],
+            ..*need
+        };
+        let public = self.accessible(&anonymous, full).await?;
+        let present = self.cri.image(full).await?;
+        let pull = self.access.begin(full);
+        // Without a note on disk, a pull may only confirm the credentials for an image that is already there.
+        if let (Some(error), None) = (&pull.note_error, &present) {
+            let status = Status::internal(format!("failed to record the pull: {error}"));
+            pull.finish();
+            return Err(status);
+        }
+        let pulled = self.try_one(need, full, Some(auth.clone())).await;
+        // An image that all pods could use stays theirs.
+        if let Ok(new) = &pulled
+            && public.is_none_or(|it| it.id != new.id)
+            && let Err(error) = self.access.grant(&new.id, Some(auth))
+        {
+            if pull.note_error.is_none() || present.is_some_and(|it| it.id == new.id) {
+                // The note stays, and keeps the image private.
+                return Ok(pulled);
+            }
+            // The name has moved to another image, which after a restart would be for all pods.
+            let image = Some(image(&new.id));
+            let request = cri::RemoveImageRequest { image };
+            self.cri.images().remove_image(request).await?;
+            return Err(Status::internal(format!(
+                "failed to record the pull: {error}"
+            )));
+        }
+        pull.finish();
+        Ok(pulled)
+    }
+
+    /// Removes the pull records of images that have left the node.
+    ///
+    /// # Errors
+    ///
+    /// The runtime's or the disk's.
+    pub(crate) async fn prune_records(&self) -> Result<(), Status> {
+        let seen = self.access.generation();
+        let mut abandoned = Vec::new();
+        for name in self.access.abandoned()? {
+            let id = self.cri.image(&name).await?.map(|image| image.id);
+            abandoned.push((name, id));
+        }
+        let request = cri::ListImagesRequest::default();
+        let images = self.cri.images().list_images(request).await?.into_inner();
+        let present: Vec<String> = images.images.into_iter().map(|image| image.id).collect();
+        Ok(self.access.prune(seen, &present, &abandoned)?)
     }
 
     /// Pulls as every pod of the node may. `last` is the error of the pod's last pull secret.

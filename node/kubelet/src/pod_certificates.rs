@@ -7,8 +7,6 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
 use base64::Engine as _;
@@ -20,7 +18,6 @@ use reconcile::call::{self, text};
 use reconcile::discovery::Resource;
 use reconcile::events::EventType;
 use reconcile::time::add;
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use serde_json::{Value, json};
 
 use crate::pod::PodExt;
@@ -137,14 +134,8 @@ impl PodCertificates {
 impl Credentials {
     /// Reads what an earlier kubelet wrote to the volume. A part that the source does not project stays empty.
     fn read(volume: &Path, source: &PodCertificateProjection) -> Option<Self> {
-        let volume = File::open(volume).ok()?;
-        let read = |path: &String| {
-            // Neither a symlink out of the volume nor a FIFO may mislead the kubelet.
-            let flags = OFlags::NONBLOCK | OFlags::CLOEXEC;
-            let file = openat2(&volume, path, flags, Mode::empty(), ResolveFlags::BENEATH);
-            let file = File::from(file.ok()?);
-            std::io::read_to_string(file.take(FILE_BYTES_MAX)).ok()
-        };
+        let volume = beneath::Root::volume(volume).ok()?;
+        let read = |path: &String| String::from_utf8(volume.read(path, FILE_BYTES_MAX).ok()?).ok();
         if let Some(path) = &source.credential_bundle_path {
             let mut key = read(path)?;
             let chain = key.split_off(key.find("-----BEGIN CERTIFICATE-----")?);

@@ -156,6 +156,13 @@ async fn run(
             source,
         })?;
     }
+    // A container can leave a set-uid program in a volume, which the host's other users must not reach.
+    let pods = settings.root_dir.join("pods");
+    let mode = std::os::unix::fs::PermissionsExt::from_mode(0o750);
+    std::fs::set_permissions(&pods, mode).map_err(|source| Error::Folder {
+        path: pods.display().to_string(),
+        source,
+    })?;
     let listeners = front::open(settings).await?;
     let endpoint = &settings.runtime_endpoint;
     let cri = Cri::new(endpoint).map_err(|source| Error::Endpoint {

@@ -11,13 +11,13 @@
 //! The volumes in the pod's directory are brought up to date on every pod sync. [External](external) ones are set up
 //! once per mount.
 
-mod beneath;
 pub(crate) mod external;
 mod local;
 mod mount;
 pub mod mounts;
 pub(crate) mod owner;
 pub mod payload;
+mod sub_path;
 pub mod writer;
 
 use std::collections::BTreeMap;
@@ -28,6 +28,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Volume};
 pub use local::is_mounted_by_a_pod;
+#[cfg(test)]
+pub(crate) use mount::tests::in_mount_namespace;
 pub use mount::{remove, unmount_below};
 
 use crate::budget::Budget;

@@ -6,12 +6,15 @@
 //! <root>/image-access/pulled/<hash of an image's ID>    hashes of the credentials that have pulled it, or `*`
 //! <root>/image-access/pulling/<hash of an image's name> that name, while a pull with a secret is in progress
 //! ```
+//!
+//! What a full disk does not take is kept in memory, and written by the next [`Access::prune`].
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{fs, io};
 
 use osutil::fs::{create_private_dir, write_private};
@@ -21,20 +24,49 @@ use sha2::{Digest as _, Sha256};
 
 /// In a record: the image was pulled without a pull secret.
 const EVERYONE: &str = "*";
+/// After this time, the runtime has completed an interrupted pull or never will.
+const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
+
+type Record = BTreeSet<String>;
 
 /// The records of a node.
 #[derive(Debug)]
 pub(super) struct Access {
     pulled: PathBuf,
     pulling: PathBuf,
-    /// The number of unfinished pulls, by image name. Its lock also serializes changes to the files.
-    pulls: Mutex<HashMap<String, usize>>,
+    /// Its lock also serializes changes to the files.
+    state: Mutex<State>,
 }
+
+#[derive(Debug, Default)]
+struct State {
+    /// The pulls in progress, by image name.
+    pulls: HashMap<String, Pulls>,
+    /// The names of interrupted pulls whose notes could not be written.
+    unnoted: BTreeSet<String>,
+    /// The records that could not be written, by image ID.
+    unsaved: HashMap<String, Record>,
+    generation: Generation,
+}
+
+#[derive(Debug, Default)]
+struct Pulls {
+    count: usize,
+    /// Whether one was interrupted, so that the note must outlast the others.
+    is_note_kept: bool,
+}
+
+/// Changes whenever a pull begins, is granted or ends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Generation(u64);
 
 /// A pull with a pull secret. Without [`Pull::finish`] its note stays, since the runtime may still complete it.
 pub(super) struct Pull<'a> {
     access: &'a Access,
     name: &'a str,
+    is_finished: bool,
+    /// Why the note is only in memory.
+    pub(super) note_error: Option<io::Error>,
 }
 
 impl Access {
@@ -43,75 +75,188 @@ impl Access {
         Self {
             pulled: directory.join("pulled"),
             pulling: directory.join("pulling"),
-            pulls: Mutex::default(),
+            state: Mutex::default(),
         }
     }
 
     /// Whether a pod with these credentials may use the image `id`; `None` if there is no record of it.
     pub(super) fn allows(&self, id: &str, credentials: &[AuthConfig]) -> io::Result<Option<bool>> {
         let mut held = credentials.iter().map(fingerprint);
-        let record = self.read(id)?;
+        let record = self.read(&self.state.lock(), id)?;
         Ok(record.map(|it| it.contains(EVERYONE) || held.any(|hash| it.contains(&hash))))
     }
 
     /// The names of the images whose pulls with a secret are in progress, or were interrupted.
     pub(super) fn unfinished(&self) -> io::Result<Vec<String>> {
-        let _pulls = self.pulls.lock();
-        match fs::read_dir(&self.pulling) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            entries => entries?.map(|it| fs::read_to_string(it?.path())).collect(),
-        }
+        let state = self.state.lock();
+        let notes = files(&self.pulling)?.into_iter().map(fs::read_to_string);
+        let mut names = notes.collect::<io::Result<BTreeSet<String>>>()?;
+        names.extend(state.pulls.keys().chain(&state.unnoted).cloned());
+        Ok(Vec::from_iter(names))
     }
 
     /// Notes a pull before it starts, so that its image is never taken for one without a record.
-    pub(super) fn begin<'a>(&'a self, name: &'a str) -> io::Result<Pull<'a>> {
-        let mut pulls = self.pulls.lock();
-        let file = self.pulling.join(hash(name));
-        // The note of an interrupted pull outlasts this one.
-        if !pulls.contains_key(name) {
-            let is_interrupted = file.exists();
-            create_private_dir(&self.pulling)?;
-            write_private(&file, name.as_bytes())?;
-            pulls.insert(name.to_owned(), usize::from(is_interrupted));
+    pub(super) fn begin<'a>(&'a self, name: &'a str) -> Pull<'a> {
+        let mut state = self.state.lock();
+        state.generation.0 += 1;
+        let note = self.pulling.join(hash(name));
+        let pulls = state.pulls.entry(name.to_owned()).or_insert_with(|| Pulls {
+            count: 0,
+            is_note_kept: note.exists(),
+        });
+        pulls.count += 1;
+        let written = write(&self.pulling, name, name);
+        Pull {
+            access: self,
+            name,
+            is_finished: false,
+            note_error: written.err().filter(|_| !note.exists()),
         }
-        *pulls.entry(name.to_owned()).or_default() += 1;
-        Ok(Pull { access: self, name })
     }
 
     /// Records that the image `id` was pulled with these credentials, or without a pull secret.
+    ///
+    /// # Errors
+    ///
+    /// If after a restart the image would wrongly be for all pods. Failing to extend a record only costs a further pull.
     pub(super) fn grant(&self, id: &str, credentials: Option<&AuthConfig>) -> io::Result<()> {
-        let _pulls = self.pulls.lock();
-        let mut record = self.read(id)?.unwrap_or_default();
+        let mut state = self.state.lock();
+        state.generation.0 += 1;
+        let record = self.read(&state, id)?;
         // Most nodes have no private image, and then need no record.
-        let is_needed = credentials.is_some() || self.pulled.exists() || self.pulling.exists();
-        if is_needed && record.insert(credentials.map_or(EVERYONE.to_owned(), fingerprint)) {
-            create_private_dir(&self.pulled)?;
-            let lines = Vec::from_iter(record).join("\n");
-            write_private(&self.pulled.join(hash(id)), lines.as_bytes())?;
+        let has_private_images = record.is_some() || self.pulled.exists() || self.pulling.exists();
+        if credentials.is_none() && !has_private_images {
+            return Ok(());
+        }
+        let mut record = record.unwrap_or_default();
+        let is_new = record.insert(credentials.map_or(EVERYONE.to_owned(), fingerprint));
+        if !is_new && !state.unsaved.contains_key(id) {
+            return Ok(());
+        }
+        let Err(error) = self.save(id, &record) else {
+            state.unsaved.remove(id);
+            return Ok(());
+        };
+        let is_safe = record.contains(EVERYONE) || self.pulled.join(hash(id)).exists();
+        state.unsaved.insert(id.to_owned(), record);
+        if is_safe { Ok(()) } else { Err(error) }
+    }
+
+    /// To be taken before asking the runtime what to pass to [`Access::prune`].
+    pub(super) fn generation(&self) -> Generation {
+        self.state.lock().generation
+    }
+
+    /// The names in the notes that no pull can still need.
+    pub(super) fn abandoned(&self) -> io::Result<Vec<String>> {
+        let _state = self.state.lock();
+        let mut names = Vec::new();
+        for note in files(&self.pulling)? {
+            let age = fs::metadata(&note)?.modified()?.elapsed();
+            if age.is_ok_and(|age| age > ABANDONED_AFTER) {
+                names.push(fs::read_to_string(note)?);
+            }
+        }
+        Ok(names)
+    }
+
+    /// Removes the records of all images but `present`, and the `abandoned` notes, each of which comes with the ID of the
+    /// image that has its name. Does nothing if a pull has overlapped the time since `seen`: the lists may lack its image.
+    pub(super) fn prune(
+        &self,
+        seen: Generation,
+        present: &[String],
+        abandoned: &[(String, Option<String>)],
+    ) -> io::Result<()> {
+        let mut state = self.state.lock();
+        if state.generation != seen || !state.pulls.is_empty() {
+            return Ok(());
+        }
+        let path = |id: &String| self.pulled.join(hash(id));
+        let needed: HashSet<PathBuf> = present.iter().map(path).collect();
+        for record in files(&self.pulled)? {
+            if !needed.contains(&record) {
+                fs::remove_file(record)?;
+            }
+        }
+        state.unsaved.retain(|id, _| present.contains(id));
+        for (id, record) in &state.unsaved {
+            self.save(id, record)?;
+        }
+        state.unsaved.clear();
+        for name in &state.unnoted {
+            write(&self.pulling, name, name)?;
+        }
+        state.unnoted.clear();
+        for (name, id) in abandoned {
+            if let Some(id) = id.as_ref().filter(|id| !path(id).exists()) {
+                self.save(id, &Record::new())?;
+            }
+            fs::remove_file(self.pulling.join(hash(name)))?;
         }
         Ok(())
     }
 
-    fn read(&self, id: &str) -> io::Result<Option<BTreeSet<String>>> {
+    fn read(&self, state: &State, id: &str) -> io::Result<Option<Record>> {
+        if let Some(record) = state.unsaved.get(id) {
+            return Ok(Some(record.clone()));
+        }
         match fs::read_to_string(self.pulled.join(hash(id))) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             text => Ok(Some(text?.lines().map(str::to_owned).collect())),
         }
     }
+
+    fn save(&self, id: &str, record: &Record) -> io::Result<()> {
+        let lines = Vec::from_iter(record.iter().map(String::as_str));
+        write(&self.pulled, id, &lines.join("\n"))
+    }
 }
 
 impl Pull<'_> {
     /// The runtime has refused the pull, or its image has a record.
-    pub(super) fn finish(self) {
-        let mut pulls = self.access.pulls.lock();
-        let count = pulls.entry(self.name.to_owned()).or_insert(1);
-        *count -= 1;
-        if *count == 0 {
-            pulls.remove(self.name);
+    pub(super) fn finish(mut self) {
+        self.is_finished = true;
+    }
+}
+
+impl Drop for Pull<'_> {
+    fn drop(&mut self) {
+        let mut state = self.access.state.lock();
+        state.generation.0 += 1;
+        if !self.is_finished && self.note_error.is_some() {
+            state.unnoted.insert(self.name.to_owned());
+        }
+        let Some(pulls) = state.pulls.get_mut(self.name) else {
+            return;
+        };
+        pulls.count -= 1;
+        pulls.is_note_kept |= !self.is_finished;
+        if pulls.count > 0 {
+            return;
+        }
+        if !pulls.is_note_kept {
             // A note that stays only costs a further pull.
             let _ = fs::remove_file(self.access.pulling.join(hash(self.name)));
         }
+        state.pulls.remove(self.name);
     }
+}
+
+fn write(directory: &Path, key: &str, text: &str) -> io::Result<()> {
+    create_private_dir(directory)?;
+    write_private(&directory.join(hash(key)), text.as_bytes())
+}
+
+/// The files of a directory, without the temporary ones of failed writes.
+fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?.map(|entry| Ok(entry?.path())),
+    };
+    let mut paths = entries.collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.extension().is_none());
+    Ok(paths)
 }
 
 fn fingerprint(auth: &AuthConfig) -> String {

@@ -1,10 +1,14 @@
 //! The `/logs` endpoint: serves the node's system logs, confined to one directory.
 
+#[cfg(test)]
+mod tests;
+
 use std::path::{Component, Path};
 
 use http::header::{CONTENT_TYPE, HeaderValue, LOCATION};
 use percent_encoding::percent_decode_str;
 use tokio::io::AsyncReadExt as _;
+use tokio::task::spawn_blocking;
 
 use super::reply::{Reply, Response, full, pieces};
 
@@ -24,16 +28,21 @@ pub(super) async fn answer(root: &Path, path: &str) -> Result<Response, Reply> {
     if !is_inside {
         return Err(missing());
     }
-    let file = root.join(relative);
-    let found = tokio::fs::metadata(&file).await.map_err(|_| missing())?;
-    if found.is_dir() {
+    // Pods that mount the directory can put symlinks and FIFOs in it.
+    let (root, relative) = (root.to_owned(), relative.to_owned());
+    let find = move || beneath::Root::volume(&root)?.find(relative);
+    let found = spawn_blocking(find).await.map_err(Reply::internal)?;
+    let found = found.map_err(|_| missing())?;
+    if found.is_directory() {
         // Links within the page would otherwise lead beside it.
         return match path.ends_with('/') {
-            true => folder(&file).await,
+            true => folder(&beneath::path_of(&found)).await,
             false => Ok(moved(path)),
         };
     }
-    let file = tokio::fs::File::open(&file).await.map_err(|_| missing())?;
+    let open = move || beneath::open_regular(&beneath::path_of(&found));
+    let file = spawn_blocking(open).await.map_err(Reply::internal)?;
+    let file = tokio::fs::File::from(file.map_err(|_| missing())?);
     let read = futures::stream::unfold(file, |mut file| async move {
         let mut piece = Vec::with_capacity(PIECE);
         // A file that cannot be read on ends.

@@ -3,7 +3,6 @@
 use std::ffi::CString;
 use std::fs;
 use std::io;
-use std::os::fd::OwnedFd;
 use std::path::Path;
 
 use rustix::mount::MountFlags;
@@ -37,13 +36,13 @@ pub(super) fn huge_pages(path: &Path, page_size: i64) -> io::Result<()> {
 }
 
 /// Bind mounts an open file or directory at `target`.
-pub(super) fn bind(source: &OwnedFd, target: &Path) -> io::Result<()> {
-    let name = super::beneath::path_of(source);
-    sys::mount::detach(target)?;
+pub(super) fn bind(source: &beneath::Entry, target: &Path) -> io::Result<()> {
+    let name = beneath::path_of(source);
+    remove(target)?;
     if let Some(parent) = target.parent() {
         fs::create_dir_all(parent)?;
     }
-    if fs::metadata(&name)?.is_dir() {
+    if source.is_directory() {
         fs::create_dir_all(target)?;
     } else {
         fs::File::options().create(true).append(true).open(target)?;

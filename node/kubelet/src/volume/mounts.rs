@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::{Component, Path};
 
-use k8s_openapi::api::core::v1::{Pod, VolumeMount};
+use k8s_openapi::api::core::v1::{Pod, Volume, VolumeMount};
 use proto::cri;
 
-use super::{VolumeLocation, VolumeLocations, beneath, external, mount};
+use super::{VolumeLocation, VolumeLocations, external, mount};
 use crate::budget::Budget;
 use crate::env::Variables;
 use crate::expand::expand;
@@ -47,6 +47,10 @@ pub fn mounts(
         let mut made = one(mount, place, &part, variables).map_err(fail)?;
         made.readonly |= is_read_only(pod, &mount.name);
         mounts.push(made);
+    }
+    let wanted = container.volume_mounts.iter().flatten().zip(&mounts);
+    for (_, outer) in wanted.filter(|(mount, _)| is_written_by_kubelet(pod, &mount.name)) {
+        create_nested_mount_points(outer, &mounts).map_err(disk)?;
     }
     let has = |path: &str| mounts.iter().any(|mount| mount.container_path == path);
     if !has(HOSTS) {
@@ -96,16 +100,41 @@ pub(crate) fn devices(
     devices.collect()
 }
 
-/// Whether a volume is read-only whatever its mounts say. Those that the kubelet writes always are.
+/// Whether a volume is read-only whatever its mounts say.
 fn is_read_only(pod: &Pod, name: &str) -> bool {
-    let mut volumes = pod.spec().volumes.iter().flatten();
-    volumes.find(|it| it.name == name).is_some_and(|it| {
+    is_written_by_kubelet(pod, name) || find(pod, name).is_some_and(external::is_read_only)
+}
+
+fn is_written_by_kubelet(pod: &Pod, name: &str) -> bool {
+    find(pod, name).is_some_and(|it| {
         it.config_map.is_some()
             || it.secret.is_some()
             || it.downward_api.is_some()
             || it.projected.is_some()
-            || external::is_read_only(it)
     })
+}
+
+fn find<'a>(pod: &'a Pod, name: &str) -> Option<&'a Volume> {
+    let mut volumes = pod.spec().volumes.iter().flatten();
+    volumes.find(|it| it.name == name)
+}
+
+/// Creates the mount points that other mounts need in a read-only volume, where the runtime cannot.
+pub(super) fn create_nested_mount_points(
+    outer: &cri::Mount,
+    mounts: &[cri::Mount],
+) -> std::io::Result<()> {
+    for inner in mounts {
+        if let Ok(path) = Path::new(&inner.container_path).strip_prefix(&outer.container_path)
+            && let (Some(parent), Some(name)) = (path.parent(), path.file_name())
+            && !path.components().any(|part| part == Component::ParentDir)
+        {
+            let is_directory = !fs::metadata(&inner.host_path).is_ok_and(|it| !it.is_dir());
+            let parent = super::sub_path::open_or_create(Path::new(&outer.host_path), parent)?;
+            parent.create(name, is_directory)?;
+        }
+    }
+    Ok(())
 }
 
 /// Running containers have this very file mounted, so it is written in place. It is not truncated
@@ -208,11 +237,11 @@ fn within(volume: &Path, sub_path: &str, target: &Path) -> Result<(), String> {
     let fail = |error: std::io::Error| {
         format!("failed to prepare subPath for volumeMount {sub_path:?}: {error}")
     };
-    let source = match beneath::open_or_create(volume, Path::new(sub_path)) {
-        Err(beneath::Error::Outside) => {
+    let source = match super::sub_path::open_or_create(volume, Path::new(sub_path)) {
+        Err(rustix::io::Errno::XDEV) => {
             return Err(format!("subpath {sub_path:?} not within volume path"));
         }
-        Err(beneath::Error::Io(error)) => return Err(fail(error)),
+        Err(error) => return Err(fail(error.into())),
         Ok(source) => source,
     };
     mount::bind(&source, target).map_err(fail)

@@ -10,10 +10,11 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use beneath::Visit;
 use k8s_openapi::api::core::v1::Pod;
-use rustix::fs::{AtFlags, FileType, Gid};
+use rustix::fs::{AtFlags, FileType, Gid, Mode, OFlags};
+use rustix::io::Errno;
 
-use super::beneath;
 use crate::pod::PodExt as _;
 
 /// The permissions that files gain.
@@ -61,7 +62,18 @@ impl FsGroup {
 
 /// Changes a whole tree. The root comes last, so that it matches only once the walk is complete.
 pub(super) fn give(path: &Path, group: u32) -> io::Result<()> {
-    beneath::walk(path, &|file, stat| {
+    let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let top = rustix::fs::open(path, flags, Mode::empty())?;
+    let walked = beneath::walk(top, |step, node| {
+        if step == Visit::Enter {
+            return Ok(true);
+        }
+        let file = &match node.open() {
+            // Another pod has removed it.
+            Err(Errno::NOENT) => return Ok(true),
+            opened => opened?,
+        };
+        let stat = rustix::fs::fstat(file)?;
         if stat.st_gid != group {
             rustix::fs::chownat(
                 file,
@@ -81,6 +93,7 @@ pub(super) fn give(path: &Path, group: u32) -> io::Result<()> {
             let permissions = fs::Permissions::from_mode(mode | more);
             fs::set_permissions(beneath::path_of(file), permissions)?;
         }
-        Ok(())
-    })
+        Ok(true)
+    });
+    Ok(walked?)
 }

@@ -151,7 +151,9 @@ fn link(folder: &Path, payload: &Payload) -> io::Result<()> {
         let entry = entry?;
         let name = entry.file_name();
         let name = name.to_string_lossy();
-        if !name.starts_with("..") && !tops.contains(name.as_ref()) {
+        // Anything but a symlink is the mount point of a nested volume.
+        let is_link = entry.file_type()?.is_symlink();
+        if is_link && !name.starts_with("..") && !tops.contains(name.as_ref()) {
             fs::remove_file(entry.path())?;
         }
     }

@@ -1,7 +1,9 @@
 //! Reads a pod's sandbox and container statuses from the runtime, including termination messages.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeSet, HashMap};
-use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 use std::sync::Arc;
@@ -126,8 +128,9 @@ fn message(status: &cri::ContainerStatus) -> String {
     let place = annotation(MESSAGE_PATH);
     let mounts = status.mounts.iter();
     let mut files = mounts.filter(|mount| !place.is_empty() && mount.container_path == place);
+    // The kubelet's own file is the last, and covers a volume that is mounted at the same path.
     let left = files
-        .next()
+        .next_back()
         .and_then(|mount| read(&mount.host_path, MESSAGE, false));
     let left = left.unwrap_or_default();
     let may_fall_back = annotation(MESSAGE_POLICY) == "FallbackToLogsOnError"
@@ -141,7 +144,7 @@ fn message(status: &cri::ContainerStatus) -> String {
 
 /// The beginning of a file, or its end.
 fn read(path: impl AsRef<Path>, most: u64, end: bool) -> Option<String> {
-    let mut file = File::open(path).ok()?;
+    let mut file = beneath::open_regular(path.as_ref()).ok()?;
     let length = file.metadata().ok()?.len();
     if end && length > most {
         file.seek(SeekFrom::Start(length - most)).ok()?;

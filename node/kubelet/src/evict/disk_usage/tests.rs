@@ -31,6 +31,6 @@ fn links_and_holes_take_no_space() {
 #[test]
 fn depth_hides_nothing() {
     let root = tempfile::tempdir().unwrap();
-    fs::create_dir_all(root.path().join("d/".repeat(DEPTH_MAX))).unwrap();
+    fs::create_dir_all(root.path().join("d/".repeat(beneath::USAGE_DEPTH_MAX))).unwrap();
     assert_eq!(disk_usage(root.path()).unwrap(), i64::MAX);
 }

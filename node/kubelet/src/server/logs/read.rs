@@ -44,6 +44,13 @@ pub(super) async fn show<F: Future<Output = bool> + Send>(
     }
 }
 
+/// A pod that mounts the log directory can put anything in a log's place.
+async fn open(path: &Path) -> io::Result<File> {
+    let path = path.to_owned();
+    let file = tokio::task::spawn_blocking(move || beneath::open_regular(&path)).await??;
+    Ok(file.into())
+}
+
 async fn read<F: Future<Output = bool> + Send>(
     path: &Path,
     options: &Options,
@@ -56,7 +63,7 @@ async fn read<F: Future<Output = bool> + Send>(
         .map_err(|why| format!("failed to try resolving symlinks in path {shown:?}: {why}"))?;
     let unopened = |why: io::Error| format!("failed to open log file {shown:?}: {why}");
     let failed = |why: io::Error| format!("failed to read log file {shown:?}: {why}");
-    let mut file = File::open(&path).await.map_err(unopened)?;
+    let mut file = open(&path).await.map_err(unopened)?;
     let start = match options.tail {
         Some(lines) => tail::start(&mut file, lines).await.map_err(failed)?,
         None => 0,
@@ -81,7 +88,7 @@ async fn read<F: Future<Output = bool> + Send>(
         };
         if events.is_replaced {
             reading.rest(&mut file, true).await.map_err(failed)?;
-            match File::open(&path).await {
+            match open(&path).await {
                 Ok(next) => file = BufReader::with_capacity(PIECE, next),
                 Err(why) if why.kind() == io::ErrorKind::NotFound => {}
                 Err(why) => return Err(unopened(why)),

@@ -5,10 +5,10 @@ use rustix::thread::UnshareFlags;
 
 use super::*;
 use crate::volume::payload::{File, Payload};
-use crate::volume::{beneath, mounts, writer};
+use crate::volume::{mounts, sub_path, writer};
 
 /// Runs `test` on a thread with its own mount namespace, in a directory whose path has a space.
-pub(in crate::volume) fn in_mount_namespace(test: impl FnOnce(&Path) + Send) {
+pub(crate) fn in_mount_namespace(test: impl FnOnce(&Path) + Send) {
     let directory = tempfile::Builder::new().prefix("a b").tempdir().unwrap();
     let root = directory.path().canonicalize().unwrap();
     std::thread::scope(|scope| {
@@ -30,10 +30,12 @@ fn removing_a_pod_behind_a_symlink_keeps_the_files_of_its_sub_paths() {
         fs::create_dir_all(root.join("real/pod/memory")).unwrap();
         std::os::unix::fs::symlink("real", root.join("kubelet")).unwrap();
         let pod = root.join("kubelet/pod");
-        let open = |path| beneath::open_or_create(&volume, Path::new(path)).unwrap();
+        let open = |path| sub_path::open_or_create(&volume, Path::new(path)).unwrap();
         // Each container restart repeats these.
         for _ in 0..2 {
             memory(&pod.join("memory"), None).unwrap();
+            // A container may have replaced a file with a directory.
+            bind(&open("part/file"), &pod.join("sub/0")).unwrap();
             bind(&open("part"), &pod.join("sub/0")).unwrap();
             bind(&open("part/file"), &pod.join("sub/1")).unwrap();
         }
@@ -76,4 +78,27 @@ fn writes_that_fail_on_a_full_disk_leave_the_previous_files() {
         mounts::overwrite(&hosts, "::1 localhost\n").unwrap();
         assert_eq!(fs::read_to_string(&hosts).unwrap(), "::1 localhost\n");
     });
+}
+
+#[test]
+fn the_mount_points_of_nested_volumes_outlast_an_update() {
+    let scratch = tempfile::tempdir().unwrap();
+    let [volume, file] = ["volume", "file"].map(|name| scratch.path().join(name));
+    fs::create_dir(&volume).unwrap();
+    fs::write(&file, "").unwrap();
+    let mount = |source: &Path, target: &str| proto::cri::Mount {
+        host_path: source.display().to_string(),
+        container_path: target.to_owned(),
+        ..proto::cri::Mount::default()
+    };
+    let all = [
+        mount(&volume, "/etc/app/"),
+        mount(scratch.path(), "/etc/app/conf.d/extra"),
+        mount(&file, "/etc/app/token"),
+        mount(&file, "/etc/application"),
+    ];
+    mounts::create_nested_mount_points(&all[0], &all).unwrap();
+    assert_eq!(fs::read_dir(&volume).unwrap().count(), 2);
+    writer::write(&volume, &Payload::new(), None, jiff::Timestamp::UNIX_EPOCH).unwrap();
+    assert!(volume.join("conf.d/extra").is_dir() && volume.join("token").is_file());
 }
