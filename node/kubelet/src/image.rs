@@ -6,6 +6,8 @@ mod access;
 pub mod docker_config;
 mod keyring;
 mod name;
+#[cfg(test)]
+mod tests;
 
 use std::collections::HashMap;
 use std::path::Path;

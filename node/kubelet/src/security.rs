@@ -8,6 +8,9 @@ pub(crate) mod propagation;
 mod tests;
 mod user_namespace;
 
+use std::path::Path;
+use std::sync::LazyLock;
+
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::core::v1::{
     AppArmorProfile, PodSecurityContext, SELinuxOptions, SeccompProfile, SecurityContext,
@@ -33,6 +36,9 @@ const MASKED: [&str; 12] = [
     "/sys/firmware",
     "/sys/devices/virtual/powercap",
 ];
+/// Masked too: these counters reveal the load of other containers.
+static THERMAL: LazyLock<Vec<String>> =
+    LazyLock::new(|| thermal_counters(Path::new("/sys/devices/system/cpu")));
 /// What of them it cannot change.
 const READ_ONLY: [&str; 5] = [
     "/proc/bus",
@@ -117,6 +123,8 @@ pub fn of_container(
     let named = user.is_none() && image.uid.is_none();
     let is_privileged = own.privileged == Some(true);
     let unmasked = is_privileged || own.proc_mount.as_deref() == Some("Unmasked");
+    let thermal = THERMAL.iter().map(String::as_str);
+    let masked: Vec<&str> = MASKED.into_iter().chain(thermal).collect();
     let paths = |paths: &[&str]| {
         let shown = paths.iter().filter(|_| !unmasked);
         shown.map(|path| (*path).to_owned()).collect()
@@ -154,7 +162,7 @@ pub fn of_container(
         supplemental_groups: groups(&context),
         supplemental_groups_policy: policy(&context).into(),
         no_new_privs: own.allow_privilege_escalation == Some(false),
-        masked_paths: paths(&MASKED),
+        masked_paths: paths(&masked),
         readonly_paths: paths(&READ_ONLY),
         seccomp: Some(seccomp.map_or_else(|| profile(unsaid), secured)),
         apparmor: apparmor.as_ref().map(confined),
@@ -282,4 +290,12 @@ pub fn user_of(pod: &Pod, own: Option<&SecurityContext>) -> Option<i64> {
     let context = pod.spec().security_context.as_ref();
     own.and_then(|own| own.run_as_user)
         .or_else(|| context.and_then(|context| context.run_as_user))
+}
+
+/// The `thermal_throttle` directory of each CPU that has one.
+fn thermal_counters(cpus: &Path) -> Vec<String> {
+    let cpus = std::fs::read_dir(cpus).into_iter().flatten().flatten();
+    let counters = cpus.map(|cpu| cpu.path().join("thermal_throttle"));
+    let counters = counters.filter(|path| path.exists());
+    counters.map(|path| path.display().to_string()).collect()
 }

@@ -23,3 +23,13 @@ fn run_as_non_root_admits_only_valid_ids_other_than_root() {
     assert!(!is_admitted(None, None));
     assert!(is_admitted(None, Some(i32::MAX.into())));
 }
+
+#[test]
+fn thermal_counters_are_found_for_the_cpus_that_have_them() {
+    let cpus = tempfile::tempdir().unwrap();
+    let counters = cpus.path().join("cpu0/thermal_throttle");
+    std::fs::create_dir_all(&counters).unwrap();
+    std::fs::create_dir(cpus.path().join("cpu1")).unwrap();
+    let found = super::thermal_counters(cpus.path());
+    assert_eq!(found, [counters.display().to_string()]);
+}
