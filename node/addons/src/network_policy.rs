@@ -6,6 +6,7 @@
 //! ```
 //! A pod's containers start only when the rules cover it. The rules stay while the process is stopped.
 
+mod budget;
 mod model;
 mod ruleset;
 mod table;
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::{Namespace, Pod};
+use k8s_openapi::api::core::v1::{Namespace, ObjectReference, Pod};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
@@ -33,6 +34,7 @@ use tokio_util::sync::CancellationToken;
 use crate::blocking;
 use crate::informer::{Changes, Informer, on_demand};
 use crate::switches::Switches;
+use crate::warnings::Warnings;
 use model::{Labels, PodInfo, Policy};
 use ruleset::{Cluster, Ruleset};
 
@@ -125,6 +127,7 @@ impl Enforcer {
         let policies = self.changes.watch(api, informer::config(), Policy::of);
         let (mut details, mut applied) = (None, None);
         let failures = FailureLog::default();
+        let mut warnings = Warnings::new(&client, "network-policy");
         policies.synced().await;
         loop {
             let mut waiting = std::mem::take(&mut self.gate.lock().waiting);
@@ -145,6 +148,7 @@ impl Enforcer {
                     Ruleset::default()
                 }
             };
+            self.report(&desired, &policies, &mut warnings);
             let is_idle = desired.is_empty();
             let synced = sync(&mut applied, desired).await;
             failures.track("apply NetworkPolicies", &self.node, &synced);
@@ -191,13 +195,30 @@ impl Enforcer {
             }));
         }
         let namespaces = details.namespaces.all().into_iter();
-        let cluster = Cluster {
-            pods,
-            namespaces: namespaces.map(|(key, labels)| (key.name, labels)).collect(),
-            node: &self.node,
-            dns: self.dns,
-        };
-        cluster.ruleset(&policies.all())
+        let namespaces = namespaces.map(|(key, labels)| (key.name, labels)).collect();
+        let (node, dns, policies) = (self.node.clone(), self.dns, policies.all());
+        blocking(move || Cluster::new(pods, namespaces, node, dns).ruleset(&policies)).await
+    }
+
+    /// Tells the owners of the policies that exceed a limit.
+    fn report(&self, ruleset: &Ruleset, policies: &Informer<Policy>, warnings: &mut Warnings) {
+        for (key, limit) in &ruleset.refused {
+            let object = ObjectReference {
+                api_version: Some("networking.k8s.io/v1".to_owned()),
+                kind: Some("NetworkPolicy".to_owned()),
+                namespace: Some(key.namespace.clone()),
+                name: Some(key.name.clone()),
+                uid: policies.get(key).and_then(|it| it.uid.clone()),
+                ..ObjectReference::default()
+            };
+            let message = format!(
+                "On node {} this policy isolates its pods but allows no traffic: with it, the policies of the \
+                 namespace need more than {limit}",
+                self.node
+            );
+            warnings.add(&object, "PolicyTooLarge", message);
+        }
+        warnings.finish();
     }
 
     /// Forgets the announced pods that are listed or expired, and returns the others.
@@ -221,15 +242,16 @@ impl Controller for Enforcer {
 }
 
 /// Brings the kernel from the `applied` rules, which are `None` if unknown, to the desired ones.
-async fn sync(applied: &mut Option<Ruleset>, desired: Ruleset) -> Result<(), nftables::Error> {
+async fn sync(applied: &mut Option<Arc<Ruleset>>, desired: Ruleset) -> Result<(), nftables::Error> {
     let exists = || nftables::exists(&table::table(false));
-    if applied.as_ref() == Some(&desired) && (desired.is_empty() || blocking(exists).await?) {
+    if applied.as_deref() == Some(&desired) && (desired.is_empty() || blocking(exists).await?) {
         return Ok(());
     }
     *applied = None;
+    let desired = Arc::new(desired);
     for ipv6 in [false, true] {
-        let batch = table::batch(&desired, ipv6);
-        let result = blocking(move || nftables::apply(&batch)).await;
+        let ruleset = desired.clone();
+        let result = blocking(move || nftables::apply(&table::batch(&ruleset, ipv6))).await;
         // The kernel may have no IPv6.
         if !ipv6 || desired.isolates(true) {
             result?;

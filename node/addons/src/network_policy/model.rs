@@ -72,8 +72,9 @@ impl PodInfo {
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Policy {
+    pub(super) uid: Option<String>,
     pub(super) generation: i64,
-    pub(super) pods: LabelSelector,
+    pub(super) pods: Selector,
     /// `None` if the policy does not isolate this direction.
     pub(super) ingress: Option<Vec<PolicyRule>>,
     pub(super) egress: Option<Vec<PolicyRule>>,
@@ -90,8 +91,8 @@ pub(super) struct PolicyRule {
 pub(super) enum Peer {
     Pods {
         /// `None` for the policy's own namespace.
-        namespaces: Option<LabelSelector>,
-        pods: LabelSelector,
+        namespaces: Option<Selector>,
+        pods: Selector,
     },
     Block {
         cidr: Prefix,
@@ -99,8 +100,15 @@ pub(super) enum Peer {
     },
 }
 
-/// Ports of one protocol.
 #[derive(Debug, PartialEq)]
+pub(super) struct Selector {
+    labels: LabelSelector,
+    /// The most comparisons that one match takes; at least one.
+    pub(super) terms: usize,
+}
+
+/// Ports of one protocol.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Port {
     Range(u8, u16, u16),
     Named(u8, String),
@@ -114,11 +122,32 @@ impl Policy {
         let ingress = spec.ingress.into_iter().flatten();
         let egress = spec.egress.into_iter().flatten();
         Self {
+            uid: policy.metadata.uid,
             generation: policy.metadata.generation.unwrap_or_default(),
             pods: selector(&spec.pod_selector.unwrap_or_default()),
             ingress: has("Ingress").then(|| ingress.map(|it| rule(it.from, it.ports)).collect()),
             egress: has("Egress").then(|| egress.map(|it| rule(it.to, it.ports)).collect()),
         }
+    }
+
+    /// The number of its rules, ports, address blocks and selector terms.
+    pub(super) fn size(&self) -> usize {
+        let of_peer = |peer: &Peer| match peer {
+            Peer::Pods { namespaces, pods } => {
+                pods.terms + namespaces.as_ref().map_or(0, |it| it.terms)
+            }
+            Peer::Block { except, .. } => 1 + except.len(),
+        };
+        let of_rule = |rule: &PolicyRule| {
+            let peers: usize = rule.peers.iter().flatten().map(of_peer).sum();
+            1 + peers + rule.ports.as_ref().map_or(0, Vec::len)
+        };
+        self.ingress
+            .iter()
+            .chain(&self.egress)
+            .flatten()
+            .map(of_rule)
+            .sum()
     }
 }
 
@@ -169,10 +198,19 @@ fn protocol(name: Option<&str>) -> u8 {
     }
 }
 
-fn selector(selector: &meta::LabelSelector) -> LabelSelector {
-    LabelSelector::from_object(&json!(selector)).unwrap_or_else(|_| LabelSelector::nothing())
+fn selector(selector: &meta::LabelSelector) -> Selector {
+    let expressions = selector.match_expressions.iter().flatten();
+    let values = expressions.map(|it| it.values.as_ref().map_or(0, Vec::len).max(1));
+    let terms = selector.match_labels.iter().flatten().count() + values.sum::<usize>();
+    let labels = LabelSelector::from_object(&json!(selector));
+    Selector {
+        labels: labels.unwrap_or_else(|_| LabelSelector::nothing()),
+        terms: terms.max(1),
+    }
 }
 
-pub(super) fn selects(selector: &LabelSelector, labels: &Labels) -> bool {
-    selector.matches(|key| labels.get(key).map(String::as_str))
+pub(super) fn selects(selector: &Selector, labels: &Labels) -> bool {
+    selector
+        .labels
+        .matches(|key| labels.get(key).map(String::as_str))
 }

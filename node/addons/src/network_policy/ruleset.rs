@@ -7,15 +7,20 @@ use std::sync::Arc;
 use nftables::{Prefix, TCP, UDP};
 use reconcile::informer::Key;
 
+use super::budget::{Budget, Limit};
 use super::model::{Labels, Peer, PodInfo, Policy, PolicyRule, Port, selects};
 
 pub(super) const DNS_PORT: u16 = 53;
+/// A few rules cost the kernel less than a set.
+const MAX_RULES_WITHOUT_SET: usize = 8;
 
 /// What the node enforces.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Ruleset {
     pub(super) ingress: Vec<Resolved>,
     pub(super) egress: Vec<Resolved>,
+    /// The policies that allow nothing, because of a limit.
+    pub(super) refused: Vec<(Key, Limit)>,
 }
 
 /// One direction of a policy that selects pods of this node.
@@ -27,7 +32,7 @@ pub(super) struct Resolved {
     pub(super) allowed: Vec<Allowed>,
 }
 
-/// The traffic of one rule.
+/// The traffic of the rules that have the same ports.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Allowed {
     /// Sorted, disjoint ranges; `None` for all addresses.
@@ -56,93 +61,248 @@ impl Ruleset {
     }
 }
 
-/// What selectors are matched against.
-pub(super) struct Cluster<'a> {
-    pub(super) pods: Vec<Arc<PodInfo>>,
-    pub(super) namespaces: BTreeMap<String, Arc<Labels>>,
-    pub(super) node: &'a str,
-    pub(super) dns: IpAddr,
+impl Resolved {
+    /// It isolates these pods, and allows nothing.
+    fn closed(policy: &Key, pods: &[&PodInfo]) -> Self {
+        Self {
+            policy: policy.clone(),
+            isolated: pods.iter().flat_map(|it| &it.ips).copied().collect(),
+            allowed: Vec::new(),
+        }
+    }
 }
 
-impl Cluster<'_> {
-    pub(super) fn ruleset(&self, policies: &[(Key, Arc<Policy>)]) -> Ruleset {
-        let pods = self.pods.iter().map(Arc::as_ref);
-        let local: Vec<&PodInfo> = pods.filter(|it| it.node == self.node).collect();
-        let mut ruleset = Ruleset::default();
-        for (key, policy) in policies {
-            let mut selected = local.clone();
-            selected
-                .retain(|pod| pod.namespace == key.namespace && selects(&policy.pods, &pod.labels));
-            let isolated: BTreeSet<IpAddr> =
-                selected.iter().flat_map(|it| it.ips.clone()).collect();
-            if isolated.is_empty() {
-                continue;
+impl Allowed {
+    /// Whether the peers are in a set. If not, each of their ranges has its own rules.
+    pub(super) fn has_peer_set(&self) -> bool {
+        let ranges = self.peers.as_ref().map_or(0, Vec::len);
+        let rules = ranges * self.ports.as_ref().map_or(1, Vec::len);
+        ranges > 1 && (rules > MAX_RULES_WITHOUT_SET || !self.named.is_empty())
+    }
+
+    fn add_named<'a>(
+        &mut self,
+        destinations: impl Iterator<Item = &'a PodInfo>,
+        protocol: u8,
+        name: &str,
+        budget: &mut Budget,
+    ) -> Result<(), Limit> {
+        for pod in destinations {
+            budget.spend(Limit::Comparisons, pod.ports.len().max(1))?;
+            for port in pod
+                .ports
+                .iter()
+                .filter(|it| it.0 == name && it.1 == protocol)
+            {
+                self.named
+                    .extend(pod.ips.iter().map(|ip| (*ip, protocol, port.2)));
             }
-            let resolve = |rules: &Vec<PolicyRule>, targets: Option<&[&PodInfo]>| Resolved {
-                policy: key.clone(),
-                isolated: isolated.clone(),
-                allowed: rules
-                    .iter()
-                    .map(|it| self.allowed(&key.namespace, it, targets))
-                    .collect(),
-            };
-            let ingress = policy.ingress.iter();
-            ruleset
-                .ingress
-                .extend(ingress.map(|it| resolve(it, Some(&selected))));
-            ruleset
-                .egress
-                .extend(policy.egress.iter().map(|it| resolve(it, None)));
+        }
+        Ok(())
+    }
+
+    /// Pays for what [`super::table`] makes of it.
+    fn charge(&self, budget: &mut Budget) -> Result<(), Limit> {
+        let ranges = self.peers.as_ref().map_or(1, Vec::len);
+        let named = usize::from(!self.named.is_empty());
+        let copies = if self.has_peer_set() { 1 } else { ranges };
+        let rules = copies * (self.ports.as_ref().map_or(1, Vec::len) + named);
+        budget.spend(Limit::Addresses, ranges + self.named.len())?;
+        budget.spend(Limit::Rules, rules + self.dns.len())?;
+        budget.spend(Limit::Sets, usize::from(self.has_peer_set()) + named)
+    }
+}
+
+/// The rules of a policy that have the same ports. `None` matches everything.
+struct Group<'a> {
+    peers: Option<Vec<&'a Peer>>,
+    ports: Option<&'a [Port]>,
+}
+
+impl<'a> Group<'a> {
+    fn all(rules: &'a [PolicyRule]) -> impl Iterator<Item = Self> {
+        let mut groups = BTreeMap::new();
+        for rule in rules {
+            let peers = groups
+                .entry(rule.ports.as_deref())
+                .or_insert(Some(Vec::new()));
+            match (peers.as_mut(), &rule.peers) {
+                (Some(peers), Some(more)) => peers.extend(more),
+                _ => *peers = None,
+            }
+        }
+        groups
+            .into_iter()
+            .map(|(ports, peers)| Self { peers, ports })
+    }
+}
+
+/// What selectors are matched against.
+pub(super) struct Cluster {
+    /// By namespace.
+    pods: BTreeMap<String, Vec<Arc<PodInfo>>>,
+    namespaces: BTreeMap<String, Arc<Labels>>,
+    node: String,
+    dns: IpAddr,
+}
+
+impl Cluster {
+    pub(super) fn new(
+        all_pods: Vec<Arc<PodInfo>>,
+        namespaces: BTreeMap<String, Arc<Labels>>,
+        node: String,
+        dns: IpAddr,
+    ) -> Self {
+        let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for pod in all_pods.into_iter().filter(|it| !it.ips.is_empty()) {
+            pods.entry(pod.namespace.clone()).or_default().push(pod);
+        }
+        Self {
+            pods,
+            namespaces,
+            node,
+            dns,
+        }
+    }
+
+    pub(super) fn ruleset(&self, policies: &[(Key, Arc<Policy>)]) -> Ruleset {
+        let mut policies: Vec<_> = policies.iter().collect();
+        // The smallest first, so that a large one does not use up the budget of the others.
+        policies.sort_by_cached_key(|(key, policy)| (&key.namespace, policy.size(), &key.name));
+        let mut ruleset = Ruleset::default();
+        for policies in policies.chunk_by(|one, other| one.0.namespace == other.0.namespace) {
+            self.add_namespace(&mut ruleset, policies);
         }
         ruleset
     }
 
-    /// Named ports are those of the destination: of `targets` for ingress, and of the peers for egress.
-    fn allowed(&self, namespace: &str, rule: &PolicyRule, targets: Option<&[&PodInfo]>) -> Allowed {
-        let pods = self.pods.iter().map(Arc::as_ref);
-        let mut allowed = Allowed::default();
-        if let Some(peers) = &rule.peers {
-            let mut ranges = Vec::new();
-            for peer in peers {
-                if let Peer::Block { cidr, except } = peer {
-                    ranges.extend(subtract(range(cidr), except));
-                    continue;
-                }
-                let matching = pods
-                    .clone()
-                    .filter(|pod| self.is_peer(namespace, peer, pod));
-                let ips = matching.flat_map(|pod| &pod.ips);
-                ranges.extend(ips.map(|ip| (ip.is_ipv6(), number(*ip), number(*ip))));
+    /// A policy beyond the namespace's budget isolates its pods, and allows nothing.
+    fn add_namespace(&self, ruleset: &mut Ruleset, policies: &[&(Key, Arc<Policy>)]) {
+        let pods = self
+            .pods_of(&policies[0].0.namespace)
+            .iter()
+            .map(Arc::as_ref);
+        let local: Vec<&PodInfo> = pods.filter(|it| it.node == self.node).collect();
+        let mut budget = Budget::default();
+        // All such policies share one entry for each direction.
+        let (mut closed_ingress, mut closed_egress) = (None, None);
+        for (key, policy) in policies {
+            let mut selected = local.clone();
+            selected.retain(|pod| selects(&policy.pods, &pod.labels));
+            if selected.is_empty() {
+                continue;
             }
-            allowed.peers = Some(merge(ranges));
-        }
-        allowed.ports = rule.ports.as_ref().map(|_| Vec::new());
-        for port in rule.ports.iter().flatten() {
-            match port {
-                &Port::Range(protocol, first, last) => {
-                    allowed
-                        .ports
-                        .get_or_insert_default()
-                        .push((protocol, first, last));
+            let before = budget;
+            let mut resolve = |rules: &Option<Vec<PolicyRule>>, is_ingress| {
+                let resolve = |rules| self.resolve(key, rules, &selected, is_ingress, &mut budget);
+                rules.as_deref().map(resolve).transpose()
+            };
+            let ingress = resolve(&policy.ingress, true);
+            match ingress.and_then(|it| Ok((it, resolve(&policy.egress, false)?))) {
+                Ok((ingress, egress)) => {
+                    ruleset.ingress.extend(ingress);
+                    ruleset.egress.extend(egress);
                 }
-                Port::Named(protocol, name) => {
-                    let destinations =
-                        targets.map_or_else(|| pods.clone().collect(), <[_]>::to_vec);
-                    for pod in destinations {
-                        let ports = pod
-                            .ports
-                            .iter()
-                            .filter(|it| it.0 == *name && it.1 == *protocol);
-                        let pairs = ports.flat_map(|it| pod.ips.iter().map(|ip| (*ip, it.1, it.2)));
-                        allowed.named.extend(pairs);
+                Err(limit) => {
+                    budget.refund(before);
+                    ruleset.refused.push((key.clone(), limit));
+                    for (rules, closed) in [
+                        (&policy.ingress, &mut closed_ingress),
+                        (&policy.egress, &mut closed_egress),
+                    ] {
+                        if rules.is_some() {
+                            let closed = closed.get_or_insert_with(|| Resolved::closed(key, &[]));
+                            closed
+                                .isolated
+                                .extend(selected.iter().flat_map(|it| &it.ips));
+                        }
                     }
                 }
             }
         }
-        if targets.is_none() {
-            allowed.dns = self.dns_protocols(namespace, rule);
+        ruleset.ingress.extend(closed_ingress);
+        ruleset.egress.extend(closed_egress);
+    }
+
+    fn resolve(
+        &self,
+        key: &Key,
+        rules: &[PolicyRule],
+        selected: &[&PodInfo],
+        is_ingress: bool,
+        budget: &mut Budget,
+    ) -> Result<Resolved, Limit> {
+        let mut resolved = Resolved::closed(key, selected);
+        budget.spend(Limit::Rules, resolved.isolated.len())?;
+        for group in Group::all(rules) {
+            let mut allowed = Allowed::default();
+            if let Some(peers) = &group.peers {
+                allowed.peers = Some(self.addresses(&key.namespace, peers, budget)?);
+            }
+            allowed.ports = group.ports.map(|_| Vec::new());
+            for port in group.ports.into_iter().flatten() {
+                match port {
+                    &Port::Range(protocol, first, last) => {
+                        allowed
+                            .ports
+                            .get_or_insert_default()
+                            .push((protocol, first, last));
+                    }
+                    // Named ports are those of the destination.
+                    Port::Named(protocol, name) if is_ingress => {
+                        allowed.add_named(selected.iter().copied(), *protocol, name, budget)?;
+                    }
+                    Port::Named(protocol, name) => {
+                        let pods = self.pods.values().flatten().map(Arc::as_ref);
+                        allowed.add_named(pods, *protocol, name, budget)?;
+                    }
+                }
+            }
+            if !is_ingress {
+                allowed.dns = self.dns_protocols(&key.namespace, &group);
+            }
+            allowed.charge(budget)?;
+            resolved.allowed.push(allowed);
         }
-        allowed
+        Ok(resolved)
+    }
+
+    fn addresses(
+        &self,
+        namespace: &str,
+        peers: &[&Peer],
+        budget: &mut Budget,
+    ) -> Result<Vec<Range>, Limit> {
+        let (mut ranges, mut ips) = (Vec::new(), BTreeSet::<IpAddr>::new());
+        for peer in peers {
+            let (namespaces, pods) = match peer {
+                Peer::Block { cidr, except } => {
+                    ranges.extend(subtract(range(cidr), except));
+                    continue;
+                }
+                Peer::Pods { namespaces, pods } => (namespaces, pods),
+            };
+            let mut names = vec![namespace];
+            if let Some(selector) = namespaces {
+                budget.spend(Limit::Comparisons, selector.terms * self.namespaces.len())?;
+                let matching = self.namespaces.iter().filter(|it| selects(selector, it.1));
+                names = matching.map(|it| it.0.as_str()).collect();
+            }
+            for candidates in names.into_iter().map(|it| self.pods_of(it)) {
+                budget.spend(Limit::Comparisons, pods.terms * candidates.len())?;
+                let matching = candidates.iter().filter(|it| selects(pods, &it.labels));
+                ips.extend(matching.flat_map(|it| &it.ips));
+            }
+        }
+        ranges.extend(
+            ips.into_iter()
+                .map(|ip| (ip.is_ipv6(), number(ip), number(ip))),
+        );
+        Ok(merge(ranges))
+    }
+
+    fn pods_of(&self, namespace: &str) -> &[Arc<PodInfo>] {
+        self.pods.get(namespace).map_or(&[], Vec::as_slice)
     }
 
     fn is_peer(&self, namespace: &str, peer: &Peer, pod: &PodInfo) -> bool {
@@ -165,7 +325,7 @@ impl Cluster<'_> {
     }
 
     /// The built-in DNS server is not a pod. Policies are written for CoreDNS, so it matches as that pod would.
-    fn dns_protocols(&self, namespace: &str, rule: &PolicyRule) -> Vec<(IpAddr, u8)> {
+    fn dns_protocols(&self, namespace: &str, group: &Group<'_>) -> Vec<(IpAddr, u8)> {
         let server = PodInfo {
             namespace: "kube-system".to_owned(),
             labels: [("k8s-app".to_owned(), "kube-dns".to_owned())].into(),
@@ -173,8 +333,8 @@ impl Cluster<'_> {
             ..PodInfo::default()
         };
         let is_peer =
-            |peers: &Vec<Peer>| peers.iter().any(|it| self.is_peer(namespace, it, &server));
-        if !rule.peers.as_ref().is_none_or(is_peer) {
+            |peers: &Vec<&Peer>| peers.iter().any(|it| self.is_peer(namespace, it, &server));
+        if !group.peers.as_ref().is_none_or(is_peer) {
             return Vec::new();
         }
         let is_allowed = |&(protocol, name): &(u8, &str)| {
@@ -184,9 +344,7 @@ impl Cluster<'_> {
                 }
                 Port::Named(of, named) => *of == protocol && named == name,
             };
-            rule.ports
-                .as_ref()
-                .is_none_or(|ports| ports.iter().any(matches))
+            group.ports.is_none_or(|ports| ports.iter().any(matches))
         };
         let ports = [(UDP, "dns"), (TCP, "dns-tcp")].into_iter();
         ports

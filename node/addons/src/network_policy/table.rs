@@ -113,34 +113,26 @@ impl Writer {
     }
 
     fn allow(&mut self, chain: &str, set_name: &str, allowed: &Allowed, peer: Field) {
-        let mut from_peer = Rule::new();
-        if let Some(ranges) = &allowed.peers {
-            let ranges = ranges.iter().filter(|it| it.0 == self.ipv6);
-            let range = |it: &(_, u128, u128)| Element::range(self.value(it.1), self.value(it.2));
-            let elements: Vec<Element> = ranges.map(range).collect();
-            let set = Set::new(set_name, &[self.address]).intervals();
-            self.batch.add_set(&self.table, &set);
-            self.batch.add_elements(&self.table, &set, &elements);
-            from_peer = from_peer.is_in(&[peer], set_name);
-        }
-        let mut rules = Vec::new();
-        if allowed.ports.is_none() {
-            rules.push(from_peer.clone());
-        }
-        for &(protocol, first, last) in allowed.ports.iter().flatten() {
-            let rule = from_peer.clone().is(Field::Protocol, protocol);
-            let rule = rule.compare(Field::DestinationPort, Comparison::AtLeast, first);
-            rules.push(rule.compare(Field::DestinationPort, Comparison::AtMost, last));
-        }
         let named = allowed
             .named
             .iter()
             .filter(|it| it.0.is_ipv6() == self.ipv6);
         let named: Vec<Element> = named.map(|it| Element::new(*it)).collect();
-        if !named.is_empty() {
-            let set = Set::new("", &[self.address, Type::Protocol, Type::Port]);
-            let fields = [self.destination, Field::Protocol, Field::DestinationPort];
-            rules.push(from_peer.is_in(&fields, SetUse::Inline(Box::new(set), named)));
+        let mut rules = Vec::new();
+        for from_peer in self.match_peers(set_name, allowed, peer) {
+            if allowed.ports.is_none() {
+                rules.push(from_peer.clone());
+            }
+            for &(protocol, first, last) in allowed.ports.iter().flatten() {
+                let rule = from_peer.clone().is(Field::Protocol, protocol);
+                let rule = rule.compare(Field::DestinationPort, Comparison::AtLeast, first);
+                rules.push(rule.compare(Field::DestinationPort, Comparison::AtMost, last));
+            }
+            if !named.is_empty() {
+                let set = Set::new("", &[self.address, Type::Protocol, Type::Port]);
+                let fields = [self.destination, Field::Protocol, Field::DestinationPort];
+                rules.push(from_peer.is_in(&fields, SetUse::Inline(Box::new(set), named.clone())));
+            }
         }
         let original = match self.ipv6 {
             true => Field::OriginalDestination6,
@@ -153,6 +145,30 @@ impl Writer {
         for rule in rules {
             self.batch.add_rule(&self.table, chain, &rule.accept());
         }
+    }
+
+    /// The starts of rules that together match the peers of this family.
+    fn match_peers(&mut self, set_name: &str, allowed: &Allowed, peer: Field) -> Vec<Rule> {
+        let Some(ranges) = &allowed.peers else {
+            return vec![Rule::new()];
+        };
+        let ranges = ranges.iter().filter(|it| it.0 == self.ipv6);
+        let ranges = ranges.map(|it| (self.value(it.1), self.value(it.2)));
+        if !allowed.has_peer_set() {
+            let between = |(first, last)| {
+                let rule = Rule::new().compare(peer, Comparison::AtLeast, first);
+                rule.compare(peer, Comparison::AtMost, last)
+            };
+            return ranges.map(between).collect();
+        }
+        let elements: Vec<Element> = ranges.map(|it| Element::range(it.0, it.1)).collect();
+        if elements.is_empty() {
+            return Vec::new();
+        }
+        let set = Set::new(set_name, &[self.address]).intervals();
+        self.batch.add_set(&self.table, &set);
+        self.batch.add_elements(&self.table, &set, &elements);
+        vec![Rule::new().is_in(&[peer], set_name)]
     }
 
     /// Pods on one bridge could bypass their policies with link-local addresses, which no pod's status lists.

@@ -2,6 +2,7 @@ use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 
+use super::budget::Limit;
 use super::ruleset::Allowed;
 use super::*;
 
@@ -18,25 +19,39 @@ fn pod(namespace: &str, app: &str, node: &str, ip: &str, port: u16) -> Arc<PodIn
 
 /// The rules of the node `here` for one policy in the namespace `shop`.
 fn resolve(spec: Value) -> Ruleset {
-    let policy = json!({"metadata": {"namespace": "shop", "name": "p"}, "spec": spec});
-    let policy: NetworkPolicy = serde_json::from_value(policy).unwrap();
+    resolve_all(vec![("shop", "p".to_owned(), spec)])
+}
+
+/// The same for policies given by namespace, name and spec.
+fn resolve_all(policies: Vec<(&str, String, Value)>) -> Ruleset {
+    let parse = |(namespace, name, spec)| {
+        let policy = json!({"metadata": {"namespace": namespace, "name": name}, "spec": spec});
+        let policy: NetworkPolicy = serde_json::from_value(policy).unwrap();
+        (Key::of(&policy.metadata), Arc::new(Policy::of(policy)))
+    };
     let namespace = |name: &str| {
         (
             name.to_owned(),
             Arc::new([("name".into(), name.into())].into()),
         )
     };
-    let cluster = Cluster {
-        pods: vec![
-            pod("shop", "db", "here", "10.0.0.2", 5432),
-            pod("shop", "web", "there", "10.0.1.2", 80),
-            pod("other", "web", "here", "10.0.0.3", 8080),
-        ],
-        namespaces: ["shop", "other", "kube-system"].map(namespace).into(),
-        node: "here",
-        dns: "10.96.0.10".parse().unwrap(),
-    };
-    cluster.ruleset(&[(Key::of(&policy.metadata), Arc::new(Policy::of(policy)))])
+    let mut pods = vec![
+        pod("shop", "db", "here", "10.0.0.2", 5432),
+        pod("shop", "web", "there", "10.0.1.2", 80),
+        pod("other", "web", "here", "10.0.0.3", 8080),
+    ];
+    if policies.iter().any(|it| it.0 == "crowd") {
+        let ip = |it: u32| Ipv4Addr::from_bits(0x0a01_0000 + it).to_string();
+        pods.extend((0..2000).map(|it| pod("crowd", "web", "here", &ip(it), 80)));
+    }
+    let namespaces = ["shop", "other", "kube-system"].map(namespace).into();
+    let cluster = Cluster::new(
+        pods,
+        namespaces,
+        "here".to_owned(),
+        "10.96.0.10".parse().unwrap(),
+    );
+    cluster.ruleset(&policies.into_iter().map(parse).collect::<Vec<_>>())
 }
 
 fn egress(rule: Value) -> Allowed {
@@ -134,4 +149,111 @@ fn dns_matches_as_the_coredns_pod_would() {
     );
     assert!(protocols(json!({"to": [{"podSelector": {}}], "ports": udp})).is_empty());
     assert!(protocols(json!({"ports": [{"port": 80, "endPort": 90}]})).is_empty());
+}
+
+/// Peers that are `count` single addresses, no two of them adjacent.
+fn blocks(first: u32, count: u32) -> Vec<Value> {
+    let cidr = |it: u32| format!("{}/32", Ipv4Addr::from_bits(0xc612_0000 + 2 * it));
+    (first..first + count)
+        .map(|it| json!({"ipBlock": {"cidr": cidr(it)}}))
+        .collect()
+}
+
+fn ingress(rules: impl Iterator<Item = Value>) -> Value {
+    json!({"policyTypes": ["Ingress"], "ingress": rules.collect::<Vec<_>>()})
+}
+
+#[test]
+fn rules_with_the_same_ports_unite_their_peers() {
+    let (http, any) = (json!([{"port": 80}]), json!([{"port": 81}]));
+    let rules = [
+        json!({"from": blocks(0, 1), "ports": http}),
+        json!({"from": blocks(1, 1), "ports": any}),
+        json!({"ports": any}),
+        json!({"from": blocks(2, 1), "ports": any}),
+        json!({"from": blocks(3, 1), "ports": http}),
+        json!({"from": blocks(4, 1)}),
+    ];
+    let ruleset = resolve(ingress(rules.into_iter()));
+    let summary = |it: &Allowed| {
+        (
+            it.ports.as_ref().map(|it| it[0].1),
+            it.peers.as_ref().map(Vec::len),
+        )
+    };
+    let allowed: Vec<_> = ruleset.ingress[0].allowed.iter().map(summary).collect();
+    assert_eq!(
+        allowed,
+        [(None, Some(1)), (Some(80), Some(2)), (Some(81), None)]
+    );
+}
+
+#[test]
+fn many_rules_need_few_sets() {
+    let same_ports = (0..10_000).map(|it| json!({"from": blocks(it, 1)}));
+    let own_ports = (1..10_000).map(|it| json!({"from": blocks(it, 1), "ports": [{"port": it}]}));
+    for spec in [ingress(same_ports), ingress(own_ports)] {
+        let ruleset = resolve(spec);
+        assert_eq!(ruleset.refused, []);
+        let batch = table::batch(&ruleset, false);
+        let sets = batch.objects().filter(|it| it.starts_with("set "));
+        assert!((2..=3).contains(&sets.count()));
+    }
+}
+
+#[test]
+fn a_policy_beyond_a_limit_isolates_its_pods_and_spares_other_policies() {
+    let with_port = |port: u32, count| json!({"from": blocks(0, count), "ports": [{"port": port}]});
+    let values: Vec<String> = (0..6000).map(|it| format!("v{it}")).collect();
+    let expressions = json!([{"key": "app", "operator": "In", "values": values}]);
+    let selecting = json!({"from": [{"podSelector": {"matchExpressions": expressions}}]});
+    for (namespace, spec, limit) in [
+        (
+            "shop",
+            ingress((1..=1001).map(|it| with_port(it, 9))),
+            Limit::Sets,
+        ),
+        (
+            "shop",
+            ingress((1..=4000).map(|it| with_port(it, 8))),
+            Limit::Rules,
+        ),
+        (
+            "crowd",
+            ingress([selecting].into_iter()),
+            Limit::Comparisons,
+        ),
+    ] {
+        let small = || ingress([with_port(80, 1)].into_iter());
+        let ruleset = resolve_all(vec![
+            (namespace, "large".to_owned(), spec),
+            (namespace, "small".to_owned(), small()),
+            ("other", "small".to_owned(), small()),
+        ]);
+        let refused: Vec<_> = ruleset
+            .refused
+            .iter()
+            .map(|it| (&*it.0.name, it.1))
+            .collect();
+        assert_eq!(refused, [("large", limit)]);
+        assert_eq!((ruleset.ingress.len(), ruleset.egress.len()), (3, 0));
+        for resolved in &ruleset.ingress {
+            assert!(!resolved.isolated.is_empty());
+            assert_eq!(resolved.allowed.is_empty(), resolved.policy.name == "large");
+        }
+    }
+}
+
+#[test]
+fn the_policies_of_a_namespace_share_its_limits() {
+    let policy = |it| {
+        (
+            "crowd",
+            format!("p{it:03}"),
+            ingress([json!({})].into_iter()),
+        )
+    };
+    let ruleset = resolve_all((0..100).map(policy).collect());
+    // Each takes a rule for each of 2,000 pods, and one of its own.
+    assert_eq!((ruleset.refused.len(), ruleset.ingress.len()), (86, 15));
 }

@@ -1,0 +1,48 @@
+//! The limits on what the policies of one namespace may cost a node.
+
+/// What a policy uses up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Limit {
+    /// Of a selector's terms with a pod or namespace.
+    #[error("{} label comparisons", self.max())]
+    Comparisons,
+    #[error("{} address ranges", self.max())]
+    Addresses,
+    /// The kernel checks a policy's rules once for each pod that leads to them.
+    #[error("{} nftables rules", self.max())]
+    Rules,
+    /// The kernel finds a set by walking a list, so their cost is quadratic.
+    #[error("{} nftables sets", self.max())]
+    Sets,
+}
+
+impl Limit {
+    const fn max(self) -> usize {
+        match self {
+            Self::Comparisons => 10_000_000,
+            Self::Addresses => 250_000,
+            Self::Rules => 30_000,
+            Self::Sets => 1_000,
+        }
+    }
+}
+
+/// What a namespace has used of each limit.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Budget([usize; 4]);
+
+impl Budget {
+    pub(super) fn spend(&mut self, limit: Limit, amount: usize) -> Result<(), Limit> {
+        let used = &mut self.0[limit as usize];
+        *used = Some(used.saturating_add(amount))
+            .filter(|it| *it <= limit.max())
+            .ok_or(limit)?;
+        Ok(())
+    }
+
+    /// Gives back what was spent since `before`, except for the comparisons, which have been made.
+    pub(super) fn refund(&mut self, mut before: Self) {
+        before.0[Limit::Comparisons as usize] = self.0[Limit::Comparisons as usize];
+        *self = before;
+    }
+}
