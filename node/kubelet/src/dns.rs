@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -56,10 +57,11 @@ pub fn read(text: &str) -> DnsConfig {
                 let domains = words.map(|domain| domain.trim_end_matches('.').to_owned());
                 config.searches = domains.filter(|domain| !domain.is_empty()).collect();
             }
-            Some("options") => words.for_each(|option| set_option(&mut config.options, option)),
+            Some("options") => config.options.extend(words),
             _ => {}
         }
     }
+    keep_last(&mut config.options);
     config
 }
 
@@ -86,8 +88,9 @@ pub fn config(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> 
                 Some(value) if !value.is_empty() => format!("{name}:{value}"),
                 _ => name.to_owned(),
             };
-            set_option(&mut config.options, option);
+            config.options.push(option);
         }
+        keep_last(&mut config.options);
     }
     config.servers.truncate(MOST_SERVERS);
     config.searches.truncate(MAX_SEARCHES);
@@ -134,10 +137,12 @@ fn reachable(mut config: DnsConfig, fallbacks: impl Iterator<Item = Vec<String>>
     config
 }
 
-/// Adds `name` or `name:value`, in place of an option of that name.
-fn set_option(options: &mut Vec<String>, option: String) {
-    options.retain(|known| known.split(':').next() != option.split(':').next());
-    options.push(option);
+/// Keeps the last of the options, `name` or `name:value`, that have the same name.
+fn keep_last(options: &mut Vec<String>) {
+    let mut names = HashSet::new();
+    options.reverse();
+    options.retain(|it| names.insert(it.split(':').next().map(str::to_owned)));
+    options.reverse();
 }
 
 /// Adds what is not there yet.

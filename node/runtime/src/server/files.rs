@@ -15,7 +15,7 @@ pub(super) fn write(directory: &Path, hostname: &str, dns: Option<&DnsConfig>) -
     let hosts = fs::read("/etc/hosts").unwrap_or_default();
     mode::write(&directory.join("hosts"), hosts)?;
     let names = match dns {
-        Some(dns) if *dns != DnsConfig::default() => resolv_conf(dns).into_bytes(),
+        Some(dns) if *dns != DnsConfig::default() => resolv_conf(dns)?.into_bytes(),
         _ => fs::read("/etc/resolv.conf").unwrap_or_default(),
     };
     mode::write(&directory.join("resolv.conf"), names)
@@ -36,16 +36,48 @@ pub(super) fn growth(directory: &Path) -> u64 {
     (size("hostname") + size("resolv.conf")).saturating_sub(USUAL_SIZE)
 }
 
-fn resolv_conf(dns: &DnsConfig) -> String {
+fn resolv_conf(dns: &DnsConfig) -> io::Result<String> {
     let mut lines = String::new();
     if !dns.searches.is_empty() {
-        lines += &format!("search {}\n", dns.searches.join(" "));
+        lines += &line("search", &dns.searches)?;
     }
     for server in &dns.servers {
-        lines += &format!("nameserver {server}\n");
+        lines += &line("nameserver", std::slice::from_ref(server))?;
     }
     if !dns.options.is_empty() {
-        lines += &format!("options {}\n", dns.options.join(" "));
+        lines += &line("options", &dns.options)?;
     }
-    lines
+    Ok(lines)
+}
+
+/// The API server does not check options. A final line break, as of a YAML block, is dropped.
+fn line(keyword: &str, values: &[String]) -> io::Result<String> {
+    let values: Vec<&str> = values.iter().map(|it| it.trim()).collect();
+    if let Some(value) = values.iter().find(|it| it.contains(['\n', '\r', '\0'])) {
+        let message = format!("invalid DNS {keyword} value {value:?}: it must be one line");
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+    }
+    Ok(format!("{keyword} {}\n", values.join(" ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_option_cannot_add_a_line() {
+        let with = |option: &str| {
+            let options = vec![option.to_owned(), "rotate".to_owned()];
+            resolv_conf(&DnsConfig {
+                options,
+                ..DnsConfig::default()
+            })
+        };
+        assert_eq!(with("ndots:2\n").unwrap(), "options ndots:2 rotate\n");
+        let error = with("ndots:2\nnameserver 192.0.2.1").unwrap_err();
+        assert!(
+            error.to_string().ends_with("it must be one line"),
+            "{error}"
+        );
+    }
 }
