@@ -16,10 +16,10 @@ use anyhow::{Context, anyhow};
 use apiserver::server::Server;
 use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client};
-use proxy::Proxy;
 use proxy::firewall::Firewall;
 use proxy::routes::PodRoutes;
 use proxy::uplink::Uplink;
+use proxy::{Proxy, Reserved};
 use reconcile::informer::wait_for;
 use reconcile::{Controller, supervise};
 use tokio::task::JoinSet;
@@ -204,6 +204,7 @@ pub(crate) fn start(
         reserved_ports: Vec::new(),
     });
     context.reserved_ports.push(config.settings.port);
+    let reserved = Reserved::new(context.reserved_ports.clone(), vec![services.0, pods]);
     let hooks = agents::start(context, client.clone(), node_config, services, stop);
     let serving = config.serve(client, stop.clone(), shutdown, hooks);
     spawn_component(&mut components, "kubelet", serving);
@@ -213,13 +214,13 @@ pub(crate) fn start(
     }
     let local_dns = dns::start(proxy.clone(), server, node_config, (services, pods), stop);
     let node = node_config.name.clone();
-    let routes = PodRoutes { node: node.clone() };
+    let routes = PodRoutes { node: node.clone() }.within(pods);
     let rules = Proxy {
         node,
         pods: vec![pods],
         ..node_config.roles.proxy()?
     };
-    let rules = rules.with_local_dns(local_dns);
+    let rules = rules.guarded(local_dns, reserved);
     let controllers: Vec<Arc<dyn Controller>> = vec![Arc::new(rules), Arc::new(routes)];
     tokio::spawn(supervise(controllers, proxy, stop.clone()));
     Ok(components)

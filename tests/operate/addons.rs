@@ -1,6 +1,7 @@
 //! The built-in add-ons with real pods. The test's own namespace is the client outside the cluster.
 
 mod directories;
+mod external_ips;
 mod ingress;
 mod load_balancer;
 mod network_policy;

@@ -136,7 +136,8 @@ impl Firewall {
 
     async fn poll(&self, progress: &mut Progress, slow: bool) -> io::Result<()> {
         // Read before the ruleset, so that a change during the reconcile triggers another.
-        let generation = Some(nftables::generation().map_err(io::Error::other)?);
+        let generation = crate::netlink::blocking(nftables::generation).await;
+        let generation = Some(generation.map_err(io::Error::other)?);
         let changed = generation != progress.generation;
         if !changed && !slow {
             return Ok(());

@@ -14,10 +14,12 @@
 mod endpoint;
 pub mod firewall;
 mod flows;
+mod guard;
 mod health;
 mod host;
 mod local_dns;
 mod metrics;
+mod netlink;
 mod probe;
 pub mod routes;
 mod rules;
@@ -36,6 +38,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::endpoint::NodeTopology;
+use crate::guard::Guard;
+pub use crate::guard::Reserved;
 use crate::health::Health;
 pub use crate::local_dns::LocalDns;
 use crate::rules::Settings;
@@ -61,12 +65,12 @@ impl Controller for Proxy {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.serve(client, stop, watch::channel(None).1).await
+        self.serve(client, stop, watch::channel(None).1, None).await
     }
 }
 
 /// A proxy that has a DNS server in its process.
-struct WithLocalDns(Proxy, watch::Receiver<Option<LocalDns>>);
+struct WithLocalDns(Proxy, watch::Receiver<Option<LocalDns>>, Option<Reserved>);
 
 #[async_trait]
 impl Controller for WithLocalDns {
@@ -75,7 +79,9 @@ impl Controller for WithLocalDns {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.0.serve(client, stop, self.1.clone()).await
+        self.0
+            .serve(client, stop, self.1.clone(), self.2.clone())
+            .await
     }
 }
 
@@ -83,7 +89,18 @@ impl Proxy {
     /// This proxy, with the `kube-dns` Service leading to the server in `dns` while there is one.
     #[must_use]
     pub fn with_local_dns(self, dns: watch::Receiver<Option<LocalDns>>) -> impl Controller {
-        WithLocalDns(self, dns)
+        WithLocalDns(self, dns, None)
+    }
+
+    /// As [`Self::with_local_dns`]. Unlike in Kubernetes, no external address of a Service gets what is `reserved`, or a
+    /// port that a program on a node listens on.
+    #[must_use]
+    pub fn guarded(
+        self,
+        dns: watch::Receiver<Option<LocalDns>>,
+        reserved: Reserved,
+    ) -> impl Controller {
+        WithLocalDns(self, dns, Some(reserved))
     }
 
     async fn serve(
@@ -91,8 +108,12 @@ impl Proxy {
         client: Client,
         stop: CancellationToken,
         dns: watch::Receiver<Option<LocalDns>>,
+        reserved: Option<Reserved>,
     ) -> Result<(), Error> {
-        host::prepare(self.pods.is_empty() || self.pods.iter().any(Prefix::is_ipv6));
+        let ipv6 = self.pods.is_empty() || self.pods.iter().any(Prefix::is_ipv6);
+        netlink::blocking(move || host::prepare(ipv6)).await;
+        let guard = reserved.map(|it| Guard::new(it, &self.node, &client));
+        let all_nodes = guard.is_some();
         let settings = Settings {
             place: NodeTopology {
                 node: self.node.clone(),
@@ -106,8 +127,8 @@ impl Proxy {
         let exclude = |servers| source.exclude_api_servers(servers);
         until(&stop, async {
             tokio::select! {
-                () = source.follow(&client, &self.node) => {}
-                () = sync::keep(&source, &settings, &health) => {}
+                () = source.follow(&client, &self.node, all_nodes) => {}
+                () = sync::keep(&source, &settings, &health, guard) => {}
                 () = health.serve() => {}
                 () = source.follow_local_dns(dns) => {}
                 () = local_dns::heartbeat(source.dns_heartbeat.subscribe()) => {}

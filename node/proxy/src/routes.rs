@@ -6,6 +6,7 @@
 
 mod filter;
 mod kernel;
+mod ranges;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -28,14 +29,17 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use kernel::OURS;
 use kernel::{Kernel, ipv4};
-pub(crate) use vxlan::DEVICE as VXLAN_DEVICE;
+use ranges::{Conflict, Ranges};
 use vxlan::Endpoint;
+pub(crate) use vxlan::{DEVICE as VXLAN_DEVICE, PORT as VXLAN_PORT};
 
 /// How often the kernel's state is repaired while there are other nodes: a link that goes down loses its routes.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Networks of pods, and the address of the node that has them.
 pub(crate) type Routes = BTreeMap<Prefix, IpAddr>;
+/// The nodes whose pod CIDRs get no route.
+type Conflicts = BTreeSet<(String, Conflict)>;
 
 /// Keeps the routes of one node.
 #[derive(Clone, Debug)]
@@ -72,6 +76,7 @@ struct Topology {
 struct NodeNetwork {
     addresses: Vec<IpAddr>,
     pods: Vec<Prefix>,
+    created: Option<jiff::Timestamp>,
 }
 
 #[async_trait]
@@ -81,6 +86,37 @@ impl Controller for PodRoutes {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        self.keep(client, stop, None).await
+    }
+}
+
+/// Routes that stay within the cluster CIDR.
+struct Within(PodRoutes, Prefix);
+
+#[async_trait]
+impl Controller for Within {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        self.0.keep(client, stop, Some(self.1)).await
+    }
+}
+
+impl PodRoutes {
+    /// These routes, without those to pod CIDRs outside `cluster`.
+    #[must_use]
+    pub fn within(self, cluster: Prefix) -> impl Controller {
+        Within(self, cluster)
+    }
+
+    async fn keep(
+        &self,
+        client: Client,
+        stop: CancellationToken,
+        cluster: Option<Prefix>,
+    ) -> Result<(), Error> {
         let nodes = Store::default();
         let changed = Notify::new();
         let failures = reconcile::FailureLog::default();
@@ -94,14 +130,21 @@ impl Controller for PodRoutes {
         let keeping = async {
             nodes.synced().await;
             let mut kernel = Kernel::default();
+            let mut reported = Conflicts::new();
+            let current = || Topology::of(&self.node, cluster, &nodes);
             loop {
-                let wanted = Topology::of(&self.node, &nodes);
-                let done = kernel.set(&wanted).await;
+                let state = current();
+                let (wanted, conflicts) = &state;
+                for (node, error) in conflicts.difference(&reported) {
+                    tracing::warn!(node, %error, "failed to route to the pods of node");
+                }
+                reported.clone_from(conflicts);
+                let done = kernel.set(wanted).await;
                 failures.track("sync the routes to other nodes", &self.node, &done);
                 let repairs = done.is_err() || !wanted.routes.is_empty();
                 let repair_at = Instant::now() + REPAIR_INTERVAL;
                 // Most updates of Nodes are about other fields.
-                while Topology::of(&self.node, &nodes) == wanted {
+                while current() == state {
                     tokio::select! {
                         () = changed.notified() => {}
                         () = tokio::time::sleep_until(repair_at), if repairs => break,
@@ -120,13 +163,13 @@ impl Controller for PodRoutes {
 }
 
 impl Topology {
-    fn of(own: &str, nodes: &Store<NodeNetwork>) -> Self {
+    fn of(own: &str, cluster: Option<Prefix>, nodes: &Store<NodeNetwork>) -> (Self, Conflicts) {
         let nodes = nodes.all();
         let found = nodes.iter().find(|(key, _)| key.name == own);
-        Self {
-            routes: wanted(own, nodes.iter().map(|(key, node)| (key, &**node))),
-            own: found.and_then(|(_, node)| node.endpoint()),
-        }
+        let (routes, conflicts) =
+            wanted(own, cluster, nodes.iter().map(|(key, node)| (key, &**node)));
+        let own = found.and_then(|(_, node)| node.endpoint());
+        (Self { routes, own }, conflicts)
     }
 }
 
@@ -149,6 +192,7 @@ impl NodeNetwork {
             .into_iter()
             .filter(|address| address.type_ == "InternalIP");
         Self {
+            created: node.metadata.creation_timestamp.map(|it| it.0),
             addresses: internal
                 .filter_map(|one| one.address.parse().ok())
                 .collect(),
@@ -161,15 +205,27 @@ impl NodeNetwork {
     }
 }
 
-/// The routes that a node needs.
-fn wanted<'a>(own: &str, nodes: impl Iterator<Item = (&'a Key, &'a NodeNetwork)>) -> Routes {
-    let others = nodes.filter(|(key, _)| key.name != own);
-    others
-        .flat_map(|(_, home)| home.pods.iter().map(move |pods| (pods, home)))
-        .filter_map(|(pods, home)| {
-            let mut addresses = home.addresses.iter();
-            let via = addresses.find(|address| address.is_ipv6() == pods.is_ipv6())?;
-            Some((*pods, *via))
-        })
-        .collect()
+/// The routes that a node needs, and the pod CIDRs that get none. Of two that overlap, this node's counts, or else the
+/// older node's.
+fn wanted<'a>(
+    own: &str,
+    cluster: Option<Prefix>,
+    nodes: impl Iterator<Item = (&'a Key, &'a NodeNetwork)>,
+) -> (Routes, Conflicts) {
+    let mut nodes: Vec<_> = nodes.collect();
+    nodes.sort_by_key(|(key, node)| (key.name != own, node.created, *key));
+    let mut ranges = Ranges::within(cluster);
+    let (mut routes, mut conflicts) = (Routes::new(), Conflicts::new());
+    for (key, node) in nodes {
+        for pods in &node.pods {
+            if let Err(conflict) = ranges.claim(*pods, &key.name) {
+                conflicts.insert((key.name.clone(), conflict));
+            } else if key.name != own {
+                let mut addresses = node.addresses.iter();
+                let via = addresses.find(|address| address.is_ipv6() == pods.is_ipv6());
+                routes.extend(via.map(|via| (*pods, *via)));
+            }
+        }
+    }
+    (routes, conflicts)
 }

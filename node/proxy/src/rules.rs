@@ -121,8 +121,12 @@ impl OnePort<'_> {
                 .collect()
         };
         let internal = ours(&self.service.cluster_ips);
-        let balancers = ours(&self.service.balancer_ips);
+        let mut balancers = ours(&self.service.balancer_ips);
         let mut external = ours(&self.service.external_ips);
+        for ips in [&mut balancers, &mut external] {
+            let excluded = &self.service.excluded;
+            ips.retain(|ip| !excluded.contains(&(*ip, self.port.protocol, self.port.port)));
+        }
         external.extend(&balancers);
         if internal.is_empty() && external.is_empty() {
             // A Service of the other family has no node ports in this one either.

@@ -1,5 +1,6 @@
 //! The proxy's model of a Service: the fields that rules are built from.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use crate::local_dns::LocalDns;
 
 /// The limit on external addresses times ports, for Services that the API server has not checked for it.
 const EXTERNAL_PAIRS_MAX: usize = 65_536;
+/// The field manager of the add-on that gives LoadBalancer Services the nodes' addresses.
+const BUILT_IN_BALANCER: &str = "pintle-load-balancer";
 
 /// The relevant fields of a Service. Services without addresses of their own have no ports here: nothing is to be done
 /// for them.
@@ -19,6 +22,12 @@ pub(crate) struct Service {
     pub(crate) cluster_ips: Vec<IpAddr>,
     pub(crate) external_ips: Vec<IpAddr>,
     pub(crate) balancer_ips: Vec<IpAddr>,
+    /// Whether the add-on has written `balancer_ips`.
+    pub(crate) has_built_in_balancer: bool,
+    /// The external addresses, protocols and ports that [`crate::guard`] withholds.
+    pub(crate) excluded: BTreeSet<(IpAddr, u8, u16)>,
+    /// For Events; only if it has external addresses.
+    pub(crate) uid: Option<String>,
     /// `loadBalancerSourceRanges`; empty allows all clients.
     pub(crate) source_ranges: Vec<Prefix>,
     /// Traffic to the cluster IPs only goes to endpoints of this node.
@@ -123,7 +132,7 @@ impl Service {
                 .and_then(port)
                 .filter(|_| balanced && external_local),
             has_selector: spec.selector.is_some_and(|labels| !labels.is_empty()),
-            local_dns: None,
+            ..Self::default()
         };
         for ips in [&mut service.external_ips, &mut service.balancer_ips] {
             if ips.len() * service.ports.len() > EXTERNAL_PAIRS_MAX {
@@ -136,7 +145,21 @@ impl Service {
                 ips.clear();
             }
         }
+        if service.is_exposed() {
+            let mut managers = object.metadata.managed_fields.iter().flatten();
+            service.has_built_in_balancer = managers.any(|entry| {
+                let mut fields = entry.fields_v1.iter();
+                entry.manager.as_deref() == Some(BUILT_IN_BALANCER)
+                    && fields.any(|it| it.0.pointer("/f:status/f:loadBalancer/f:ingress").is_some())
+            });
+            service.uid = object.metadata.uid;
+        }
         service
+    }
+
+    /// Whether it has external addresses.
+    pub(crate) fn is_exposed(&self) -> bool {
+        !self.external_ips.is_empty() || !self.balancer_ips.is_empty()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Informers for Services, EndpointSlices and this Node, indexed by Service, with change tracking.
+//! Informers for Services, EndpointSlices and Nodes, indexed by Service, with change tracking.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -13,6 +13,7 @@ use reconcile::informer::{self, Change, Key, Store};
 use tokio::sync::{Notify, watch};
 
 use crate::endpoint::Slice;
+use crate::guard::Machines;
 use crate::local_dns::{self, LocalDns};
 use crate::probe;
 use crate::service::Service;
@@ -26,7 +27,7 @@ const ZONE: &str = "topology.kubernetes.io/zone";
 pub(crate) struct Source {
     services: Store<Service>,
     slices: Store<Slice>,
-    nodes: Store<Option<String>>,
+    nodes: Store<NodeInfo>,
     known: Mutex<SourceState>,
     /// Notified on every change.
     pub(crate) changed: Notify,
@@ -39,11 +40,19 @@ pub(crate) struct Source {
 /// A Service, or `None` if it was deleted, and its EndpointSlices.
 pub(crate) type ServiceInputs = (Option<Arc<Service>>, Vec<Arc<Slice>>);
 
+#[derive(Debug, PartialEq, Eq)]
+struct NodeInfo {
+    zone: String,
+    internal: Vec<IpAddr>,
+    external: Vec<IpAddr>,
+}
+
 #[derive(Default)]
 struct SourceState {
     services: BTreeMap<Key, Arc<Service>>,
     /// By Service, then by the name of the slice.
     slices: BTreeMap<Key, BTreeMap<String, Arc<Slice>>>,
+    nodes: BTreeMap<String, Arc<NodeInfo>>,
     zone: String,
     dirty: BTreeSet<Key>,
     /// The API servers that have failed their probe.
@@ -52,10 +61,13 @@ struct SourceState {
 }
 
 impl Source {
-    /// Follows the server for as long as it is polled.
-    pub(crate) async fn follow(&self, client: &Client, node: &str) {
+    /// Follows the server for as long as it is polled. Other Nodes than `node` are watched only with `all_nodes`.
+    pub(crate) async fn follow(&self, client: &Client, node: &str, all_nodes: bool) {
         let ours = || informer::config().labels(OURS);
-        let one = informer::config().fields(&format!("metadata.name={node}"));
+        let nodes = match all_nodes {
+            true => informer::config(),
+            false => informer::config().fields(&format!("metadata.name={node}")),
+        };
         join3(
             informer::follow(
                 Api::<ServiceObject>::all(client.clone()),
@@ -73,14 +85,10 @@ impl Source {
             ),
             informer::follow(
                 Api::<Node>::all(client.clone()),
-                one,
+                nodes,
                 self.nodes.clone(),
-                |node| {
-                    node.metadata
-                        .labels
-                        .and_then(|mut labels| labels.remove(ZONE))
-                },
-                |change| self.node(change),
+                NodeInfo::of,
+                |change| self.node(change, node),
             ),
         )
         .await;
@@ -107,6 +115,32 @@ impl Source {
         let mut keys: Vec<Key> = known.services.keys().cloned().collect();
         keys.extend(known.local_dns.map(|_| key_of(local_dns::SERVICE)));
         keys.into_iter().map(|key| known.facts(key)).collect()
+    }
+
+    /// The EndpointSlices of a Service.
+    pub(crate) fn slices_of(&self, service: &Key) -> Vec<Arc<Slice>> {
+        let (_, (_, slices)) = self.known.lock().facts(service.clone());
+        slices
+    }
+
+    /// The addresses of the API servers and of the Nodes, of which `own` is this one.
+    pub(crate) fn machines(&self, own: &str) -> Machines {
+        let known = self.known.lock();
+        let mut machines = Machines {
+            api_servers: known.ready_endpoints(probe::SERVICE),
+            ..Machines::default()
+        };
+        for (name, node) in &known.nodes {
+            if name == own {
+                machines
+                    .own
+                    .extend(node.internal.iter().chain(&node.external));
+            } else {
+                machines.internal.extend(&node.internal);
+                machines.external.extend(&node.external);
+            }
+        }
+        machines
     }
 
     /// The zone of this node; empty if it has none.
@@ -192,14 +226,40 @@ impl Source {
         self.changed.notify_one();
     }
 
-    fn node(&self, change: Change<Option<String>>) {
-        let zone = match change {
-            Change::Applied(_, zone) => zone.as_deref().unwrap_or_default().to_owned(),
-            Change::Deleted(..) => String::new(),
+    fn node(&self, change: Change<NodeInfo>, own: &str) {
+        let (key, node) = match change {
+            Change::Applied(key, node) => (key, Some(node)),
+            Change::Deleted(key, _) => (key, None),
             Change::Synced => return,
         };
-        self.known.lock().zone = zone;
+        let mut known = self.known.lock();
+        if known.nodes.get(&key.name) == node.as_ref() {
+            return;
+        }
+        if key.name == own {
+            known.zone = node.as_ref().map(|it| it.zone.clone()).unwrap_or_default();
+        }
+        match node {
+            Some(node) => known.nodes.insert(key.name, node),
+            None => known.nodes.remove(&key.name),
+        };
         self.changed.notify_one();
+    }
+}
+
+impl NodeInfo {
+    fn of(node: Node) -> Self {
+        let addresses = node.status.and_then(|it| it.addresses).unwrap_or_default();
+        let of_type = |name: &str| {
+            let matching = addresses.iter().filter(|it| it.type_ == name);
+            matching.filter_map(|it| it.address.parse().ok()).collect()
+        };
+        let zone = node.metadata.labels.and_then(|mut it| it.remove(ZONE));
+        Self {
+            zone: zone.unwrap_or_default(),
+            internal: of_type("InternalIP"),
+            external: of_type("ExternalIP"),
+        }
     }
 }
 

@@ -11,7 +11,9 @@ use nftables::Batch;
 use reconcile::informer::Key;
 use tokio::time::Instant;
 
+use crate::guard::Guard;
 use crate::health::Health;
+use crate::netlink::blocking;
 use crate::rules::{ServiceRules, Settings, part};
 use crate::source::{ServiceInputs, Source};
 use crate::table::State;
@@ -25,7 +27,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the tables for as long as it is polled.
-pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) {
+pub(crate) async fn keep(
+    source: &Source,
+    settings: &Settings,
+    health: &Health,
+    mut guard: Option<Guard>,
+) {
     source.synced().await;
     let mut settings = settings.clone();
     let mut states = vec![
@@ -35,12 +42,18 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
     let failures = reconcile::FailureLog::default();
     let mut first = true;
     let mut whole = true;
+    let mut is_due = false;
     let mut next = Instant::now() + CHECK_INTERVAL;
     loop {
         let zone = source.zone();
         whole |= zone != settings.place.zone;
         settings.place.zone = zone;
-        let facts = if whole { source.all() } else { source.take() };
+        let mut facts = if whole { source.all() } else { source.take() };
+        if let Some(guard) = &mut guard {
+            guard
+                .restrict(source, &mut facts, whole, std::mem::take(&mut is_due))
+                .await;
+        }
         health.update(&facts, &settings.place, whole);
         let mut refused = false;
         let mut taken = Vec::new();
@@ -77,6 +90,7 @@ pub(crate) async fn keep(source: &Source, settings: &Settings, health: &Health) 
             () = source.changed.notified() => {}
             () = tokio::time::sleep_until(next) => {
                 next = Instant::now() + CHECK_INTERVAL;
+                is_due = true;
                 for state in &mut states {
                     whole |= !sweep_and_check(state).await;
                 }
@@ -145,11 +159,4 @@ async fn sweep_and_check(state: &mut State) -> bool {
 
 async fn apply(batch: Batch) -> Result<(), nftables::Error> {
     blocking(move || nftables::apply(&batch)).await
-}
-
-/// Runs a blocking netlink call off the async threads.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    tokio::task::spawn_blocking(work)
-        .await
-        .expect("the task neither panics nor is aborted")
 }

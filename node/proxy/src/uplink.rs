@@ -19,9 +19,10 @@ use futures::TryStreamExt as _;
 use nftables::{Batch, Chain, Family, Field, Hook, Prefix, Rule, Table, Value, priority};
 use rtnetlink::packet_route::link::LinkAttribute;
 use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
-use rtnetlink::{Handle, RouteMessageBuilder, new_connection};
+use rtnetlink::{Handle, RouteMessageBuilder};
 use tokio_util::sync::CancellationToken;
 
+use crate::netlink::{blocking, connect};
 use crate::routes::OURS;
 
 /// The name of the nftables table.
@@ -97,11 +98,11 @@ impl Uplink {
                 own.contains(&name.as_str()) || before.lines().any(|line| line == name)
             };
             if interfaces()?.iter().all(is_known) {
-                fs::write(IP_FORWARD, "0")?;
+                blocking(|| fs::write(IP_FORWARD, "0")).await?;
             }
             fs::remove_file(state_dir.join(RECORD))?;
         }
-        remove_table()?;
+        remove_table().await?;
         let handle = connect()?;
         let all = RouteMessageBuilder::<std::net::Ipv4Addr>::new().build();
         let routes: Result<Vec<RouteMessage>, _> =
@@ -118,10 +119,11 @@ impl Uplink {
     /// `first` replaces the table of an earlier run, which may have had another interface or other flags.
     async fn repair(&self, first: bool) -> io::Result<()> {
         if first && self.pods.is_none() {
-            remove_table()?;
+            remove_table().await?;
         }
+        let exists = || nftables::exists(&table()).map_err(io::Error::other);
         let guard = match self.pods {
-            Some(_) if !first && nftables::exists(&table()).map_err(io::Error::other)? => None,
+            Some(_) if !first && blocking(exists).await? => None,
             pods => pods,
         };
         let needs_route = !self.has_service_route();
@@ -134,7 +136,7 @@ impl Uplink {
             return Ok(());
         };
         if let Some(pods) = guard {
-            nftables::apply(&guard_batch(&name, &pods)).map_err(io::Error::other)?;
+            apply(guard_batch(&name, &pods)).await?;
         }
         if let (true, IpAddr::V4(to), IpAddr::V4(source)) =
             (needs_route, self.services.address(), self.address)
@@ -210,17 +212,14 @@ fn guard_batch(interface: &str, pods: &Prefix) -> Batch {
     batch
 }
 
-fn remove_table() -> io::Result<()> {
+async fn remove_table() -> io::Result<()> {
     let mut batch = Batch::default();
     batch.remove_table(&table());
-    nftables::apply(&batch).map_err(io::Error::other)
+    apply(batch).await
 }
 
-/// A route netlink connection, which ends with its handle.
-fn connect() -> io::Result<Handle> {
-    let (connection, handle, _) = new_connection()?;
-    tokio::spawn(connection);
-    Ok(handle)
+async fn apply(batch: Batch) -> io::Result<()> {
+    blocking(move || nftables::apply(&batch).map_err(io::Error::other)).await
 }
 
 /// The names of the interfaces, without the veth ends that come and go with containers.

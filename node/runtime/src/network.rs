@@ -185,13 +185,18 @@ impl Network {
             .lock()
             .give(&pod.id, &ranges, &pod.ports)?;
         self.inner.bridge.attach(pod, &given, &ranges).await?;
-        match self.inner.rule(&pod.ports) {
+        match self.sync_rules(pod.ports.clone()).await {
             Err(error) if given.ports.is_empty() => {
                 tracing::warn!(%error, "failed to apply masquerade rules: pods may have no external connectivity");
             }
             outcome => outcome?,
         }
         Ok(given.addresses)
+    }
+
+    async fn sync_rules(&self, changed: Vec<Port>) -> Result<(), nftables::Error> {
+        let inner = Arc::clone(&self.inner);
+        blocking(move || inner.rule(&changed)).await
     }
 
     /// Takes all of that back, and is content if nothing is there.
@@ -207,7 +212,7 @@ impl Network {
         let given = self.inner.addresses.lock().take_back(&pod.id)?;
         let ports = given.unwrap_or_default().ports;
         if !ports.is_empty() {
-            self.inner.rule(&ports)?;
+            self.sync_rules(ports).await?;
         }
         Ok(())
     }
@@ -258,7 +263,8 @@ impl Network {
             bridge: self.inner.settings.bridge.clone(),
             ..Rules::default()
         };
-        nftables::apply(&rules.batch())?;
+        let batch = rules.batch();
+        blocking(move || nftables::apply(&batch)).await?;
         Netlink::here()?.delete(&rules.bridge).await
     }
 
@@ -299,7 +305,7 @@ async fn repair(network: Weak<Inner>) {
         let Some(inner) = network.upgrade() else {
             return;
         };
-        match inner.repair() {
+        match blocking(move || inner.repair()).await {
             Ok(()) => failures = 0,
             Err(error) => {
                 if failures.is_multiple_of(WARN_EVERY) {
@@ -348,6 +354,16 @@ impl Inner {
             *followed = rules;
         }
         ports::forget(changed)
+    }
+}
+
+/// Runs nftables calls off the async threads: even closing their socket waits for other sockets' transactions.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(value) => value,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime is shutting down.
+        Err(_) => std::future::pending().await,
     }
 }
 

@@ -82,9 +82,11 @@ pub(crate) fn start(
     match &enforcer {
         Some(enforcer) => controllers.push(enforcer.clone()),
         None => {
-            if let Err(error) = network_policy::cleanup() {
-                tracing::warn!(%error, "failed to remove the rules of NetworkPolicies");
-            }
+            tokio::task::spawn_blocking(|| {
+                if let Err(error) = network_policy::cleanup() {
+                    tracing::warn!(%error, "failed to remove the rules of NetworkPolicies");
+                }
+            });
         }
     }
     tokio::spawn(supervise(controllers, client.clone(), stop.clone()));

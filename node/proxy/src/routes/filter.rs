@@ -13,6 +13,7 @@ use nftables::{
 };
 
 use super::vxlan::{DEVICE, PORT, VNI};
+use crate::netlink::blocking;
 
 const NODES: &str = "nodes";
 /// The offset of the VNI behind the start of the UDP header. A reserved byte follows it.
@@ -30,18 +31,19 @@ pub(super) struct Filter {
 }
 
 /// Makes the table match `wanted`, or removes it. `applied` is what the last call has left.
-pub(super) fn sync(
+pub(super) async fn sync(
     wanted: Option<Filter>,
     applied: &mut Option<Filter>,
 ) -> Result<(), nftables::Error> {
     let table = Table::new(Family::Ip, DEVICE);
     let mut batch = Batch::default();
-    match (&wanted, nftables::exists(&table)?) {
+    let queried = table.clone();
+    match (&wanted, blocking(move || nftables::exists(&queried)).await?) {
         (Some(filter), exists) if !exists || wanted != *applied => filter.write(&mut batch, &table),
         (None, true) => batch.remove_table(&table),
         _ => return Ok(()),
     }
-    nftables::apply(&batch)?;
+    blocking(move || nftables::apply(&batch)).await?;
     *applied = wanted;
     Ok(())
 }

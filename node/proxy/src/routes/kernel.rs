@@ -9,10 +9,11 @@ use rtnetlink::packet_route::link::{LinkFlags, LinkMessage};
 use rtnetlink::packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteProtocol,
 };
-use rtnetlink::{Handle, RouteMessageBuilder, new_connection};
+use rtnetlink::{Handle, RouteMessageBuilder};
 
 use super::filter::{self, Filter};
 use super::{Routes, Topology, vxlan};
+use crate::netlink::connect;
 
 /// The protocol number that marks our routes; `ip route` shows it as `proto 80`.
 pub(crate) const OURS: RouteProtocol = RouteProtocol::Other(80);
@@ -78,11 +79,11 @@ impl Kernel {
     ) -> Result<Option<u32>, Error> {
         let Some((own, mtu)) = wanted.own.zip(remote.mtu) else {
             vxlan::remove(handle).await?;
-            filter::sync(None, &mut self.filter)?;
+            filter::sync(None, &mut self.filter).await?;
             return Ok(None);
         };
         let nodes = wanted.routes.values().copied().filter_map(ipv4).collect();
-        filter::sync(Some(Filter { nodes, mtu }), &mut self.filter)?;
+        filter::sync(Some(Filter { nodes, mtu }), &mut self.filter).await?;
         Ok(Some(vxlan::ensure(handle, own, mtu, &remote.nodes).await?))
     }
 }
@@ -147,13 +148,6 @@ pub(super) async fn ipv4_gateways() -> Result<BTreeSet<Ipv4Addr>, Error> {
     let routes = list(&connect()?, false).await?;
     let gateway = |route: &RouteMessage| ipv4(ends(route)?.1);
     Ok(routes.iter().filter_map(gateway).collect())
-}
-
-/// A route netlink connection, which ends with its handle.
-fn connect() -> Result<Handle, Error> {
-    let (connection, handle, _) = new_connection()?;
-    tokio::spawn(connection);
-    Ok(handle)
 }
 
 /// Routes to the `remote` nodes use the device `tunnel`.

@@ -4,6 +4,7 @@ use harness::netns;
 use serde_json::json;
 
 use super::*;
+use crate::netlink::needs_blocking_thread;
 
 #[test]
 fn pods_of_others_are_behind_their_nodes() {
@@ -39,7 +40,7 @@ fn pods_of_others_are_behind_their_nodes() {
             home,
         )
     });
-    let routes = wanted("own", nodes.iter().map(|(key, home)| (key, home)));
+    let (routes, _) = wanted("own", None, nodes.iter().map(|(key, home)| (key, home)));
     let text: Vec<String> = routes
         .iter()
         .map(|(to, via)| format!("{to} {via}"))
@@ -52,6 +53,58 @@ fn pods_of_others_are_behind_their_nodes() {
             "fd00:1::/64 2001:db8::2"
         ]
     );
+}
+
+#[test]
+fn pod_cidrs_outside_the_cluster_or_of_another_node_get_no_route() {
+    // The oldest first, which is not the order of their names.
+    let nodes = [
+        ("z", "10.244.1.0/24"),
+        ("same", "10.244.1.0/24"),
+        ("inside", "10.244.1.128/25"),
+        ("around", "10.244.0.0/16"),
+        ("before-own", "10.244.4.0/23"),
+        ("outside", "198.51.100.0/24"),
+        ("all", "0.0.0.0/0"),
+        ("next", "10.244.2.0/24"),
+        ("own", "10.244.5.0/24"),
+    ];
+    let node = |(age, (name, pods)): (i64, (&str, &str))| {
+        let key = Key {
+            name: name.to_owned(),
+            ..Key::default()
+        };
+        let network = NodeNetwork {
+            addresses: vec![format!("192.0.2.{age}").parse().unwrap()],
+            pods: vec![pods.parse().unwrap()],
+            created: jiff::Timestamp::from_second(age).ok(),
+        };
+        (key, network)
+    };
+    let nodes: BTreeMap<_, _> = (1..).zip(nodes).map(node).collect();
+    let (routes, conflicts) = wanted("own", "10.244.0.0/16".parse().ok(), nodes.iter());
+    let routes: Vec<String> = routes
+        .iter()
+        .map(|(to, via)| format!("{to} {via}"))
+        .collect();
+    assert_eq!(
+        routes,
+        ["10.244.1.0/24 192.0.2.1", "10.244.2.0/24 192.0.2.8"]
+    );
+    let names: Vec<&str> = conflicts.iter().map(|it| it.0.as_str()).collect();
+    assert_eq!(
+        names,
+        ["all", "around", "before-own", "inside", "outside", "same"]
+    );
+}
+
+#[test]
+fn netlink_calls_leave_the_async_threads() {
+    if !netns::alone("routes::tests::netlink_calls_leave_the_async_threads").unwrap() {
+        return;
+    }
+    assert!(needs_blocking_thread(filter::sync(None, &mut None)));
+    assert!(needs_blocking_thread(ipv4_gateways()));
 }
 
 #[test]

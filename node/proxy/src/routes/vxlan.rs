@@ -25,7 +25,7 @@ use rustix::io::Errno;
 /// The name of the device, and of its nftables table.
 pub(crate) const DEVICE: &str = "pintle-vxlan";
 /// The UDP port that IANA has assigned to VXLAN.
-pub(super) const PORT: u16 = 4789;
+pub(crate) const PORT: u16 = 4789;
 /// The VXLAN network identifier. It differs from those of flannel, Calico and Docker, which may share the port.
 pub(super) const VNI: u32 = 80;
 /// The size of the outer IPv4, UDP and VXLAN headers and the inner Ethernet header.

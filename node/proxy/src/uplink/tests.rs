@@ -4,6 +4,7 @@ use std::time::Duration;
 use harness::netns;
 
 use super::Uplink;
+use crate::netlink::needs_blocking_thread;
 
 /// A host without a default route, between a neighbor on its uplink and a private network that also has a pod's address.
 const NETWORK: &str = "
@@ -56,6 +57,8 @@ fn forwarding_serves_only_the_cluster_and_is_restored() {
     let uplink = start();
     netns::script("nft flush ruleset").unwrap();
     runtime.block_on(uplink.repair(false)).unwrap();
+    // With nothing to repair, this only asks nftables.
+    assert!(needs_blocking_thread(uplink.repair(false)));
 
     // Both datagrams take the same path, so the first to arrive shows that the other was dropped.
     let socket = |network| {

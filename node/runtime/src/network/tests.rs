@@ -239,3 +239,25 @@ fn ports_of_the_node_lead_to_pods_and_pods_to_the_world() {
         assert_eq!(caller(&world.path(), "192.0.2.1:8080", &web.path()), None);
     });
 }
+
+#[test]
+fn a_long_nftables_transaction_does_not_block_the_async_thread() {
+    on_node(|| async {
+        let state = tempfile::tempdir().unwrap();
+        let network = Network::open(settings(state.path())).await.unwrap();
+        network.set_pod_cidr("10.99.7.0/24");
+        // Holds the lock as a transaction does, until this runtime's only thread has run something else.
+        let (inner, (locked, is_locked)) = (network.inner.clone(), std::sync::mpsc::channel());
+        let (release, released) = std::sync::mpsc::channel();
+        let transaction = std::thread::spawn(move || {
+            let _rules = inner.rules.lock();
+            locked.send(()).unwrap();
+            released.recv_timeout(Duration::from_secs(60))
+        });
+        is_locked.recv().unwrap();
+        let other = async { release.send(()) };
+        let (synced, _) = tokio::join!(biased; network.sync_rules(Vec::new()), other);
+        synced.unwrap();
+        assert_eq!(transaction.join().unwrap(), Ok(()));
+    });
+}

@@ -1,0 +1,275 @@
+//! Keeps the external addresses of Services off the ports that the cluster's machines use themselves.
+//!
+//! Whoever may write a Service chooses its `externalIPs`, and their rules apply before any socket sees a packet. Only a
+//! node knows what listens on it, so each decides for its own addresses, and leaves those of other nodes to them.
+
+mod host;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::ObjectReference;
+use nftables::{Prefix, TCP, UDP};
+use reconcile::FailureLog;
+use reconcile::events::{EventType, Recorder};
+use reconcile::informer::Key;
+
+use crate::routes::VXLAN_PORT;
+use crate::service::{Port, Service};
+use crate::source::{ServiceInputs, Source};
+use host::Host;
+
+/// What the `externalIPs` and load balancer addresses of Services may not take, beside the ports that programs on the
+/// node listen on.
+#[derive(Clone, Debug, Default)]
+pub struct Reserved {
+    ports: Vec<u16>,
+    networks: Vec<Prefix>,
+}
+
+impl Reserved {
+    /// `ports` are Pintle's TCP ports, which it may not have opened yet. `networks` are the Service and pod CIDRs.
+    #[must_use]
+    pub fn new(ports: Vec<u16>, networks: Vec<Prefix>) -> Self {
+        Self { ports, networks }
+    }
+}
+
+/// The addresses of the cluster's machines, as the API has them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Machines {
+    /// Those of this node.
+    pub(crate) own: BTreeSet<IpAddr>,
+    /// The InternalIPs of other nodes.
+    pub(crate) internal: BTreeSet<IpAddr>,
+    /// The ExternalIPs of other nodes, which may be behind NAT.
+    pub(crate) external: BTreeSet<IpAddr>,
+    pub(crate) api_servers: BTreeSet<SocketAddr>,
+}
+
+/// An address, protocol and port of a Service that gets no rule here, with the cause if users need to know it.
+type Exclusions = BTreeMap<(IpAddr, u8, u16), Option<Cause>>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum Cause {
+    #[error("the port is reserved for Pintle")]
+    Reserved,
+    #[error("a program on the node listens there")]
+    InUse,
+    #[error("the address is in the Service or pod CIDR")]
+    ClusterNetwork,
+}
+
+/// The Services with external addresses, and what is withheld from them.
+pub(crate) struct Guard {
+    reserved: Reserved,
+    node: String,
+    events: Recorder,
+    failures: FailureLog,
+    host: Host,
+    machines: Machines,
+    exposed: BTreeMap<Key, (Arc<Service>, Exclusions)>,
+}
+
+impl Guard {
+    pub(crate) fn new(reserved: Reserved, node: &str, client: &kube::Client) -> Self {
+        Self {
+            reserved,
+            node: node.to_owned(),
+            events: Recorder::on_node(client, "kube-proxy", node),
+            failures: FailureLog::default(),
+            host: Host::default(),
+            machines: Machines::default(),
+            exposed: BTreeMap::new(),
+        }
+    }
+
+    /// Marks the exclusions in the `changed` Services, and adds the Services whose exclusions have changed. `is_all` if
+    /// there are no others, and `is_due` to read the host's sockets even if nothing has changed.
+    pub(crate) async fn restrict(
+        &mut self,
+        source: &Source,
+        changed: &mut BTreeMap<Key, ServiceInputs>,
+        is_all: bool,
+        is_due: bool,
+    ) {
+        let is_stale = self.track(changed, is_all) || is_due;
+        if self.exposed.is_empty() {
+            return;
+        }
+        if is_stale {
+            let read = self.host.refresh().await;
+            let action = "list the addresses and sockets of node";
+            self.failures.track(action, &self.node, &read);
+        }
+        let machines = source.machines(&self.node);
+        if is_stale || machines != self.machines {
+            self.machines = machines;
+            for key in self.review() {
+                // Not the source's Service, which may be newer than the one that was reviewed.
+                let service = Some(self.exposed[&key].0.clone());
+                let slices = source.slices_of(&key);
+                changed.entry(key).or_insert((service, slices));
+            }
+        }
+        for (key, (service, _)) in changed {
+            let exclusions = self.exposed.get(key).map(|it| &it.1);
+            if let Some((service, exclusions)) =
+                service.as_mut().zip(exclusions.filter(|it| !it.is_empty()))
+            {
+                Arc::make_mut(service).excluded = exclusions.keys().copied().collect();
+            }
+        }
+    }
+
+    /// Returns whether a Service with external addresses is new or different.
+    fn track(&mut self, changed: &BTreeMap<Key, ServiceInputs>, is_all: bool) -> bool {
+        if is_all {
+            self.exposed.retain(|key, _| changed.contains_key(key));
+        }
+        let mut has_news = false;
+        for (key, (service, _)) in changed {
+            let old = self.exposed.remove(key);
+            if let Some(service) = service.as_ref().filter(|it| it.is_exposed()) {
+                has_news |= old.as_ref().is_none_or(|it| it.0 != *service);
+                let old = old.filter(|it| it.0.uid == service.uid);
+                let exclusions = old.map(|it| it.1).unwrap_or_default();
+                self.exposed
+                    .insert(key.clone(), (service.clone(), exclusions));
+            }
+        }
+        has_news
+    }
+
+    /// Updates all exclusions, and returns the Services that have other ones than before.
+    fn review(&mut self) -> Vec<Key> {
+        let view = View {
+            reserved: &self.reserved,
+            machines: &self.machines,
+            host: &self.host,
+        };
+        let mut affected = Vec::new();
+        for (key, (service, known)) in &mut self.exposed {
+            let exclusions = view.exclusions(service);
+            if exclusions == *known {
+                continue;
+            }
+            if let Some(message) = describe(&exclusions, &self.node) {
+                let object = ObjectReference {
+                    api_version: Some("v1".to_owned()),
+                    kind: Some("Service".to_owned()),
+                    namespace: Some(key.namespace.clone()),
+                    name: Some(key.name.clone()),
+                    uid: service.uid.clone(),
+                    ..ObjectReference::default()
+                };
+                self.events
+                    .record_ref(object, EventType::Warning, "PortUnavailable", message);
+            }
+            *known = exclusions;
+            affected.push(key.clone());
+        }
+        affected
+    }
+}
+
+/// Who has given a Service an address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    ExternalIps,
+    /// The add-on, which holds a socket on the node's address for each port.
+    BuiltInBalancer,
+    OtherBalancer,
+}
+
+/// The inputs of the decision.
+struct View<'a> {
+    reserved: &'a Reserved,
+    machines: &'a Machines,
+    host: &'a Host,
+}
+
+impl View<'_> {
+    fn exclusions(&self, service: &Service) -> Exclusions {
+        let balancer = match service.has_built_in_balancer {
+            true => Origin::BuiltInBalancer,
+            false => Origin::OtherBalancer,
+        };
+        let mut origins = BTreeMap::new();
+        origins.extend(
+            service
+                .external_ips
+                .iter()
+                .map(|ip| (*ip, Origin::ExternalIps)),
+        );
+        // The add-on has reserved the ports, whichever field names the address.
+        for ip in &service.balancer_ips {
+            if balancer == Origin::BuiltInBalancer || !origins.contains_key(ip) {
+                origins.insert(*ip, balancer);
+            }
+        }
+        let mut exclusions = Exclusions::new();
+        for (ip, origin) in origins {
+            for port in &service.ports {
+                let exclusion = self.exclusion(ip, port, origin);
+                exclusions.extend(exclusion.map(|it| ((ip, port.protocol, port.port), it)));
+            }
+        }
+        exclusions
+    }
+
+    fn exclusion(&self, ip: IpAddr, port: &Port, origin: Origin) -> Option<Option<Cause>> {
+        let (machines, address) = (self.machines, SocketAddr::new(ip, port.port));
+        let is_external_ip = origin == Origin::ExternalIps;
+        let is_reserved = match port.protocol {
+            TCP => {
+                self.reserved.ports.contains(&port.port) || machines.api_servers.contains(&address)
+            }
+            UDP => port.port == VXLAN_PORT,
+            _ => false,
+        };
+        // A load balancer such as kube-vip puts its own address on an interface, and all its ports are the Service's.
+        let is_on_interface = is_external_ip && self.host.addresses.contains(&ip);
+        if machines.own.contains(&ip) || ip.is_loopback() || is_on_interface {
+            let is_in_use = match origin {
+                Origin::BuiltInBalancer => self.host.listens_everywhere(port.protocol, port.port),
+                _ => self.host.listens_at(port.protocol, address),
+            };
+            let cause = is_reserved.then_some(Cause::Reserved);
+            return cause.or(is_in_use.then_some(Cause::InUse)).map(Some);
+        }
+        if machines.internal.contains(&ip) {
+            return (is_reserved || origin != Origin::BuiltInBalancer).then_some(None);
+        }
+        // After the nodes, whose own network may overlap the Service CIDR.
+        if is_external_ip && self.reserved.networks.iter().any(|it| it.contains(ip)) {
+            return Some(Some(Cause::ClusterNetwork));
+        }
+        let is_server = || machines.api_servers.iter().any(|it| it.ip() == ip);
+        (is_reserved && (machines.external.contains(&ip) || is_server()))
+            .then_some(Some(Cause::Reserved))
+    }
+}
+
+/// The message of the Event.
+fn describe(exclusions: &Exclusions, node: &str) -> Option<String> {
+    let mut causes = exclusions
+        .iter()
+        .filter_map(|(key, it)| Some((*key, (*it)?)));
+    let ((ip, protocol, port), cause) = causes.next()?;
+    let protocol = match protocol {
+        TCP => "TCP",
+        UDP => "UDP",
+        _ => "SCTP",
+    };
+    let more = match causes.count() {
+        0 => String::new(),
+        count => format!(" (and {count} more)"),
+    };
+    Some(format!(
+        "Node {node} does not forward port {protocol}/{port} of {ip}: {cause}{more}"
+    ))
+}
