@@ -58,6 +58,11 @@ impl Admin {
 
 /// A gRPC transport to the first reachable of a cluster's store members.
 pub(crate) fn store_at(data_dir: &Path, urls: &[String]) -> anyhow::Result<Route> {
+    Ok(route::to_servers(urls, Some(store_tls(data_dir)?))?)
+}
+
+/// The TLS settings of a client of the store.
+pub(crate) fn store_tls(data_dir: &Path) -> anyhow::Result<tls::Client> {
     let pki = data_dir.join("pki");
     let settings = tls::Settings {
         cert: pki.join("apiserver-etcd-client.crt"),
@@ -65,9 +70,8 @@ pub(crate) fn store_at(data_dir: &Path, urls: &[String]) -> anyhow::Result<Route
         trusted_ca: pki.join("etcd/ca.crt"),
         ..tls::Settings::default()
     };
-    let tls = tls::Client::new(&settings, tls::Trust::Checked)
-        .context("failed to load the store's client certificate")?;
-    Ok(route::to_servers(urls, Some(tls))?)
+    tls::Client::new(&settings, tls::Trust::Checked)
+        .context("failed to load the store's client certificate")
 }
 
 /// The state of the store member at `url`.

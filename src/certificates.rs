@@ -60,9 +60,19 @@ fn as_text<S: serde::Serializer>(time: &Timestamp, serializer: S) -> Result<S::O
     serializer.collect_str(time)
 }
 
-/// The cluster ID: the beginning of the SHA-256 of the CA's public key, which outlasts renewals and restores.
+/// The cluster ID: the beginning of the SHA-256 of the first CA's public key. It outlasts renewals and restores, and
+/// later CAs have it in their names.
 pub(crate) fn cluster_id(ca: &str) -> Option<String> {
-    let (_, pem) = x509_parser::pem::parse_x509_pem(ca.as_bytes()).ok()?;
-    let digest = Sha256::digest(pem.parse_x509().ok()?.public_key().raw);
-    Some(format!("{digest:x}")[..12].to_owned())
+    let info = CertificateInfo::of(ca).ok()?;
+    let is_hex =
+        |text: &str, length| text.len() == length && text.bytes().all(|it| it.is_ascii_hexdigit());
+    match *Vec::from_iter(info.common_name.split('-')) {
+        ["pintle", id, rotation] if is_hex(id, 12) && is_hex(rotation, 8) => Some(id.to_owned()),
+        _ => Some(format!("{:x}", Sha256::digest(&info.public_key))[..12].to_owned()),
+    }
+}
+
+/// The name of the cluster CA that a rotation generates.
+pub(crate) fn successor_name(cluster_id: &str, rotation: &str) -> String {
+    format!("pintle-{cluster_id}-{rotation}")
 }

@@ -11,6 +11,7 @@ pub(crate) mod membership;
 pub(crate) mod removal;
 pub(crate) mod replacement;
 pub(crate) mod rollback;
+pub(crate) mod rotation;
 #[cfg(test)]
 mod tests;
 mod volumes;

@@ -22,7 +22,10 @@ const COMMAND_COLUMN: usize = 14;
 const COMMANDS: [(&str, &str); 4] = [
     ("Run a cluster", "up down cluster rootless service"),
     ("Use it", "kubeconfig image status doctor"),
-    ("Operate it", "token join server snapshot volume import"),
+    (
+        "Operate it",
+        "token join server keys snapshot volume import",
+    ),
     ("Other", "install completion version"),
 ];
 

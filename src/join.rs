@@ -6,10 +6,10 @@
 //!                    └─ server token ─▶ the cluster's files ─▶ store member ─▶ as `pintle up`
 //! ```
 //! A join that fails leaves the data directory as it was, and one that is interrupted can be repeated. Later starts need
-//! no token, and do not use one unless the node's certificate has expired or the server's store is lost.
+//! no token, and do not use one unless the node's certificate has expired or been revoked, or the server's store is lost.
 
 mod approver;
-mod connection;
+pub(crate) mod connection;
 mod credentials;
 mod csr;
 mod discovery;
@@ -18,10 +18,12 @@ mod failover;
 pub(crate) mod network;
 mod node;
 pub(crate) mod own_node;
+pub(crate) mod removal;
 mod rotation;
 mod server;
 mod server_flags;
 pub(crate) mod servers;
+pub(crate) mod trust;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -129,7 +131,12 @@ impl Join {
             address: self.up.node.address()?,
         };
         let server = self.server.as_deref();
-        let enrollment = match kubeconfig {
+        // The kubeconfig of the first join is outdated after a rotation.
+        let is_current = |_: &_| {
+            !trust::has_rotated(data_dir)
+                || block_on(async { Ok(enroll::is_rejected(data_dir).await) }).unwrap_or_default()
+        };
+        let enrollment = match kubeconfig.filter(is_current) {
             Some(path) => Some(block_on(enroll::as_admin(
                 data_dir, path, server, &identity,
             ))?),
@@ -176,8 +183,11 @@ impl Join {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             ca => ca.with_context(failed)?,
         };
+        let former = data_dir::rotation::former_cas(&self.up.data_dir);
+        let mut others = pki::certificates(&ca).chain(pki::certificates(&former));
         ensure!(
-            Pin::of(&ca).with_context(failed)? == token.pin,
+            Pin::of(&ca).with_context(failed)? == token.pin
+                || others.any(|it| Pin::of(it).is_ok_and(|pin| pin == token.pin)),
             "{} belongs to another cluster than the token: choose another --data-dir, or take this one out of \
              its cluster with {}",
             self.up.data_dir.display(),

@@ -134,7 +134,7 @@ fn access(words: &[&str], flags: &ArgMatches) -> Option<Access> {
         ["doctor"] => Access::Optional,
         ["image" | "volume", ..] => Access::Node,
         [
-            "down" | "kubeconfig" | "server" | "snapshot" | "status" | "token",
+            "down" | "keys" | "kubeconfig" | "server" | "snapshot" | "status" | "token",
             ..,
         ] => Access::Cluster,
         _ => return None,

@@ -21,6 +21,7 @@ mod image_source;
 mod import;
 mod install;
 mod join;
+mod keys;
 mod kubeconfig;
 mod locate;
 mod node_images;
@@ -76,6 +77,8 @@ enum Command {
     Join(join::Join),
     /// Create, list and revoke the tokens with which machines join
     Token(token::Tokens),
+    /// Rotate the CAs and the service account key
+    Keys(keys::Keys),
     /// List, remove and reset servers, or recover from a lost quorum
     Server(server::Server),
     /// Install or remove the systemd service that runs `up` or `join`
@@ -136,6 +139,7 @@ fn main() -> ExitCode {
             .unwrap_or_else(|error| end("cluster", Err(error))),
         Command::Join(join) => end("join", join.run(&mut std::io::stdout())),
         Command::Token(token) => end("token", token.run(&mut std::io::stdout())),
+        Command::Keys(keys) => end("keys", keys.run(&mut std::io::stdout())),
         Command::Server(server) => end("server", server.run(&mut std::io::stdout())),
         Command::Service(service) => end("service", service.run(&mut std::io::stdout())),
         Command::Status(status) => end("status", status.run(&mut std::io::stdout())),

@@ -18,8 +18,9 @@ use crate::certificates::{self, Expiry};
 use crate::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
 use crate::data_dir::lifecycle::{Lifecycle, State};
 use crate::data_dir::lock::Lock;
+use crate::data_dir::rotation::Rotation;
 use crate::health::disk;
-use crate::join::own_node;
+use crate::join::own_node::{self, OwnNode};
 use crate::server::members::{self, ServerState};
 use crate::table::{self, Format};
 use crate::{data_dir, snapshot};
@@ -127,12 +128,20 @@ impl Status {
             }
         } else if report.pid.is_some() {
             match own_node::read(data_dir, API_TIMEOUT).await {
-                Ok((_, Some(node))) => report.nodes.push(NodeState::of(&node)),
-                Ok((name, None)) => report.problems.push(nodes::unregistered(&name)),
+                Ok((_, OwnNode::Registered(node))) => report.nodes.push(NodeState::of(&node)),
+                Ok((name, OwnNode::Missing)) => report.problems.push(nodes::unregistered(&name)),
+                Ok((name, OwnNode::Rejected)) => report.problems.push(nodes::rejected(&name)),
                 Err(error) => report.problems.push(format!("{error:#}")),
             }
         }
         report.find_problems(&findings, disk::problems(data_dir));
+        match Rotation::is_unfinished(data_dir) {
+            Ok(false) => {}
+            Ok(true) => report
+                .problems
+                .push("the old keys are still trusted: finish `pintle keys rotate`".to_owned()),
+            Err(error) => report.problems.push(format!("{error:#}")),
+        }
         if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {
             report.problems.push(format!("{error:#}"));
         }

@@ -19,6 +19,7 @@ use reconcile::call;
 
 use crate::admin::{self, Admin};
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::rotation::Rotation;
 use crate::join::{network, servers};
 use crate::table::{self, Format};
 use format::{Pin, Role, Token};
@@ -107,6 +108,10 @@ impl Tokens {
 impl Create {
     async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let client = connect(&self.admin).await?;
+        ensure!(
+            self.role == Role::Node || !Rotation::is_unfinished(&self.admin.data_dir)?,
+            "no server can join while the cluster's keys are being rotated: finish that with `pintle keys rotate`"
+        );
         let files = ClusterFiles::read(&self.admin.data_dir)?;
         let pin = Pin::of(files.get("ca.crt").unwrap_or_default())?;
         let urls = match self.server.is_empty() {

@@ -133,6 +133,7 @@ impl Up {
         let lifecycle = Lifecycle::read(&self.data_dir)?;
         lifecycle.check_up()?;
         lifecycle.begin_cluster()?;
+        data_dir::rotation::apply(&self.data_dir)?;
         services.settle(&self.data_dir)?;
         self.server.pods.settle(&self.data_dir, pods)?;
         let node_config = match self.server.no_node {
@@ -198,13 +199,16 @@ impl Up {
         }
         let (stop, stopped) = watch::channel(false);
         let (ready, api_ready) = oneshot::channel();
-        let serving = self.serve(&pki, node_config, peer, stopped, ready);
+        let handles = serve::Handles::default();
+        let serving = self.serve(&pki, node_config, peer, stopped, ready, &handles);
         tokio::pin!(serving);
-        let starting = self.start_components(&pki, node_config, peer, api_ready, runtimes);
+        let starting =
+            self.start_components(&pki, node_config, peer, api_ready, runtimes, &handles);
         tokio::pin!(starting);
         let mut running: Option<CancellationToken> = None;
         let mut components = JoinSet::new();
         let mut growing = future::pending().boxed_local();
+        let mut rotating = future::pending().boxed_local();
         let mut renewing = tokio::time::interval(self.renewal_interval());
         let ended = loop {
             tokio::select! {
@@ -213,9 +217,14 @@ impl Up {
                 started = &mut starting, if running.is_none() => {
                     let started = started?;
                     growing = self.admit_servers(started.admin, peer).boxed_local();
+                    if let Some(store) = handles.store.get().filter(|_| !self.server.safe_mode) {
+                        let node = node_config.map(|it| it.name.as_str());
+                        rotating = crate::keys::follow::until_restart(store.clone(), &self.data_dir, node).boxed_local();
+                    }
                     (running, components) = (Some(started.stop), started.components);
                 }
                 () = &mut growing => break Ok(Exit::Restart),
+                () = &mut rotating => break Ok(Exit::Restart),
                 Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
                 _ = renewing.tick() => self.renew_certificates(node_config),
@@ -228,6 +237,7 @@ impl Up {
                 }
             }
         };
+        drop(rotating);
         // The other components stop first, so that they can still write to the API server.
         if let Some(running) = running {
             running.cancel();

@@ -40,6 +40,9 @@ pub struct Options {
     /// Direct writes to a store in the same process.
     #[arg(skip)]
     pub local_txn: Option<crate::storage::route::LocalTxn>,
+    /// Revokes the credentials of network clients.
+    #[arg(skip)]
+    pub revocations: Option<std::sync::Arc<dyn crate::revocation::Revocations>>,
     /// External authenticators and authorizers.
     #[command(flatten)]
     pub auth: auth::AuthFlags,
@@ -58,6 +61,7 @@ impl From<Flags> for Options {
             type_check_admission_policies: false,
             enforces_network_policy: false,
             local_txn: None,
+            revocations: None,
             auth: auth::AuthFlags::default(),
             admission_control_config_file: None,
         }

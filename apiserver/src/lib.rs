@@ -41,6 +41,7 @@ pub mod request_context;
 pub mod response;
 mod retry;
 mod review_client;
+pub mod revocation;
 pub mod run;
 mod runtime_config;
 pub mod serve;

@@ -199,6 +199,7 @@ pub async fn serve_on(
         metrics,
     );
     shared.enforces_network_policy = options.enforces_network_policy;
+    shared.revocations = options.revocations;
     let shared = Arc::new(shared.with_runtime_config(production.runtime_config));
     let auditor = production.filters.auditor.clone();
     plugin_config.finish(&shared.webhooks)?;

@@ -46,7 +46,7 @@ use crate::verb::{
     admit, bind, component_status, create, delete, get, list, patch, review, scale, update,
     watch as watching, write_options,
 };
-use crate::{audit, chain, connect, documents, extension_api, metrics};
+use crate::{audit, chain, connect, documents, extension_api, metrics, revocation};
 pub(crate) use filters::Filters;
 use filters::{AUDIT_ID, read_body};
 pub(crate) use managed::Write;
@@ -243,6 +243,7 @@ impl Server {
                     .await?
             }
         };
+        let is_revoked = self.check_revocation(&peer, &user).await?;
         audit::authenticated(&user).await?;
         let user = self
             .impersonated(user, &info, &query, &parts.headers)
@@ -336,7 +337,10 @@ impl Server {
         )?);
         let outcome = self.verb(&ctx, body).await;
         warnings.append(&mut ctx.warnings.lock());
-        outcome
+        match is_revoked.filter(|_| ctx.info.verb == "watch") {
+            Some(is_revoked) => Ok(outcome?.map(|body| revocation::until(is_revoked, body))),
+            None => outcome,
+        }
     }
 
     async fn verb<B>(&self, ctx: &Arc<RequestContext>, body: B) -> Result<Response<Body>>

@@ -16,6 +16,7 @@ use crate::extension_api::{Aggregation, Route};
 use crate::health::{LocalStore, Made, Startup};
 use crate::metrics::Metrics;
 use crate::registry::Served;
+use crate::revocation::Revocations;
 use crate::runtime_config::RuntimeConfig;
 use crate::service_range::Ranges;
 use crate::webhook_endpoint;
@@ -50,6 +51,7 @@ pub struct Shared {
     pub(crate) webhooks: webhook_endpoint::Settings,
     pub(crate) runtime_config: RuntimeConfig,
     pub(crate) enforces_network_policy: bool,
+    pub(crate) revocations: Option<Arc<dyn Revocations>>,
     served: watch::Sender<Arc<Served>>,
 }
 
@@ -91,6 +93,7 @@ impl Shared {
             encodings: Arc::default(),
             runtime_config: RuntimeConfig::default(),
             enforces_network_policy: false,
+            revocations: None,
             served: watch::Sender::new(Arc::new(Served::builtin())),
         }
     }

@@ -12,12 +12,14 @@ use serde_json::{Value, json};
 
 use super::state::{Cluster, Node};
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::data_dir::rotation;
 
 const ENCRYPTION: &str = "encryption.yaml";
 /// In an EncryptionConfiguration as Pintle generates it.
 const KEYS: &str = "/resources/0/providers/0/secretbox/keys";
 /// The prefixes of the keys that are not copied. The clone's own servers and nodes write what they need of them.
-const OMITTED: [&str; 13] = [
+const OMITTED: [&str; 14] = [
+    "/pintle/rotation/",
     "/registry/certificatesigningrequests/",
     "/registry/configmaps/kube-system/extension-apiserver-authentication",
     "/registry/endpointslices/default/kubernetes",
@@ -57,6 +59,7 @@ pub(super) fn files(source: &ClusterFiles, scratch: &Path) -> anyhow::Result<Clu
     let mut files = Vec::new();
     for (name, old) in source.iter() {
         let content = match name {
+            rotation::NAME => continue,
             ENCRYPTION => with_keys(old, |keys| {
                 let secret = BASE64_STANDARD.encode(rand::random::<[u8; 32]>());
                 let name = format!("key-{:08x}", rand::random::<u32>());

@@ -24,6 +24,7 @@ const OPTIONAL: &[&str] = &[
     "api-names",
     "cluster-cidr",
     "encryption.yaml",
+    "rotation.json",
     "service-account-issuers",
     "service-cidr",
 ];

@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::csr::{self, ADDRESS, Kind, LABEL, condition};
-use super::{credentials, network};
+use super::{credentials, network, removal};
 use crate::token::objects::{self, ONE_TIME, USED_BY, annotation};
 use crate::up::rbac;
 use policy::{Application, Facts};
@@ -33,6 +33,8 @@ use policy::{Application, Facts};
 const USED_FOR: &str = "pintle.io/used-for";
 /// How long a name stays taken between the approval of a join and the registration of its Node.
 const REGISTRATION_TIME: SignedDuration = SignedDuration::from_secs(30);
+/// How long after the approval of its join a machine without a Node gets its other certificates.
+const ENROLLMENT_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// Prepares a server for joining nodes: publishes the pod CIDR, and starts the approver and the token cleaner.
 pub(crate) async fn start(server: &Arc<Server>, data_dir: &Path, stop: &CancellationToken) {
@@ -42,7 +44,10 @@ pub(crate) async fn start(server: &Arc<Server>, data_dir: &Path, stop: &Cancella
     }
     let data_dir = data_dir.to_owned();
     tokio::spawn(supervise(
-        vec![Arc::new(Approver { data_dir })],
+        vec![Arc::new(Approver {
+            server: server.clone(),
+            data_dir,
+        })],
         client,
         stop.clone(),
     ));
@@ -59,6 +64,7 @@ pub(crate) async fn start(server: &Arc<Server>, data_dir: &Path, stop: &Cancella
 }
 
 struct Approver {
+    server: Arc<Server>,
     data_dir: PathBuf,
 }
 
@@ -130,7 +136,8 @@ impl Approver {
         csr: &Value,
         application: &Application,
     ) -> anyhow::Result<Option<String>> {
-        let mut token = None;
+        let (node, mut token) = (&application.node, None);
+        let record = removal::update((&self.server, client), node, None).await?;
         if let Some(id) = &application.token {
             let secret = match call::get(client, &objects::token_path(id)).await {
                 Err(error) if error.is_not_found() => {
@@ -145,22 +152,40 @@ impl Approver {
                     "the one-time token {id} has already been used by {name}: create a new one"
                 )));
             }
+            if !record.outlast().await {
+                return Ok(Some(format!(
+                    "the removal of {node} is dated in the future: check the servers' clocks, and delete the \
+                     ConfigMap kube-system/{}",
+                    removal::name(node)
+                )));
+            }
             token = Some((id, secret));
+        } else if !is_member(client, csr, node, record.removed).await? {
+            return Ok(Some(format!(
+                "the node {node} is not registered: restart `pintle join`, with a new --token if it was removed"
+            )));
         } else if application.kind != Kind::Serving {
+            if application.kind == Kind::Proxy {
+                let key = Some(&*application.public_key);
+                removal::update((&self.server, client), node, key).await?;
+            }
             // A node fetches a renewed CA along with its certificates.
             if let Err(error) = objects::publish_ca(client).await {
                 tracing::warn!("{error:#}");
             }
             return Ok(None);
         }
+        let reserved = reserved::names(client, &self.data_dir).await?;
         let facts = Facts {
             ca: credentials::read(&credentials::ca_path(&self.data_dir))?,
-            reserved: reserved::names(client, &self.data_dir).await?,
+            ranges: reserved::ranges(client, &self.data_dir, &reserved).await?,
+            reserved,
             nodes: call::list(client, "/api/v1/nodes").await?,
             joining: match token {
-                Some(_) => joining(client).await?,
+                Some(_) => joining(client, Timestamp::now() - REGISTRATION_TIME).await?,
                 None => HashMap::new(),
             },
+            removed: record.removed,
         };
         if let Err(refusal) = application.check(&facts) {
             return Ok(Some(refusal));
@@ -179,14 +204,29 @@ impl Approver {
     }
 }
 
-/// The names that have just been given to joining machines, with the machines' addresses.
-async fn joining(client: &Client) -> anyhow::Result<HashMap<String, String>> {
+/// Whether the node that made a CSR has a Node or has just joined, and was not removed since.
+async fn is_member(
+    client: &Client,
+    csr: &Value,
+    node: &str,
+    removed: Option<Timestamp>,
+) -> anyhow::Result<bool> {
+    let removed = removed.unwrap_or(Timestamp::UNIX_EPOCH);
+    if call::text(csr, "/metadata/creationTimestamp").parse::<Timestamp>()? <= removed {
+        return Ok(false);
+    }
+    let since = removed.max(Timestamp::now() - ENROLLMENT_TIME);
+    Ok(call::find(client, "/api/v1/nodes", node).await?.is_some()
+        || joining(client, since).await?.contains_key(node))
+}
+
+/// The names that were given to joining machines after `since`, with the machines' addresses.
+async fn joining(client: &Client, since: Timestamp) -> anyhow::Result<HashMap<String, String>> {
     let path = format!(
         "{}?labelSelector={LABEL}%3D{}",
         csr::PATH,
         Kind::Kubelet.stem()
     );
-    let since = Timestamp::now() - REGISTRATION_TIME;
     let recent = |csr: &Value| {
         let approved = call::text(condition(csr, "Approved")?, "/lastUpdateTime");
         approved.parse().ok().filter(|at: &Timestamp| *at > since)?;

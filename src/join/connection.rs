@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use kube::config::AuthInfo;
 use kube::{Client, Config};
+use tokio::net::TcpStream;
 use x509_parser::pem::Pem;
 
 /// A certificate and its private key, in PEM.
@@ -50,8 +51,26 @@ pub(super) fn connect_as(
     Ok(reconcile::client::connect(config)?)
 }
 
+/// The certificates that the server at `url` sends in a handshake, in PEM. It holds the key of the first; nothing else
+/// is verified.
+pub(super) async fn unverified_chain(url: &str) -> Option<Vec<String>> {
+    let (host, port) = host_and_port(url)?;
+    let socket = TcpStream::connect((&*host, port)).await.ok()?;
+    let tls = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody).ok()?;
+    let stream = tls.connect_http1(&host, socket).await.ok()?;
+    let chain = stream.get_ref().1.peer_certificates()?;
+    Some(chain.iter().map(|der| pem(der)).collect())
+}
+
+/// The host and the port of an HTTPS URL.
+pub(crate) fn host_and_port(url: &str) -> Option<(String, u16)> {
+    let uri: http::Uri = url.parse().ok()?;
+    let host = uri.host()?.trim_matches(['[', ']']);
+    Some((host.to_owned(), uri.port_u16().unwrap_or(443)))
+}
+
 /// Encodes a DER certificate as PEM.
-pub(super) fn pem(der: &[u8]) -> String {
+pub(crate) fn pem(der: &[u8]) -> String {
     let text = STANDARD.encode(der);
     let lines: Vec<&str> = (0..text.len())
         .step_by(64)

@@ -3,10 +3,11 @@
 //! ```text
 //! unverified TLS, anonymous: get the CA ─▶ compare its key with the pin ─▶ TLS verified by that CA, with the token
 //! ```
+//! Where anonymous requests are refused, the CA is taken from the certificates of the handshake.
 
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, anyhow, bail};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use jiff::Timestamp;
@@ -14,10 +15,9 @@ use kube::config::AuthInfo;
 use kube::{Client, Config};
 use reconcile::{Error, call};
 use serde_json::Value;
-use tokio::time::Instant;
-use x509_parser::pem::parse_x509_pem;
+use tokio::time::{Instant, timeout};
 
-use super::connection::{connect, pem};
+use super::connection::{connect, unverified_chain};
 use crate::token::format::{Pin, Token};
 use crate::token::objects::CA_PATH;
 
@@ -104,25 +104,32 @@ async fn pinned_ca(url: &str, token: &Token) -> anyhow::Result<String> {
     config.root_cert = Some(Vec::new());
     let client = reconcile::client::connect(config)?;
     let foreign = || format!("the server at {url} belongs to another cluster than the token");
-    let config_map = match when_authorized(|| call::get(&client, CA_PATH)).await {
-        Ok(config_map) => config_map,
-        Err(error) => bail!(match error.code() {
-            Some(401) => format!(
-                "the server at {url} rejects anonymous requests, by which a token finds its CA: join with --kubeconfig"
-            ),
-            Some(403 | 404) => format!("{}: it publishes no CA for join tokens", foreign()),
-            _ => format!("failed to reach the server at {url}: {error}"),
-        }),
+    let (offered, problem) = match when_authorized(|| call::get(&client, CA_PATH)).await {
+        Ok(config_map) => {
+            let all = pki::certificates(bundle(&config_map)).map(str::to_owned);
+            (
+                all.collect(),
+                format!("{}: its CA does not match", foreign()),
+            )
+        }
+        Err(error) if matches!(error.code(), Some(401 | 403 | 404)) => {
+            let chain = timeout(TIMEOUT, unverified_chain(url)).await.ok().flatten();
+            let chain = chain.with_context(|| format!("failed to reach the server at {url}"))?;
+            let problem = match (chain.len(), error.code()) {
+                (1, Some(401)) => format!(
+                    "the server at {url} rejects anonymous requests and does not send its CA: upgrade it, or join \
+                     with --kubeconfig"
+                ),
+                (1, _) => format!("{}: it publishes no CA for join tokens", foreign()),
+                _ => format!("{}: its CA does not match", foreign()),
+            };
+            (chain, problem)
+        }
+        Err(error) => bail!("failed to reach the server at {url}: {error}"),
     };
-    // The rest of the bundle is not covered by the pin.
-    let first = parse_x509_pem(bundle(&config_map).as_bytes());
-    let ca = pem(&first.ok().with_context(foreign)?.1.contents);
-    ensure!(
-        Pin::of(&ca).is_ok_and(|pin| pin == token.pin),
-        "{}: its CA does not match",
-        foreign()
-    );
-    Ok(ca)
+    // The other certificates are not covered by the pin.
+    let is_pinned = |ca: &String| Pin::of(ca).is_ok_and(|pin| pin == token.pin);
+    offered.into_iter().find(is_pinned).context(problem)
 }
 
 /// Why the cluster rejects a token whose checksum is right.

@@ -1,20 +1,24 @@
 //! Enrollment: obtains all that a node needs from its cluster, in memory, so that a refusal changes nothing on disk.
 
 use std::path::Path;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
 use kube::config::Kubeconfig;
 
 use super::connection::{KeyPair, connect, pem};
-use super::credentials;
 use super::csr::{Identity, Kind, NODE_PREFIX, Requester};
 use super::discovery::{Cluster, discover};
 use super::network::Network;
+use super::own_node::{self, OwnNode};
 use super::servers::Known;
+use super::{credentials, removal};
 use crate::token::format::Token;
 use crate::up::node_name;
+
+/// How long a start waits to learn whether the node was removed. It also starts while no server responds.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a cluster has issued to a node.
 pub(super) struct Enrollment {
@@ -59,7 +63,18 @@ pub(super) async fn if_needed(
         crate::data_dir::command("server reset", data_dir)
     );
     if info.not_after() > SystemTime::now() {
-        return Ok(None);
+        if !is_rejected(data_dir).await {
+            return Ok(None);
+        }
+        let rejected =
+            "the cluster rejects this node's certificate, as it does once the Node is deleted";
+        let Some(token) = token else {
+            bail!(
+                "{rejected}: to join again, pass --token with a new token from `pintle token create`"
+            );
+        };
+        let enrollment = with_token(token, node, None).await;
+        return enrollment.map(Some).context(rejected);
     }
     let expired = Timestamp::try_from(info.not_after())?;
     let expired = format!("this node's certificate expired at {expired}");
@@ -70,6 +85,12 @@ pub(super) async fn if_needed(
     };
     let enrollment = with_token(token, node, Some(&previous)).await;
     enrollment.map(Some).context(expired)
+}
+
+/// Whether a server responds, and does not accept the node's certificate.
+pub(super) async fn is_rejected(data_dir: &Path) -> bool {
+    let read = own_node::read(data_dir, CHECK_TIMEOUT).await;
+    matches!(read, Ok((_, OwnNode::Rejected)))
 }
 
 /// Enrolls with an administrator's kubeconfig, which approves the CSRs.
@@ -102,6 +123,7 @@ pub(super) async fn as_admin(
     if !credentials::exist(data_dir) {
         node_name::check_free(admin.client, data_dir, &node.name, node.address).await?;
     }
+    removal::wait_until_past(admin.client, &node.name).await;
     let network = Network::fetch(admin.client, admin.client).await?;
     Ok(Enrollment {
         url: url.trim_end_matches('/').to_owned(),

@@ -17,7 +17,7 @@ use crate::token::objects::NETWORK;
 use crate::up::service_cidr::ServiceCidr;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-public/configmaps";
-const SERVICE_CIDRS: &str = "/apis/networking.k8s.io/v1/servicecidrs";
+pub(super) const SERVICE_CIDRS: &str = "/apis/networking.k8s.io/v1/servicecidrs";
 const RECORD: &str = "pki/cluster-cidr";
 const KEY: &str = "cluster-cidr";
 /// An admission webhook whose pods are not running yet must not hold up a server's start.

@@ -2,19 +2,21 @@
 
 use std::io::Write;
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::Context;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
 use reconcile::informer::{self, Store};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::credentials;
 use super::csr::{Identity, Kind};
 use super::failover::{Connector, Failover};
 use super::rotation::{Rotation, opener};
 use super::servers::{self, Known};
+use super::{credentials, trust};
 use crate::service::{notify, shutdown};
 use crate::up::address::{self, Exit};
 use crate::up::node::{self, KubeletTlsConfig};
@@ -44,7 +46,7 @@ async fn run_until_signal(
     let mut interrupt = signal(SignalKind::interrupt())?;
     let _claim = claim::take(node_config).await?;
     let data_dir = &node_config.data_dir;
-    let (kubelet, proxy) = connect(node_config, known)?;
+    let (kubelet, proxy, rotated) = connect(node_config, known)?;
     let tls = KubeletTlsConfig {
         cert_file: credentials::path(data_dir, Kind::Serving, "crt"),
         key_file: credentials::path(data_dir, Kind::Serving, "key"),
@@ -63,6 +65,7 @@ async fn run_until_signal(
     let ended = tokio::select! {
         Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
         () = address::changed(Some(node_config)) => Ok(Exit::Restart),
+        rotated = rotated => rotated.map(|()| Exit::Restart).map_err(Into::into),
         () = terminated => Ok(Exit::Stop),
         _ = interrupt.recv() => {
             crate::up::greeting::say_that_pods_go_on(data_dir);
@@ -74,8 +77,12 @@ async fn run_until_signal(
     ended
 }
 
-/// Returns the kubelet's and kube-proxy's clients, and keeps them working for as long as the runtime lasts.
-fn connect(node_config: &NodeConfig, known: Known) -> anyhow::Result<(Client, Client)> {
+/// Returns the kubelet's and kube-proxy's clients, and keeps them working for as long as the runtime lasts. The task
+/// completes when a rotation of the cluster's keys needs a restart.
+fn connect(
+    node_config: &NodeConfig,
+    known: Known,
+) -> anyhow::Result<(Client, Client, JoinHandle<()>)> {
     let data_dir = &node_config.data_dir;
     let ca = credentials::read(&credentials::ca_path(data_dir))?;
     let connector = |kind| {
@@ -94,7 +101,11 @@ fn connect(node_config: &NodeConfig, known: Known) -> anyhow::Result<(Client, Cl
     };
     let kubelet = rotation.failover.client(&rotation.kubelet);
     let proxy = rotation.failover.client(&rotation.proxy);
-    let watcher = proxy.clone();
+    let (watcher, rotation) = (proxy.clone(), Arc::new(rotation));
+    let rotated = tokio::spawn({
+        let (rotation, client) = (rotation.clone(), kubelet.clone());
+        async move { trust::until_restart(&rotation, &client).await }
+    });
     tokio::spawn(async move {
         let failover = &rotation.failover;
         tokio::join!(
@@ -104,7 +115,7 @@ fn connect(node_config: &NodeConfig, known: Known) -> anyhow::Result<(Client, Cl
             follow_servers(failover, watcher),
         )
     });
-    Ok((kubelet, proxy))
+    Ok((kubelet, proxy, rotated))
 }
 
 async fn follow_servers(failover: &Failover, client: Client) {

@@ -12,18 +12,26 @@ use super::credentials;
 use super::csr::{Kind, NODE_PREFIX};
 use super::servers::Known;
 
-/// The node's name, and its Node if there is one, from whichever known server responds first.
-pub(crate) async fn read(
-    data_dir: &Path,
-    timeout: Duration,
-) -> anyhow::Result<(String, Option<Value>)> {
+/// What a server responds to a node that asks for its Node.
+pub(crate) enum OwnNode {
+    Registered(Value),
+    Missing,
+    /// The server does not accept the node's certificate.
+    Rejected,
+}
+
+/// The node's name, and the response of whichever known server is first.
+pub(crate) async fn read(data_dir: &Path, timeout: Duration) -> anyhow::Result<(String, OwnNode)> {
     let ca = credentials::read(&credentials::ca_path(data_dir))?;
     let pair = credentials::load(data_dir, Kind::Kubelet)?;
     let user = pair.info()?.common_name;
     let name = user.trim_start_matches(NODE_PREFIX);
     let find = async |url: &String| {
         let client = connect(url, &ca, pair.auth())?;
-        anyhow::Ok(call::within(timeout, call::find(&client, "/api/v1/nodes", name)).await?)
+        match call::within(timeout, call::find(&client, "/api/v1/nodes", name)).await {
+            Err(error) if error.code() == Some(401) => anyhow::Ok(OwnNode::Rejected),
+            found => Ok(found?.map_or(OwnNode::Missing, OwnNode::Registered)),
+        }
     };
     let urls = Known::read(data_dir)?.urls;
     let first = futures::future::select_ok(urls.iter().map(|url| Box::pin(find(url)))).await;

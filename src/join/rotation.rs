@@ -93,7 +93,8 @@ impl Rotation {
         end.duration_since(SystemTime::now()).ok()
     }
 
-    async fn renew(&self, client: &Client, kind: Kind) -> anyhow::Result<()> {
+    /// Obtains a new certificate, and has the clients use it.
+    pub(super) async fn renew(&self, client: &Client, kind: Kind) -> anyhow::Result<()> {
         ensure!(
             self.time_to_expiry().is_some(),
             "this node's certificate has expired: if the clock is right, restart `pintle join` with a new --token"
@@ -125,7 +126,10 @@ impl Rotation {
         let config_map = call::get(client, CA_PATH).await.unwrap_or_default();
         let published = discovery::bundle(&config_map);
         let end = |pem| Some(pki::CertificateInfo::of(pem).ok()?.not_after());
-        if end(published) <= end(&own) || Pin::of(published).ok() != Pin::of(&own).ok() {
+        if end(published) <= end(&own)
+            || Pin::of(published).ok() != Pin::of(&own).ok()
+            || !pki::is_endorsed(published, &own, "")
+        {
             return Ok(own);
         }
         credentials::write(&path, published).context("failed to update the CA")?;

@@ -75,7 +75,7 @@ pub(super) async fn remove(route: Route, id: u64) -> Result<(), Status> {
 }
 
 /// A member's name, or its ID if it has never started.
-pub(super) fn label(member: &pb::Member) -> String {
+pub(crate) fn label(member: &pb::Member) -> String {
     match member.name.as_str() {
         "" => format!("{:x}", member.id),
         name => name.to_owned(),

@@ -53,6 +53,12 @@ pub(super) async fn run(admin: &Admin, server: &str, out: &mut dyn Write) -> any
         sleep(RETRY_INTERVAL).await;
     }
     writeln!(out, "removed server {label}")?;
+    // A failed write to stderr cannot be reported anywhere.
+    let _ = writeln!(
+        std::io::stderr(),
+        "Its disk has the cluster's keys and Secrets. Unless you erase it, shut it out with `pintle keys rotate`, and \
+         replace the Secrets and the key that encrypts them."
+    );
     if member.name.is_empty() {
         return Ok(());
     }

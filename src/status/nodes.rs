@@ -55,6 +55,13 @@ pub(super) fn unregistered(name: &str) -> String {
     format!("node {name} is not registered: restart pintle on it")
 }
 
+/// The problem of a running node whose certificate is revoked or has expired.
+pub(super) fn rejected(name: &str) -> String {
+    format!(
+        "node {name} was removed, or its certificate is invalid: restart pintle on it with a new --token"
+    )
+}
+
 /// One problem for each missing Node that claims are bound to. Their pods can run nowhere.
 pub(super) fn missing(nodes: &[NodeState], volumes: Vec<Value>) -> Vec<String> {
     let volumes = volumes.into_iter().map(serde_json::from_value);

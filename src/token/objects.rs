@@ -102,7 +102,7 @@ pub(super) async fn create(
 }
 
 /// Deletes a token, and returns whether it existed. The garbage collector deletes its Role and RoleBinding.
-pub(super) async fn delete(client: &Client, id: &str) -> anyhow::Result<bool> {
+pub(crate) async fn delete(client: &Client, id: &str) -> anyhow::Result<bool> {
     let mut existed = false;
     for path in [token_path(id), files_path(id)] {
         match call::delete(client, &path, &json!({})).await {

@@ -9,6 +9,7 @@ use super::node_config::NodeConfig;
 use super::service_cidr::ServiceCidr;
 use super::{Up, encryption, imported, safe_mode};
 use crate::data_dir::membership::Peer;
+use crate::data_dir::rotation::TRUSTED_KEYS;
 
 impl Up {
     pub(super) fn api_flags(
@@ -19,6 +20,7 @@ impl Up {
     ) -> anyhow::Result<Options> {
         let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
         let key = &pki.service_account;
+        let both_keys = Some(self.data_dir.join(TRUSTED_KEYS)).filter(|path| path.exists());
         // Without a node of our own, kubelets are others', who may show certificates of their own making.
         let of_node = node_config.map(|node_config| {
             let checked = file("kubelet-certificate-authority", &pki.ca.cert);
@@ -48,9 +50,12 @@ impl Up {
             "--enable-admission-plugins=NodeRestriction".to_owned(),
             format!("--service-cluster-ip-range={services}"),
             file("client-ca-file", &pki.ca.cert),
-            file("tls-cert-file", &pki.api_server.cert),
+            file("tls-cert-file", &self.serving_certificate(pki)),
             file("tls-private-key-file", &pki.api_server.key),
-            file("service-account-key-file", &key.public),
+            file(
+                "service-account-key-file",
+                both_keys.as_ref().unwrap_or(&key.public),
+            ),
             file("service-account-signing-key-file", &key.private),
             file("kubelet-client-certificate", &pki.kubelet_client.cert),
             file("kubelet-client-key", &pki.kubelet_client.key),

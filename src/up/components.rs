@@ -17,11 +17,13 @@ use super::greeting::next_steps;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
 use super::runtimes::Runtimes;
+use super::serve::Handles;
 use super::service_cidr::ServiceCidr;
 use super::{Up, memory, rbac, safe_mode, say, usage};
 use crate::admin_kubeconfig::Access;
 use crate::control_plane;
 use crate::data_dir::membership::Peer;
+use crate::join::removal;
 use crate::service::notify;
 
 /// Handles of the components that start after the store and the API server.
@@ -42,6 +44,7 @@ impl Up {
         peer: Option<&Peer>,
         api_ready: oneshot::Receiver<Ready>,
         runtimes: &Runtimes,
+        handles: &Handles,
     ) -> anyhow::Result<Running> {
         let began = Instant::now();
         // If it never becomes ready, `serve` returns the error.
@@ -49,6 +52,7 @@ impl Up {
             return std::future::pending().await;
         };
         let stop = CancellationToken::new();
+        removal::track(&server, handles.revoked.clone(), &stop);
         let pods = ClusterCidr::read(&self.data_dir)?;
         let admin = rbac::client(&server, "system:apiserver", &["system:masters"]);
         let host = match address.ip() {

@@ -1,5 +1,7 @@
 //! Runs the store and the API server of a server. The API server calls the store in-process.
 
+use std::sync::{Arc, OnceLock};
+
 use anyhow::anyhow;
 use apiserver::run::Ready;
 use apiserver::storage::route::{self, LocalTxn};
@@ -11,7 +13,16 @@ use super::store::Store;
 use super::{Up, encryption};
 use crate::data_dir::lifecycle::{self, Lifecycle};
 use crate::data_dir::membership::Peer;
+use crate::join::removal::Revoked;
 use crate::server::register;
+
+/// What the store and the API server share with the components that start after them.
+#[derive(Default)]
+pub(super) struct Handles {
+    pub(super) revoked: Arc<Revoked>,
+    /// The in-process transport to the store; set before the API server starts.
+    pub(super) store: OnceLock<apiserver::storage::Route>,
+}
 
 impl Up {
     /// Runs the store and the API server; both stop when `stop` turns true.
@@ -22,6 +33,7 @@ impl Up {
         peer: Option<&Peer>,
         mut stop: watch::Receiver<bool>,
         ready: oneshot::Sender<Ready>,
+        handles: &Handles,
     ) -> anyhow::Result<()> {
         // The API server stops first, so that the store is there to the end.
         let (stop_store, store_stopped) = watch::channel(false);
@@ -47,6 +59,8 @@ impl Up {
             let kv = kv.await.ok();
             let (ready, backups) = self.back_up_and_monitor(route.clone(), kv.clone(), ready);
             let mut flags = self.api_flags(pki, node_config, peer)?;
+            flags.revocations = Some(handles.revoked.clone());
+            handles.store.get_or_init(|| route.clone());
             flags.local_txn = kv.map(|kv| {
                 LocalTxn::new(move |request| {
                     let kv = kv.clone();

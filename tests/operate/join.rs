@@ -4,7 +4,7 @@ use harness::eventually;
 
 use crate::rig::{LIMIT, Machine, Network};
 
-fn create(server: &Machine, flags: &[&str]) -> String {
+pub(crate) fn create(server: &Machine, flags: &[&str]) -> String {
     let printed = server.pintle(&[&["token", "create"], flags].concat());
     assert_eq!(printed.lines().count(), 1, "{printed}");
     printed.trim().to_owned()
@@ -14,7 +14,7 @@ fn id(token: &str) -> &str {
     token.split('-').nth(1).unwrap()
 }
 
-fn serve(network: &Network, name: &str, flags: &[&str]) -> Machine {
+pub(crate) fn serve(network: &Network, name: &str, flags: &[&str]) -> Machine {
     let mut server = network.machine(name, 0);
     let address = format!("--bind-address={}", server.address);
     server.start(&[&["up", "--no-node", &address], flags].concat());
@@ -33,7 +33,7 @@ fn refused(machine: &Machine, token: &str, flags: &[&str], cause: &str) {
 }
 
 /// Revokes a token, and waits until the API server's cache has noticed.
-fn revoke(server: &Machine, token: &str) {
+pub(crate) fn revoke(server: &Machine, token: &str) {
     server.pintle(&["token", "revoke", id(token)]);
     let secret = format!(
         "-n kube-system get secrets -o name --field-selector=metadata.name=bootstrap-token-{}",
@@ -77,6 +77,13 @@ fn a_node_joins_with_a_valid_token_only() {
         &["--node-name=kubernetes"],
         "belongs to a server",
     );
+    for address in ["10.200.3.4", "10.201.3.4"] {
+        let add = format!("ip -n {} address add {address}/32 dev lo", node.namespace);
+        harness::netns::script(&add).unwrap();
+        let flags = ["--node-ip", address];
+        refused(&node, &once, &flags, "for pods or Services");
+        harness::netns::script(&add.replace(" add ", " delete ")).unwrap();
+    }
     let secret = format!(
         "-n kube-system get secret bootstrap-token-{} --ignore-not-found",
         id(&expired)
@@ -114,8 +121,8 @@ fn a_node_joins_with_a_valid_token_only() {
     second.stop();
     std::fs::remove_file(kubeconfig).unwrap();
     std::fs::remove_file(second.data_dir().join("pki/api-servers")).unwrap();
-    server.kubectl("delete node second --ignore-not-found");
     second.respawn();
+    second.wait_until_ready();
     server.await_kubectl("get node second -o name", "node/second");
 }
 
@@ -195,4 +202,24 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
     harness::netns::script(&block).unwrap();
     node.respawn();
     two.await_kubectl("get nodes -o name", "node/node");
+}
+
+#[test]
+fn machines_join_while_anonymous_requests_are_off() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let flag = "--kube-apiserver-arg=anonymous-auth=false";
+    let (server, foreign) = (
+        serve(&network, "one", &[flag]),
+        serve(&network, "other", &[]),
+    );
+    let (mut node, mut two) = (network.machine("node", 1), network.machine("two", 1));
+    let elsewhere = ["--server", &server.url()];
+    refused(&node, &create(&foreign, &[]), &elsewhere, "another cluster");
+    drop(foreign);
+    node.start(&["join", "--token", &create(&server, &[])]);
+    server.await_kubectl("get nodes -o name", "node/node");
+    let token = create(&server, &["--role=server"]);
+    two.start(&["join", "--no-node", flag, "--token", &token]);
 }

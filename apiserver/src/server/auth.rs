@@ -1,4 +1,4 @@
-//! The impersonation and authorization filters.
+//! The revocation, impersonation and authorization filters.
 
 use api::selector::Requirement;
 use http::HeaderMap;
@@ -13,10 +13,33 @@ use crate::chain::forbidden;
 use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
+use crate::revocation::IsRevoked;
+use crate::serve::Peer;
 
 const REASON: &str = "authorization.k8s.io/reason";
 
 impl Server {
+    /// Rejects revoked credentials. Returns the check of those that may still be revoked.
+    pub(super) async fn check_revocation(
+        &self,
+        peer: &Peer,
+        user: &User,
+    ) -> Result<Option<IsRevoked>> {
+        let revocations = self
+            .shared
+            .revocations
+            .as_ref()
+            .filter(|_| peer.address.is_some());
+        let Some(check) = revocations.and_then(|it| it.check(peer, user)) else {
+            return Ok(None);
+        };
+        let is_revoked = check.await;
+        match is_revoked() {
+            true => Err(Status::unauthorized("Unauthorized")),
+            false => Ok(Some(is_revoked)),
+        }
+    }
+
     /// Returns the effective user after impersonation (`Impersonate-User` and related headers).
     pub(super) async fn impersonated(
         &self,

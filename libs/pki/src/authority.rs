@@ -48,7 +48,10 @@ pub(crate) fn ensure(
             match facts.is_at_end(now) {
                 false => (cert_pem, key_pem),
                 true => {
-                    let renewed = make(&pair, &facts.common_name, now)?;
+                    let mut renewed = make(&pair, &facts.common_name, now)?;
+                    for other in crate::certificates(&cert_pem).skip(1) {
+                        renewed.extend([other, "\n"]);
+                    }
                     files::write(&cert, &renewed)?;
                     tracing::info!(path = %cert.display(), "renewed CA certificate");
                     (renewed, key_pem)
@@ -92,7 +95,14 @@ pub(crate) fn ensure(
     })
 }
 
-fn make(key: &KeyPair, name: &str, now: SystemTime) -> Result<String, PkiError> {
+/// Issues a self-signed CA certificate.
+pub(crate) fn make(key: &KeyPair, name: &str, now: SystemTime) -> Result<String, PkiError> {
+    let made = params(name, now)?.self_signed(key);
+    Ok(made.map_err(PkiError::make(name))?.pem())
+}
+
+/// The content of a CA certificate.
+pub(crate) fn params(name: &str, now: SystemTime) -> Result<CertificateParams, PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
@@ -108,6 +118,5 @@ fn make(key: &KeyPair, name: &str, now: SystemTime) -> Result<String, PkiError> 
     // As kubeadm: verifiers that look at alternative names only find the name here.
     let host = name.try_into().map_err(PkiError::make(name))?;
     params.subject_alt_names = vec![SanType::DnsName(host)];
-    let made = params.self_signed(key).map_err(PkiError::make(name))?;
-    Ok(made.pem())
+    Ok(params)
 }

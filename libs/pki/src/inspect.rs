@@ -71,6 +71,12 @@ impl CertificateInfo {
         })
     }
 
+    /// When it was issued, given that Pintle and Kubernetes' signer backdate certificates by five minutes.
+    #[must_use]
+    pub fn issued(&self) -> SystemTime {
+        self.from + CLOCK_SKEW
+    }
+
     /// When it expires.
     #[must_use]
     pub fn not_after(&self) -> SystemTime {

@@ -21,6 +21,23 @@ pub fn to_pkcs8(pem: &str) -> Result<String, String> {
     parse(pem).map(|key| key.serialize_pem())
 }
 
+/// Generates an ECDSA key on P-256, in PEM.
+///
+/// # Errors
+/// The system has no randomness.
+pub fn generate_key() -> Result<String, crate::PkiError> {
+    let key = KeyPair::generate().map_err(crate::PkiError::make("a private key"))?;
+    Ok(key.serialize_pem())
+}
+
+/// The public half of the first private key of a PEM text, in PEM.
+///
+/// # Errors
+/// As [`to_pkcs8`].
+pub fn public_key(pem: &str) -> Result<String, String> {
+    parse(pem).map(|key| key.public_key_pem())
+}
+
 /// Loads the first private key of a PEM text.
 pub(crate) fn parse(pem: &str) -> Result<KeyPair, String> {
     let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);

@@ -9,7 +9,7 @@
 //!
 //! - [`ensure`] creates missing certificates and renews expiring ones; valid ones are not touched.
 //! - etcd has its own CA: a certificate from the cluster CA must not grant access to the store.
-//! - A renewed CA keeps its key, so the certificates that it signed stay valid.
+//! - A renewed CA keeps its key, so the certificates that it signed stay valid. A [`Successor`] has a new one.
 //! - Directories and files are readable by the owner only; each file is replaced atomically.
 
 mod authority;
@@ -23,15 +23,17 @@ mod leaf;
 mod names;
 mod request;
 mod stub;
+mod successor;
 
 pub use ensure::{Pair, Pki, SigningKey, ensure, ensure_with_lifetime};
 pub use error::PkiError;
 pub use inspect::{CertificateInfo, is_signed};
-pub use key::to_pkcs8;
+pub use key::{generate_key, public_key, to_pkcs8};
 pub use kubeconfig::kubeconfig;
 pub use names::Names;
 pub use request::Request;
 pub use stub::StubRequest;
+pub use successor::{Successor, certificates, is_endorsed};
 
 #[cfg(test)]
 mod tests;

@@ -7,7 +7,8 @@
 //! | node | kube-proxy client | |
 //! | node | kubelet serving | for its own name and an address, neither of which is a server's or another Node's |
 //!
-//! The signer copies a request's subject and SANs byte by byte, so anything unexpected in them is refused.
+//! No address may be in the range of pods or Services. The signer copies a request's subject and SANs byte by byte, so
+//! anything unexpected in them is refused.
 
 #[cfg(test)]
 mod tests;
@@ -20,6 +21,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use controllers::certificates::rules;
 use jiff::Timestamp;
+use nftables::Prefix;
 use pki::CertificateInfo;
 use reconcile::call::{array, text};
 use serde_json::Value;
@@ -40,6 +42,10 @@ pub(super) struct Facts {
     pub(super) nodes: Vec<Value>,
     /// The addresses of machines that have been given a name and may not have registered yet.
     pub(super) joining: HashMap<String, String>,
+    /// The address ranges of pods and Services.
+    pub(super) ranges: Vec<Prefix>,
+    /// When a node of the requested name was last removed.
+    pub(super) removed: Option<Timestamp>,
 }
 
 /// A well-formed CSR from a requester that may ask for its kind of certificate.
@@ -49,7 +55,7 @@ pub(super) struct Application {
     /// The ID of the token, if the requester is one.
     pub(super) token: Option<String>,
     addresses: Vec<IpAddr>,
-    public_key: Vec<u8>,
+    pub(super) public_key: Vec<u8>,
     previous: Option<String>,
 }
 
@@ -117,7 +123,7 @@ impl Application {
         let is_own = |node: &&Value| text(node, "/metadata/name") == name;
         let taken = match facts.nodes.iter().find(is_own) {
             _ if self.token.is_none() => None,
-            Some(node) => (!self.owns(node, &facts.ca)).then(|| {
+            Some(node) => (!self.owns(node, facts)).then(|| {
                 format!(
                     "a node named {name} already exists: pass another --node-name, or, if this machine replaces it, \
                      run `kubectl delete node {name}` first"
@@ -149,6 +155,11 @@ impl Application {
                     "the address {address} belongs to a server: pass another --node-ip"
                 ));
             }
+            if let Some(range) = facts.ranges.iter().find(|it| it.contains(address)) {
+                return Err(format!(
+                    "the address {address} is in the cluster's range {range} for pods or Services: pass another --node-ip"
+                ));
+            }
             claims.push(address.to_string());
         }
         for node in facts.nodes.iter().filter(|node| !is_own(node)) {
@@ -168,13 +179,16 @@ impl Application {
     }
 
     /// Whether the request is signed with the key of a certificate that was valid for this very Node object.
-    fn owns(&self, node: &Value, ca: &str) -> bool {
+    fn owns(&self, node: &Value, facts: &Facts) -> bool {
         let previous = self.previous.as_deref().unwrap_or_default();
         let created = text(node, "/metadata/creationTimestamp").parse::<Timestamp>();
         let (Ok(info), Ok(created)) = (CertificateInfo::of(previous), created) else {
             return false;
         };
-        pki::is_signed(previous, ca)
+        pki::certificates(&facts.ca).any(|ca| pki::is_signed(previous, ca))
+            && facts
+                .removed
+                .is_none_or(|removed| info.issued() > SystemTime::from(removed))
             && info.common_name.strip_prefix(NODE_PREFIX) == Some(&self.node)
             && info.public_key == self.public_key
             && info.not_after() > SystemTime::from(created)

@@ -1,21 +1,26 @@
-//! The names and addresses of the servers, for which no node may get a certificate.
+//! The names and addresses of the servers, pods and Services, for which no node may get a certificate.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use futures::future::join_all;
 use kube::Client;
+use nftables::Prefix;
 use pki::CertificateInfo;
 use proto::etcdserverpb::MemberListRequest;
 use proto::etcdserverpb::cluster_client::ClusterClient;
-use tokio::net::TcpStream;
+use reconcile::call::{self, array};
 use tokio::time::timeout;
 
 use crate::admin::Admin;
 use crate::certificates;
-use crate::join::connection::pem;
+use crate::join::connection::{host_and_port, unverified_chain};
+use crate::join::network::SERVICE_CIDRS;
 use crate::join::servers;
+use crate::up::cluster_cidr::ClusterCidr;
+use crate::up::service_cidr::ServiceCidr;
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -45,18 +50,42 @@ pub(super) async fn names(client: &Client, data_dir: &Path) -> anyhow::Result<BT
     Ok(names)
 }
 
-/// The certificate of the server at `url`. It is not verified, since it can only make the policy stricter.
-async fn served_by(url: &str) -> Option<CertificateInfo> {
-    let (host, port) = host_and_port(url)?;
-    let socket = TcpStream::connect((&*host, port)).await.ok()?;
-    let tls = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody).ok()?;
-    let stream = tls.connect_http1(&host, socket).await.ok()?;
-    let leaf = stream.get_ref().1.peer_certificates()?.first()?;
-    CertificateInfo::of(&pem(leaf)).ok()
+/// The address ranges of pods and Services. If one has a server's own address, the machines' network overlaps it, and
+/// only its allocated parts count.
+pub(super) async fn ranges(
+    client: &Client,
+    data_dir: &Path,
+    servers: &BTreeSet<String>,
+) -> anyhow::Result<Vec<Prefix>> {
+    let services = ServiceCidr::read(data_dir)?;
+    let mut ranges = vec![services.0, ClusterCidr::read(data_dir)?.network];
+    ranges.extend(prefixes(client, SERVICE_CIDRS, "/spec/cidrs").await?);
+    let servers = servers.iter().filter_map(|it| it.parse().ok());
+    let servers = Vec::from_iter(servers.filter(|it: &IpAddr| *it != services.api_server()));
+    let count = ranges.len();
+    ranges.retain(|range| !servers.iter().any(|it| range.contains(*it)));
+    if ranges.len() < count {
+        ranges.extend(prefixes(client, "/api/v1/services", "/spec/clusterIPs").await?);
+        ranges.extend(prefixes(client, "/api/v1/nodes", "/spec/podCIDRs").await?);
+    }
+    Ok(ranges)
 }
 
-fn host_and_port(url: &str) -> Option<(String, u16)> {
-    let uri: http::Uri = url.parse().ok()?;
-    let host = uri.host()?.trim_matches(['[', ']']);
-    Some((host.to_owned(), uri.port_u16()?))
+/// The CIDRs and addresses in one field of a collection's objects. A collection that is not served is empty.
+async fn prefixes(client: &Client, collection: &str, field: &str) -> anyhow::Result<Vec<Prefix>> {
+    let objects = match call::list(client, collection).await {
+        Err(error) if error.is_not_found() => Vec::new(),
+        listed => listed?,
+    };
+    let parse = |text: &str| match text.parse::<IpAddr>() {
+        Ok(address) => Prefix::new(address, if address.is_ipv4() { 32 } else { 128 }).ok(),
+        Err(_) => text.parse().ok(),
+    };
+    let values = objects.iter().flat_map(|it| array(it, field));
+    Ok(values.filter_map(|it| parse(it.as_str()?)).collect())
+}
+
+/// The certificate of the server at `url`. It is not verified, since it can only make the policy stricter.
+async fn served_by(url: &str) -> Option<CertificateInfo> {
+    CertificateInfo::of(unverified_chain(url).await?.first()?).ok()
 }

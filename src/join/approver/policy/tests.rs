@@ -38,6 +38,8 @@ fn facts(ca: &str, created: &str) -> Facts {
             "status": {"addresses": [{"address": "10.0.0.2"}, {"address": "Old-Host"}]},
         })],
         joining: [("twin".to_owned(), "10.0.0.3".to_owned())].into(),
+        ranges: vec!["10.96.0.0/12".parse().unwrap()],
+        removed: None,
     }
 }
 
@@ -73,6 +75,9 @@ fn names_and_addresses_of_others_are_refused() {
         (NEW, Serving, "new", "::ffff:10.0.0.1", "belongs to a server"),
         (NEW, Serving, "new", "127.0.0.2", "belongs to a server"),
         (NEW, Serving, "new", "10.0.0.2", "belongs to the node old"),
+        (NEW, Serving, "new", "10.96.0.10", "for pods or Services"),
+        (NEW, Serving, "new", "::ffff:10.96.0.10", "for pods or Services"),
+        (TOKEN, Kubelet, "new", "10.96.0.10", "for pods or Services"),
         ("system:node:old", Serving, "old", "10.0.0.2", "approved"),
         ("alice", Proxy, "new", "10.0.0.9", "may not request"),
     ];
@@ -117,7 +122,11 @@ fn an_expired_certificate_proves_a_name_only_with_its_key() {
     ] {
         let mut csr = usual(TOKEN, Kind::Kubelet, "old", "10.0.0.2", Some(&key.key_pem));
         csr["metadata"]["annotations"][PREVIOUS] = cert.cert_pem.clone().into();
-        let verdict = verdict(&csr, &facts(&own.ca.cert_pem, created));
+        let mut facts = facts(&own.ca.cert_pem, created);
+        facts.removed = during.parse().ok();
+        assert!(verdict(&csr, &facts).contains("already exists"));
+        facts.removed = None;
+        let verdict = verdict(&csr, &facts);
         assert!(verdict.contains(expected), "{cert:?} {key:?}: {verdict}");
     }
 }
