@@ -1,4 +1,4 @@
-//! Links `pintle` at a fixed address (docs/adr/0024), and with identical functions folded.
+//! Links `pintle` with identical functions folded.
 
 use std::env;
 use std::io::{Result, Write as _, stdout};
@@ -10,12 +10,7 @@ const FOLD: &str = "-Wl,--icf=all";
 
 fn main() -> Result<()> {
     writeln!(stdout(), "cargo::rerun-if-changed=build.rs")?;
-    // Other targets link a static PIE, or other startup files, which the flag does not undo.
     let is = |name: &str, value: &str| env::var(name).is_ok_and(|it| it == value);
-    let features = env::var("CARGO_CFG_TARGET_FEATURE").unwrap_or_default();
-    if is("CARGO_CFG_TARGET_ENV", "gnu") && !features.contains("crt-static") {
-        writeln!(stdout(), "cargo::rustc-link-arg-bins=-no-pie")?;
-    }
     if is("PROFILE", "release") && linker_accepts(FOLD) == Some(true) {
         writeln!(stdout(), "cargo::rustc-link-arg-bins={FOLD}")?;
     }

@@ -22,16 +22,3 @@ fn jemalloc_has_our_options() {
         assert!(printed.contains(&line), "{printed}");
     }
 }
-
-/// A position-independent executable would give each shim its own copy of the relocated data (docs/adr/0024).
-#[test]
-#[cfg(all(target_env = "gnu", not(target_feature = "crt-static")))]
-fn the_binary_is_linked_at_a_fixed_address() {
-    use std::io::Read as _;
-
-    const ET_EXEC: u16 = 2;
-    let mut header = [0; 18];
-    let mut file = std::fs::File::open(harness::binary("pintle").unwrap()).unwrap();
-    file.read_exact(&mut header).unwrap();
-    assert_eq!(u16::from_ne_bytes([header[16], header[17]]), ET_EXEC);
-}

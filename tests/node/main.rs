@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
 mod allocator;
+mod aslr;
 mod daily;
 mod heal;
 mod host;

@@ -81,6 +81,11 @@ impl Up {
         assert!(eventually(LIMIT, is_over) && is_ready(), "{}", told());
     }
 
+    /// The server's PID.
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Kills the process at once; pods go on.
     pub(crate) fn kill(&mut self) {
         // It may have ended.

@@ -22,6 +22,7 @@ mod init;
 mod message;
 mod mode;
 pub mod network;
+mod pause_program;
 mod plan;
 mod rootless;
 pub mod run;

@@ -23,7 +23,6 @@ mod store;
 mod streams;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -46,8 +45,7 @@ const EVENTS_MAX: usize = 1024;
 #[derive(Debug)]
 pub(crate) struct Runtime {
     paths: store::Paths,
-    /// What plays the hidden roles, if it is not this binary.
-    program: Option<PathBuf>,
+    launcher: shim::Launcher,
     images: Images,
     network: Network,
     tree: cgroup::Tree,
@@ -96,7 +94,7 @@ impl Runtime {
                 root: settings.root.clone(),
                 state: settings.state.clone(),
             },
-            program: settings.program.clone(),
+            launcher: shim::Launcher::new(settings.program.clone()),
             images,
             network,
             tree: cgroup::Tree::find()?,

@@ -9,6 +9,7 @@ mod children;
 mod container;
 mod exec;
 pub(crate) mod files;
+pub(crate) mod launcher;
 mod log;
 mod namespaces;
 mod pod;
@@ -20,11 +21,13 @@ use std::process::ExitCode;
 /// The hidden subcommand with which the binary re-executes itself: `<binary> pintle-shim …`.
 pub const ROLE: &str = "pintle-shim";
 
-/// Runs the hidden subcommand: `pod` is a shim, `init` a container process, `pause` the reaper of a pod with a shared
-/// PID namespace, and `namespaces` creates a user namespace. The first argument is the subcommand's name.
+/// Runs the hidden subcommand: `launcher` forks shims, `pod` is one, `init` a container process, `pause` the reaper of
+/// a pod with a shared PID namespace, and `namespaces` creates a user namespace. The first argument is the
+/// subcommand's name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let result = match arguments.get(1).and_then(|what| what.to_str()) {
+        Some(launcher::NAME) => launcher::run(),
         Some("pod") => pod::run(),
         Some("namespaces") => namespaces::run_helper(),
         Some("init") => crate::init::run(),

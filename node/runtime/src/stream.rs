@@ -1,7 +1,7 @@
 //! Async I/O on pipes and pseudo-terminals.
 
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 
 use rustix::fs::OFlags;
 use tokio::io::unix::AsyncFd;
@@ -20,6 +20,12 @@ impl Stream {
         let flags = rustix::fs::fcntl_getfl(&descriptor)?;
         rustix::fs::fcntl_setfl(&descriptor, flags | OFlags::NONBLOCK)?;
         Ok(Self(AsyncFd::new(descriptor)?))
+    }
+
+    /// Waits until there is something to read, which for a pidfd is the exit of its process.
+    pub(crate) async fn readable(&self) -> io::Result<BorrowedFd<'_>> {
+        self.0.readable().await?.retain_ready();
+        Ok(self.0.get_ref().as_fd())
     }
 
     /// As much as is there; 0 at the end. May be cancelled.

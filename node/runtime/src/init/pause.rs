@@ -1,40 +1,63 @@
 //! Process 1 of a PID namespace that a pod's containers share, the equivalent of the pause container. It only reaps.
 //!
 //! A container with `CAP_SYS_PTRACE` can follow its links in `/proc` and run code in it. So before any container
-//! starts, it has an empty read-only root, no file of the host open, no capabilities, and a seccomp filter.
+//! starts, it has an empty read-only root, no file of the host open, no capabilities, and a seccomp filter, and has
+//! executed the [pause program](crate::pause_program).
 
-use std::io;
+use std::io::{self, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
+use std::process::Command;
 
-use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_change};
-use rustix::process::{DumpableBehavior, Signal, WaitOptions};
+use rustix::fs::{Mode, OFlags};
+use rustix::io::{FdFlags, fcntl_setfd};
+use rustix::mount::{
+    FsMountFlags, FsOpenFlags, MountAttrFlags, MountFlags, MountPropagationFlags, mount,
+    mount_change,
+};
+use rustix::process::{DumpableBehavior, Signal};
 use rustix::thread::UnshareFlags;
 
 use super::{Failure, explain, process, root};
+use crate::message::Done;
 use crate::spec::{Identity, Process};
 use crate::wire;
 
 /// Its UID and GID, as in the pause image of Kubernetes.
 const USER: u32 = 65_535;
 
-/// What waiting for signals, reaping, allocating and the one message to the shim need.
-const SYSTEM_CALLS: &str =
-    "brk exit exit_group futex madvise mmap munmap read recvfrom restart_syscall
-    rt_sigaction rt_sigprocmask rt_sigreturn sendmsg sendto wait4 write";
+/// What allocating, reporting to the shim, `exec` and the pause program need.
+const SYSTEM_CALLS: &str = "brk chdir execve exit exit_group futex madvise mmap munmap pause ppoll
+    restart_syscall rt_sigaction rt_sigprocmask rt_sigreturn sendmsg write";
 
-/// Confines this process, reports the result to the shim on stdin, and reaps until it is killed.
+/// Confines this process, reports the result to the shim on stdin, and executes the pause program.
 pub(crate) fn run() -> io::Result<()> {
-    let mut signals = signal_hook::iterator::Signals::new([signal_hook::consts::SIGCHLD])?;
-    let confined = confine();
+    let directory = program_directory()?;
+    let confined = confine(&directory);
     wire::send(io::stdin(), &confined, &[])?;
     confined.map_err(io::Error::other)?;
-    for _ in signals.forever() {
-        while let Ok(Some(_)) = rustix::process::wait(WaitOptions::NOHANG) {}
-    }
-    Ok(())
+    let error = Command::new("./pause").env_clear().exec();
+    let failed = Done::Err(explain("execute", "the pause program", error));
+    wire::send(io::stdin(), &failed, &[])
 }
 
-fn confine() -> Result<(), Failure> {
+/// A tmpfs that is mounted nowhere, with the pause program.
+fn program_directory() -> io::Result<OwnedFd> {
+    let tmpfs = rustix::mount::fsopen("tmpfs", FsOpenFlags::FSOPEN_CLOEXEC)?;
+    rustix::mount::fsconfig_set_string(&tmpfs, "size", "4k")?;
+    rustix::mount::fsconfig_set_string(&tmpfs, "mode", "555")?;
+    rustix::mount::fsconfig_create(&tmpfs)?;
+    let attributes = MountAttrFlags::MOUNT_ATTR_NOSUID | MountAttrFlags::MOUNT_ATTR_NODEV;
+    let directory = rustix::mount::fsmount(&tmpfs, FsMountFlags::FSMOUNT_CLOEXEC, attributes)?;
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::CLOEXEC;
+    // A process that cannot read its program is not dumpable.
+    let file = rustix::fs::openat(&directory, "pause", flags, Mode::from_raw_mode(0o111))?;
+    std::fs::File::from(file).write_all(&crate::pause_program::executable()?)?;
+    Ok(directory)
+}
+
+fn confine(directory: &OwnedFd) -> Result<(), Failure> {
     enter_empty_root()?;
     let identity = Identity {
         uid: USER,
@@ -51,9 +74,11 @@ fn confine() -> Result<(), Failure> {
         rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
         // After the change of IDs, which clears it.
         rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
-        // These are the host's `/dev/null` and the shim's log. The socket leads nowhere once the shim has closed it.
-        rustix::stdio::dup2_stdout(io::stdin())?;
-        rustix::stdio::dup2_stderr(io::stdin())?;
+        rustix::process::fchdir(directory)?;
+        // The shim's socket, the host's `/dev/null` and the shim's log.
+        fcntl_setfd(io::stdin(), FdFlags::CLOEXEC)?;
+        fcntl_setfd(io::stdout(), FdFlags::CLOEXEC)?;
+        fcntl_setfd(io::stderr(), FdFlags::CLOEXEC)?;
         sys::seccomp::load(&filter)
     };
     restrict().map_err(|error| explain("confine", "the pod's process 1", error))

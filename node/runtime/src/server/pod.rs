@@ -86,8 +86,7 @@ impl Runtime {
             sysctls: sysctls.unwrap_or_default(),
             user_namespace,
         };
-        record.shim =
-            shim::start(self.program.as_deref(), &pod, self::parent(&record.config)).await?;
+        record.shim = shim::start(&self.launcher, &pod, self::parent(&record.config)).await?;
         if pod.network {
             let addresses = self.network.attach(&network_of(record)).await?;
             record.addresses = addresses.iter().map(ToString::to_string).collect();

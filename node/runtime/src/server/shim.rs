@@ -1,5 +1,6 @@
 //! The shim client: starts a pod's shim and sends requests to it.
 
+mod launcher;
 mod placement;
 
 use std::fs::File;
@@ -7,19 +8,13 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use tokio::net::UnixStream;
 
 use crate::message::{Done, Pod, Request};
-use crate::shim::ROLE;
 use crate::wire::Channel;
 
-/// There are many of them, and each has little to do: memory counts more than speed (docs/adr/0016).
-const SMALL: [(&str, &str); 1] = [(
-    "_RJEM_MALLOC_CONF",
-    "percpu_arena:disabled,narenas:1,tcache:false,dirty_decay_ms:0",
-)];
+pub(crate) use launcher::Launcher;
 
 /// The failure of a request to a shim.
 #[derive(Debug, thiserror::Error)]
@@ -33,34 +28,14 @@ pub(crate) enum Error {
 }
 
 /// Starts the shim of a pod, and returns its process once the pod's namespaces are there.
-pub(crate) async fn start(
-    program: Option<&Path>,
-    pod: &Pod,
-    pod_cgroup: &str,
-) -> Result<i32, Error> {
+pub(crate) async fn start(launcher: &Launcher, pod: &Pod, pod_cgroup: &str) -> Result<i32, Error> {
     // What is in there is nobody's business.
     let mut folder = std::fs::DirBuilder::new();
     folder.recursive(true).mode(0o700).create(&pod.state)?;
     let directory = File::open(&pod.state)?;
     let listener = std::os::unix::net::UnixListener::bind(socket(&directory))?;
     let log = File::create(pod.state.join("log"))?;
-    let (channel, theirs) = Channel::pair()?;
-    sys::process::close_descriptors_on_exec()?;
-    // The binary may need this to find its libraries.
-    let libraries = std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH");
-    let mut child = tokio::process::Command::new(program.unwrap_or(Path::new("/proc/self/exe")))
-        .args([ROLE, "pod"])
-        .env_clear()
-        .envs(libraries)
-        .envs(SMALL)
-        .current_dir("/")
-        .stdin(Stdio::from(theirs))
-        .stdout(Stdio::null())
-        .stderr(Stdio::from(log))
-        .spawn()?;
-    let pid = child.id().unwrap_or_default().cast_signed();
-    // Reaps it, if this server still is there when it ends.
-    tokio::spawn(async move { child.wait().await });
+    let (pid, channel) = launcher.fork(log.as_fd()).await?;
     // Before it starts any process. The kernel takes milliseconds to move one.
     let pod_cgroup = pod_cgroup.to_owned();
     let moving = tokio::task::spawn_blocking(move || placement::leave_unit(pid, &pod_cgroup));

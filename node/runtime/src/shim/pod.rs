@@ -154,7 +154,12 @@ async fn start_pause(children: &Children) -> io::Result<Child> {
     let pause = children.spawn("pause", theirs, true)?;
     let answer = channel.receive::<Done>().await?;
     let (confined, _) = answer.ok_or(io::ErrorKind::UnexpectedEof)?;
-    confined.map(|()| pause).map_err(io::Error::other)
+    confined.map_err(io::Error::other)?;
+    // The start of the pause program closes the socket.
+    match channel.receive::<Done>().await? {
+        Some((Err(text), _)) => Err(io::Error::other(text)),
+        _ => Ok(pause),
+    }
 }
 
 async fn loopback() -> io::Result<()> {

@@ -62,10 +62,7 @@ async fn process_1_of_a_shared_namespace_has_nothing_and_reaps() {
             "read-only\n",
         ),
         ("wc -l </proc/1/mountinfo", "1\n"),
-        (
-            "for f in /proc/1/fd/*; do readlink $f; done | cut -d: -f1 | uniq",
-            "socket\n",
-        ),
+        ("ls /proc/1/fd; grep -o ' /.*' /proc/1/maps", " /pause\n"),
         (
             "grep ^Cap /proc/1/status | cut -f2 | uniq",
             "0000000000000000\n",

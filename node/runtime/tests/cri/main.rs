@@ -10,6 +10,7 @@ mod devices;
 mod full_disk;
 mod host_files;
 mod inheritance;
+mod launcher;
 mod life;
 mod limits;
 mod metrics;

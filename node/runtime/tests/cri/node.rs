@@ -60,6 +60,11 @@ impl Node {
         self.directory.path().join(name)
     }
 
+    /// The server's PID.
+    pub(crate) fn pid(&self) -> i32 {
+        self.server.as_ref().unwrap().id().cast_signed()
+    }
+
     /// Kills the server and starts another one.
     pub(crate) async fn restart(&mut self) {
         let mut server = self.server.take().unwrap();

@@ -1,0 +1,79 @@
+//! The launcher: a small process from which all shims of a server are forked, so that they share its relocated pages
+//! (docs/adr/0028). It learns nothing about any pod, and exits with the server.
+//!
+//! ```text
+//! server    becomes a subreaper, () with a shim's stdin and stderr ─▶              is the shim's parent
+//! launcher                                  forks twice; the middle process exits, Done ─▶
+//! shim                                                                             its PID ─▶ on its stdin
+//! ```
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::FileExt as _;
+
+use rustix::process::{Pid, WaitOptions};
+
+use crate::message::Done;
+use crate::wire;
+
+/// The argument that selects this role.
+pub(crate) const NAME: &str = "launcher";
+
+/// Serves the requests on stdin. Each shim returns from here too, when its pod has ended.
+pub(super) fn run() -> io::Result<()> {
+    while let Some(((), streams)) = wire::receive::<()>(io::stdin())? {
+        let forked = match sys::process::fork() {
+            Ok(None) if sys::process::fork()?.is_some() => return Ok(()),
+            Ok(None) => return become_shim(streams),
+            Ok(Some(middle)) => wait(middle),
+            Err(error) => Err(error),
+        };
+        drop(streams);
+        let done: Done = forked.map_err(|error| format!("failed to fork a shim: {error}"));
+        wire::send(io::stdin(), &done, &[])?;
+    }
+    Ok(())
+}
+
+fn wait(middle: Pid) -> io::Result<()> {
+    let status = rustix::process::waitpid(Some(middle), WaitOptions::empty())?;
+    match status.and_then(|(_, status)| status.exit_status()) {
+        Some(0) => Ok(()),
+        _ => Err(io::Error::other("the second fork failed")),
+    }
+}
+
+fn become_shim(streams: Vec<OwnedFd>) -> io::Result<()> {
+    let [socket, log] = <[OwnedFd; 2]>::try_from(streams).or(Err(io::ErrorKind::InvalidInput))?;
+    rustix::stdio::dup2_stdin(socket)?;
+    rustix::stdio::dup2_stderr(log)?;
+    // Best effort: only `ps` shows the difference.
+    let _ = replace_last_argument("pod");
+    let pid = rustix::process::getpid().as_raw_nonzero().get();
+    wire::send(io::stdin(), &pid, &[])?;
+    super::pod::run()
+}
+
+/// Overwrites [`NAME`] in this process's command line with a shorter word.
+fn replace_last_argument(word: &str) -> io::Result<()> {
+    /// The index of `arg_end` among the fields of `stat` that follow the program's name.
+    const ARGUMENTS_END: usize = 46;
+    let stat = fs::read_to_string("/proc/self/stat")?;
+    let fields = stat.rsplit(") ").next().unwrap_or_default();
+    let end = fields.split(' ').nth(ARGUMENTS_END);
+    let start = end.and_then(|end| end.parse::<u64>().ok()?.checked_sub(NAME.len() as u64 + 1));
+    let start = start.ok_or(io::ErrorKind::InvalidData)?;
+    let memory = File::options()
+        .read(true)
+        .write(true)
+        .open("/proc/self/mem")?;
+    let mut argument = [0; NAME.len()];
+    memory.read_exact_at(&mut argument, start)?;
+    if argument != NAME.as_bytes() {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    argument.fill(0);
+    argument[..word.len()].copy_from_slice(word.as_bytes());
+    memory.write_all_at(&argument, start)
+}
