@@ -35,7 +35,7 @@ const FLAGS: [(&str, &str); 7] = [
     ("Network", "api-port store-port peer-port bind-address service-cidr cluster-cidr node-cidr-mask-size node-ip cni-conf-dir no-firewall-rules"),
     ("Certificates", "tls-san certificate-lifetime"),
     ("Node", "node-name node-monitor-grace-period default-toleration-seconds pod-manifest-path shutdown-grace-period volume-*"),
-    ("Images", "container-runtime-endpoint registry-config-dir images-dir"),
+    ("Images", "container-runtime-endpoint default-runtime runtime-handler registry-config-dir images-dir"),
     ("Add-ons", "disable enable manifests-dir"),
     ("Backup", "snapshot-* point-in-time-restore s3-*"),
     ("Flags of the roles", "etcd-arg kube-* kubelet-arg"),

@@ -185,7 +185,8 @@ pub(crate) fn start(
         let mut settings = runtime(&node_config.data_dir, node_config.id);
         settings.images.registries = Some(node_config.registries.clone());
         settings.network.cni_conf_dir = node_config.cni_conf_dir.clone().unwrap_or_default();
-        let serving = runtime::serve(settings, stop.clone());
+        let serving =
+            runtime::serve_with_handlers(settings, node_config.handlers.clone(), stop.clone());
         spawn_component(&mut components, "container runtime", serving);
         if let Some(directory) = node_config.images.clone() {
             let importing = super::images_dir::follow(directory, node_config.endpoint());

@@ -36,6 +36,8 @@ pub(crate) struct NodeConfig {
     pub(crate) registries: PathBuf,
     /// The embedded runtime's CNI configuration directory; `None` for the built-in bridge.
     pub(crate) cni_conf_dir: Option<PathBuf>,
+    /// The embedded runtime's handlers.
+    pub(crate) handlers: runtime::Handlers,
     /// The directory of static pod manifests.
     pub(crate) manifests: Option<PathBuf>,
     /// The directory of image archives.
@@ -62,6 +64,8 @@ pub(crate) struct NodeFlags {
     /// CRI endpoint of a runtime to use instead of the embedded one, such as unix:///run/containerd/containerd.sock
     #[arg(long)]
     container_runtime_endpoint: Option<String>,
+    #[command(flatten)]
+    handlers: runtime::Handlers,
     /// Directory of registry settings, such as mirrors, for the embedded runtime, in containerd's layout:
     /// `<registry>/hosts.toml`
     #[arg(long, default_value = REGISTRY_CONFIG_DIR)]
@@ -132,11 +136,13 @@ impl NodeFlags {
     pub(crate) fn warn_unused(&self, no_node: bool) {
         let external = self.container_runtime_endpoint.is_some();
         let registries = self.registry_config_dir != Path::new(REGISTRY_CONFIG_DIR);
+        let handlers = self.handlers != runtime::Handlers::default();
         let mut warnings = unenforced::Warnings::default();
         for (flag, is_set) in [
             ("--container-runtime-endpoint", external),
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
+            ("--runtime-handler, --default-runtime", handlers),
             ("--pod-manifest-path", self.pod_manifest_path.is_some()),
             ("--images-dir", self.images_dir.is_some()),
             ("--kubelet-arg", !self.roles.kubelet_arg.is_empty()),
@@ -150,6 +156,7 @@ impl NodeFlags {
             ("--registry-config-dir", registries),
             ("--cni-conf-dir", self.cni_conf_dir.is_some()),
             ("--images-dir", self.images_dir.is_some()),
+            ("--runtime-handler, --default-runtime", handlers),
         ] {
             if !no_node && external && is_set {
                 warnings.add(flag, "an external runtime has its own configuration");
@@ -174,6 +181,9 @@ impl NodeFlags {
     /// This machine does not meet a node's requirements; the error names the missing one.
     pub(crate) fn resolve(&self, data_dir: &Path) -> anyhow::Result<NodeConfig> {
         machine::check()?;
+        if self.is_embedded() {
+            self.handlers.check().context("invalid --default-runtime")?;
+        }
         addons::check_directory("--images-dir", self.images_dir.as_deref())?;
         let absolute = |path: &Path| {
             std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))
@@ -204,6 +214,7 @@ impl NodeFlags {
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
             cni_conf_dir,
+            handlers: self.handlers.clone(),
             volumes: self.volumes.clone(),
             roles: self.roles.clone(),
             shutdown_grace_period: self.shutdown_grace_period,

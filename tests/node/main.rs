@@ -1,7 +1,7 @@
 //! This machine as a node: `pintle up` in a network of the test's own, with real pods.
 //!
 //! Takes root, and the Debian packages iproute2, iptables, nftables, procps, curl, busybox-static, containerd, runc,
-//! containernetworking-plugins, slirp4netns, uidmap and e2fsprogs, and a loop device.
+//! runsc, containernetworking-plugins, slirp4netns, uidmap and e2fsprogs, and a loop device.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
@@ -14,5 +14,6 @@ mod leaks;
 mod lesson;
 mod readme;
 mod rejoin;
+mod runtime_class;
 mod security;
 mod up;

@@ -49,7 +49,7 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 24] = [
+const PACKAGES: [(&str, &str); 25] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -74,6 +74,7 @@ const PACKAGES: [(&str, &str); 24] = [
     ("/usr/share/doc/busybox-static", "busybox-static"),
     ("/usr/bin/containerd", "containerd"),
     ("/usr/sbin/runc", "runc"),
+    ("/usr/bin/runsc", "runsc"),
     ("/usr/lib/cni/bridge", "containernetworking-plugins"),
 ];
 

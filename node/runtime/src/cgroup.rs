@@ -102,6 +102,14 @@ impl Tree {
         Ok(groups)
     }
 
+    /// Removes the group of a pod from the unified hierarchy of a host with version 1. Only OCI runtimes make it there.
+    pub(crate) fn remove_unified(&self, path: &str) {
+        if matches!(self, Self::One(_)) {
+            // It stays if it is in use.
+            let _ = remove_tree(&Path::new("/sys/fs/cgroup/unified").join(path.trim_matches('/')));
+        }
+    }
+
     /// Changes the limits of a group.
     pub(crate) fn update(&self, path: &str, resources: &LinuxContainerResources) -> io::Result<()> {
         limits::set(&self.group(path), resources)

@@ -4,12 +4,14 @@
 //! The shim starts it by re-executing this binary. Its stdin is a socket to the shim. It is single-threaded and must
 //! stay so. While it can reach the host's files, it is in no PID namespace that has containers of the pod.
 
+pub(crate) mod bundle;
 mod devices;
 mod kernel_mounts;
 mod masks;
 mod mount_point;
 mod mounts;
 mod null;
+pub(crate) mod oci;
 pub(crate) mod pause;
 mod pid_namespace;
 mod process;

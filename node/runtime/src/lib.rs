@@ -8,6 +8,7 @@
 //! - `server` handles CRI calls, tracks the on-disk state, and never starts a container itself;
 //! - `plan` builds a container's spec from the kubelet's request and the image config;
 //! - `shim` is a small process for each pod; `init` sets up each container process before `exec`;
+//! - `handlers` selects the runtime of a pod, and `oci` configures an external one, such as runc or gVisor;
 //! - `image` pulls and stores images; `network` connects pods to the network.
 //!
 //! Server, shim and init are one binary, which re-executes itself with a hidden subcommand
@@ -16,12 +17,14 @@
 mod apparmor;
 mod cgroup;
 mod clear;
+mod handlers;
 mod id;
 pub mod image;
 mod init;
 mod message;
 mod mode;
 pub mod network;
+mod oci;
 mod pause_program;
 mod plan;
 mod rootless;
@@ -35,6 +38,7 @@ mod text;
 mod wire;
 
 pub use clear::clear;
+pub use handlers::{HandlerError, Handlers};
 pub use server::ownership::{end_shims, forget_foreign_pods};
 
 use std::fs;
@@ -113,6 +117,19 @@ pub enum Error {
 ///
 /// If what is on disk cannot be read, or the socket cannot be listened on.
 pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Error> {
+    serve_with_handlers(settings, Handlers::default(), stop).await
+}
+
+/// Like [`serve`], with more runtime handlers or another default one.
+///
+/// # Errors
+///
+/// As [`serve`].
+pub async fn serve_with_handlers(
+    settings: Settings,
+    handlers: Handlers,
+    stop: CancellationToken,
+) -> Result<(), Error> {
     if let Some(registries) = &settings.images.registries {
         image::check_registries(registries).log();
     }
@@ -123,7 +140,7 @@ pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Er
         tracing::info!(archive = %archive.display(), ?names, "imported images");
     }
     let network = network::Network::open(settings.network.clone()).await?;
-    let runtime = server::Runtime::open(&settings, images.clone(), network)
+    let runtime = server::Runtime::open(&settings, handlers, images.clone(), network)
         .await
         .map_err(|error| Error::Containers(error.to_string()))?;
     let streams = runtime.serve_streams().await;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::oci::{OciRuntime, Options};
 use crate::shim::files::End;
 use crate::spec::{IdMap, Identity, Process, Spec};
 use crate::stream::Size;
@@ -11,8 +12,8 @@ use crate::stream::Size;
 /// The version of these messages. Shims outlive upgrades, so the server records it for each pod.
 ///
 /// Version 1 added [`Request::Unrecorded`] and the mount namespace beside [`Request::Run`]. Version 2 added AppArmor
-/// profiles, image volumes and user namespaces; older shims ignore these fields.
-pub(crate) const PROTOCOL: u32 = 2;
+/// profiles, image volumes and user namespaces; older shims ignore these fields. Version 3 added external OCI runtimes.
+pub(crate) const PROTOCOL: u32 = 3;
 
 /// A shim's error for a container that it does not run. The server matches on it.
 pub(crate) const NOT_RUNNING: &str = "container is not running";
@@ -32,6 +33,9 @@ pub(crate) struct Pod {
     pub(crate) sysctls: Vec<(String, String)>,
     #[serde(default)]
     pub(crate) user_namespace: Option<IdMap>,
+    /// The external runtime that runs its containers, if any.
+    #[serde(default)]
+    pub(crate) oci: Option<OciRuntime>,
 }
 
 /// The response to [`Pod`], and to requests that return no data.
@@ -40,6 +44,12 @@ pub(crate) type Done = Result<(), String>;
 /// The server to a shim; one for each connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
+    /// Starts the gVisor sandbox of a pod in these cgroups. The result says whether it lacks its own network stack.
+    StartSandbox {
+        id: String,
+        hostname: String,
+        groups: Vec<crate::spec::Group>,
+    },
     /// Starts a container; [`Started`] comes back. Beside it comes the server's mount namespace, in
     /// which the container's volumes are resolved.
     Run(Box<Container>),
@@ -85,6 +95,9 @@ pub(crate) struct Container {
     pub(crate) stdin_once: bool,
     pub(crate) pid: PidNamespace,
     pub(crate) spec: Spec,
+    /// Set in a pod with an external runtime.
+    #[serde(default)]
+    pub(crate) oci: Option<Options>,
 }
 
 /// Which processes a container sees.

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use tokio_util::sync::CancellationToken;
 
-use crate::Settings;
+use crate::{Handlers, Settings};
 
 /// Run containers for a kubelet: a CRI v1 server.
 #[derive(Debug, Parser)]
@@ -41,6 +41,8 @@ struct Flags {
     /// Directory of registry mirror and CA settings, in the format of containerd's certs.d
     #[arg(long, default_value = "/etc/containerd/certs.d")]
     registry_config_dir: PathBuf,
+    #[command(flatten)]
+    handlers: Handlers,
 }
 
 impl Flags {
@@ -64,8 +66,8 @@ impl Flags {
 /// Runs it until a signal comes. The first argument is the name it goes by.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let settings = match Flags::try_parse_from(arguments) {
-        Ok(flags) => flags.settings(),
+    let (handlers, settings) = match Flags::try_parse_from(arguments) {
+        Ok(flags) => (flags.handlers.clone(), flags.settings()),
         Err(error) => {
             // Without a terminal there is nobody to tell.
             let _ = error.print();
@@ -77,7 +79,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .with_ansi(false);
     // Whoever has installed another one before keeps it.
     let _ = subscriber.try_init();
-    match serve(settings) {
+    match serve(settings, handlers) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _ = writeln!(std::io::stderr(), "runtime: {error}");
@@ -87,8 +89,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 }
 
 #[tokio::main]
-async fn serve(settings: Settings) -> Result<(), Box<dyn std::error::Error>> {
+async fn serve(settings: Settings, handlers: Handlers) -> Result<(), Box<dyn std::error::Error>> {
     use tokio::signal::unix::{SignalKind, signal};
+    handlers.check()?;
     let (mut terminate, mut interrupt) = (
         signal(SignalKind::terminate())?,
         signal(SignalKind::interrupt())?,
@@ -102,5 +105,5 @@ async fn serve(settings: Settings) -> Result<(), Box<dyn std::error::Error>> {
         }
         told.cancel();
     });
-    Ok(crate::serve(settings, stop).await?)
+    Ok(crate::serve_with_handlers(settings, handlers, stop).await?)
 }

@@ -5,13 +5,14 @@
 mod architecture;
 mod bpf;
 mod default;
+pub(crate) mod oci;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use proto::cri::security_profile::ProfileType;
 use proto::cri::{LinuxContainerSecurityContext, SecurityProfile};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use self::architecture::{ARM_PRIVATE, Architecture};
 use self::bpf::{Case, Comparison, Operator, Program, Table};
@@ -21,26 +22,30 @@ use crate::plan::capabilities;
 const NUMBER_MAX: u32 = 0x3fff_ffff;
 
 /// A profile, in the form of the OCI runtime specification.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Profile {
     default_action: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
     default_errno_ret: Option<u32>,
     /// The ABIs that programs may use besides the machine's own; any other one kills the process.
+    #[serde(skip_serializing_if = "Option::is_none")]
     architectures: Option<Vec<String>>,
     syscalls: Vec<Rule>,
 }
 
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Rule {
     names: Vec<String>,
     action: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
     errno_ret: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     args: Option<Vec<Condition>>,
 }
 
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Condition {
     index: u8,
@@ -68,15 +73,19 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
             )?])
         }
         (ProfileType::Localhost, path) => {
-            let explain = |error: String| format!("failed to load seccomp profile {path}: {error}");
-            let text = fs::read(path).map_err(|error| explain(error.to_string()))?;
-            let profile = serde_json::from_slice(&text);
-            let profile = profile.map_err(|error| explain(error.to_string()))?;
-            Ok(vec![
-                compile(&profile, Architecture::of_host()?).map_err(explain)?,
-            ])
+            let filter = compile(&read(path)?, Architecture::of_host()?);
+            Ok(vec![filter.map_err(|error| explain(path, error))?])
         }
     }
+}
+
+fn read(path: &str) -> Result<Profile, String> {
+    let text = fs::read(path).map_err(|error| explain(path, error))?;
+    serde_json::from_slice(&text).map_err(|error| explain(path, error))
+}
+
+fn explain(path: &str, error: impl std::fmt::Display) -> String {
+    format!("failed to load seccomp profile {path}: {error}")
 }
 
 /// A filter that fails all but these calls of the machine's own ABI, whose names are separated by white space.

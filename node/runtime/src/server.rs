@@ -6,6 +6,7 @@ mod error;
 mod events;
 mod exec;
 mod files;
+mod gvisor;
 mod legacy;
 mod metrics;
 pub(crate) mod ownership;
@@ -33,7 +34,7 @@ use crate::image::{Image, Images};
 use crate::message::Running;
 use crate::network::Network;
 use crate::shim::files::End;
-use crate::{Settings, cgroup};
+use crate::{Handlers, Settings, cgroup};
 
 pub(crate) use error::Error;
 pub(crate) use service::Service;
@@ -46,6 +47,7 @@ const EVENTS_MAX: usize = 1024;
 pub(crate) struct Runtime {
     paths: store::Paths,
     launcher: shim::Launcher,
+    handlers: Handlers,
     images: Images,
     network: Network,
     tree: cgroup::Tree,
@@ -60,6 +62,7 @@ pub(crate) struct Runtime {
 struct Pod {
     record: Mutex<store::Pod>,
     busy: tokio::sync::Mutex<()>,
+    cpu_shares: Mutex<gvisor::CpuShares>,
 }
 
 /// A container, its state, and its image, which stays on disk as long as the container does.
@@ -86,6 +89,7 @@ impl Runtime {
     /// Opens what is on disk and finds the pods that still run.
     pub(crate) async fn open(
         settings: &Settings,
+        handlers: Handlers,
         images: Images,
         network: Network,
     ) -> Result<Arc<Self>, Error> {
@@ -95,6 +99,7 @@ impl Runtime {
                 state: settings.state.clone(),
             },
             launcher: shim::Launcher::new(settings.program.clone()),
+            handlers,
             images,
             network,
             tree: cgroup::Tree::find()?,

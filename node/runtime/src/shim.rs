@@ -12,6 +12,7 @@ pub(crate) mod files;
 pub(crate) mod launcher;
 mod log;
 mod namespaces;
+mod oci;
 mod pod;
 mod requests;
 
@@ -22,8 +23,8 @@ use std::process::ExitCode;
 pub const ROLE: &str = "pintle-shim";
 
 /// Runs the hidden subcommand: `launcher` forks shims, `pod` is one, `init` a container process, `pause` the reaper of
-/// a pod with a shared PID namespace, and `namespaces` creates a user namespace. The first argument is the
-/// subcommand's name.
+/// a pod with a shared PID namespace, `namespaces` creates a user namespace, and `bundle` and `oci` start a container
+/// with an external runtime. The first argument is the subcommand's name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let result = match arguments.get(1).and_then(|what| what.to_str()) {
@@ -31,6 +32,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Some("pod") => pod::run(),
         Some("namespaces") => namespaces::run_helper(),
         Some("init") => crate::init::run(),
+        Some("bundle") => crate::init::bundle::run(),
+        Some("oci") => crate::init::oci::run(),
         Some("pause") => crate::init::pause::run(),
         _ => Err(std::io::Error::other(
             "internal command, not meant to be run directly",

@@ -64,6 +64,15 @@ pub(crate) fn receive<T: DeserializeOwned>(
     Ok(Some((serde_json::from_slice(&body)?, descriptors)))
 }
 
+/// Receives a descriptor that another program has sent with a few bytes of any form.
+pub(crate) fn receive_descriptor(socket: impl AsFd) -> io::Result<OwnedFd> {
+    let mut descriptors = Vec::new();
+    read(socket.as_fd(), &mut [0; 256], &mut descriptors)?;
+    descriptors
+        .pop()
+        .ok_or_else(|| io::ErrorKind::InvalidData.into())
+}
+
 /// The async end of a shim protocol connection.
 #[derive(Debug)]
 pub(crate) struct Channel(UnixStream);

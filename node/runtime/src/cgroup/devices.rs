@@ -40,7 +40,8 @@ pub(crate) fn allow_only(groups: &[Group], devices: &[Device]) -> io::Result<()>
     Err(unsupported(text.to_owned()))
 }
 
-fn rules(devices: &[Device]) -> io::Result<Vec<Rule>> {
+/// The allow list of a container with these devices.
+pub(crate) fn rules(devices: &[Device]) -> io::Result<Vec<Rule>> {
     let rule = |kind, major, minor, access| Rule {
         kind,
         major,
@@ -68,6 +69,16 @@ fn rules(devices: &[Device]) -> io::Result<Vec<Rule>> {
     Ok(rules)
 }
 
+/// A rule's type and access, as cgroup v1 and the OCI runtime specification write them.
+pub(crate) fn letters(rule: &Rule) -> (char, String) {
+    let kind = match rule.kind {
+        Kind::Block => 'b',
+        Kind::Character => 'c',
+    };
+    let granted = ACCESS.iter().filter(|(_, bit)| rule.access & bit != 0);
+    (kind, granted.map(|(letter, _)| letter).collect())
+}
+
 fn access(device: &Device) -> io::Result<u8> {
     device.access.chars().try_fold(0, |bits, letter| {
         let known = ACCESS.iter().find(|(known, _)| *known == letter);
@@ -82,13 +93,8 @@ fn access(device: &Device) -> io::Result<u8> {
 fn write_v1(cgroup: &Path, rules: &[Rule]) -> io::Result<()> {
     fs::write(cgroup.join("devices.deny"), "a")?;
     for rule in rules {
-        let kind = match rule.kind {
-            Kind::Block => 'b',
-            Kind::Character => 'c',
-        };
+        let (kind, access) = letters(rule);
         let number = |number: Option<u32>| number.map_or("*".to_owned(), |it| it.to_string());
-        let granted = ACCESS.iter().filter(|(_, bit)| rule.access & bit != 0);
-        let access: String = granted.map(|(letter, _)| letter).collect();
         let (major, minor) = (number(rule.major), number(rule.minor));
         let entry = format!("{kind} {major}:{minor} {access}");
         match fs::write(cgroup.join("devices.allow"), entry) {

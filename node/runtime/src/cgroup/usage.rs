@@ -48,6 +48,17 @@ pub(crate) fn read(groups: &[Group]) -> Usage {
     usage
 }
 
+/// Whether the group's own CPU time is limited.
+pub(crate) fn has_cpu_quota(groups: &[Group]) -> bool {
+    let is_set = |group: &Group, name: &str| {
+        let text = Text::read(&group.directory, name);
+        text.0.starts_with(|first: char| first.is_ascii_digit())
+    };
+    groups
+        .iter()
+        .any(|group| is_set(group, "cpu.max") || is_set(group, "cpu.cfs_quota_us"))
+}
+
 /// No limit, as version 1 tells it: the greatest number of pages.
 const UNLIMITED: u64 = 1 << 60;
 

@@ -12,14 +12,11 @@ use std::process::Command;
 
 use rustix::fs::{Mode, OFlags};
 use rustix::io::{FdFlags, fcntl_setfd};
-use rustix::mount::{
-    FsMountFlags, FsOpenFlags, MountAttrFlags, MountFlags, MountPropagationFlags, mount,
-    mount_change,
-};
+use rustix::mount::{MountAttrFlags, MountFlags, MountPropagationFlags, mount, mount_change};
 use rustix::process::{DumpableBehavior, Signal};
 use rustix::thread::UnshareFlags;
 
-use super::{Failure, explain, process, root};
+use super::{Failure, explain, process, root, rootfs};
 use crate::message::Done;
 use crate::spec::{Identity, Process};
 use crate::wire;
@@ -44,12 +41,8 @@ pub(crate) fn run() -> io::Result<()> {
 
 /// A tmpfs that is mounted nowhere, with the pause program.
 fn program_directory() -> io::Result<OwnedFd> {
-    let tmpfs = rustix::mount::fsopen("tmpfs", FsOpenFlags::FSOPEN_CLOEXEC)?;
-    rustix::mount::fsconfig_set_string(&tmpfs, "size", "4k")?;
-    rustix::mount::fsconfig_set_string(&tmpfs, "mode", "555")?;
-    rustix::mount::fsconfig_create(&tmpfs)?;
     let attributes = MountAttrFlags::MOUNT_ATTR_NOSUID | MountAttrFlags::MOUNT_ATTR_NODEV;
-    let directory = rustix::mount::fsmount(&tmpfs, FsMountFlags::FSMOUNT_CLOEXEC, attributes)?;
+    let directory = rootfs::new_file_system("tmpfs", "size=4k,mode=555", attributes)?;
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::CLOEXEC;
     // A process that cannot read its program is not dumpable.
     let file = rustix::fs::openat(&directory, "pause", flags, Mode::from_raw_mode(0o111))?;

@@ -29,8 +29,7 @@ pub(super) fn run(
     users: Option<UserNamespace>,
 ) -> Result<(), Failure> {
     let root = rootfs::open()?;
-    let [passwd, group] = ["/etc/passwd", "/etc/group"].map(|path| user_file(&root, path));
-    let who = user::resolve(&process.user, &passwd?, &group?).map_err(|error| error.to_string())?;
+    let who = identity(&root, process)?;
     // A session of its own: signals of the shim's terminal are not for it.
     let _ = rustix::process::setsid();
     let mut master = Vec::new();
@@ -84,6 +83,12 @@ pub(super) fn run(
     }
     let error = command.exec();
     Err(format!("exec {path}: {}", crate::text::os(&error)))
+}
+
+/// Resolves the user of a process by the files in `root`.
+pub(super) fn identity(root: &Root, process: &Process) -> Result<Identity, Failure> {
+    let [passwd, group] = ["/etc/passwd", "/etc/group"].map(|path| user_file(root, path));
+    user::resolve(&process.user, &passwd?, &group?).map_err(|error| error.to_string())
 }
 
 /// The text of `/etc/passwd` or `/etc/group`; empty if there is no such regular file in the container.

@@ -77,6 +77,15 @@ pub(crate) fn bit(name: &str) -> Option<u64> {
     Some(1 << index)
 }
 
+/// The names of a set, as the OCI runtime specification writes them.
+pub(crate) fn names(set: u64) -> Vec<String> {
+    let members = NAMES
+        .iter()
+        .enumerate()
+        .filter(|(index, _)| set & (1 << index) != 0);
+    members.map(|(_, name)| format!("CAP_{name}")).collect()
+}
+
 /// What a container may do: the default, less what is dropped, and what is added.
 pub(crate) fn of(security: &LinuxContainerSecurityContext) -> Result<Capabilities, String> {
     if security.privileged {

@@ -83,6 +83,9 @@ const BY_CAPABILITY: [(&str, &str); 14] = [
     ("PERFMON", "perf_event_open"),
 ];
 
+/// The sockets of the kernel's ciphers and of virtual machines.
+pub(super) const DENIED_FAMILIES: [i32; 2] = [libc::AF_ALG, libc::AF_VSOCK];
+
 /// Flags of `clone` that make namespaces.
 const NAMESPACES: u64 = 0x7e02_0000;
 
@@ -106,10 +109,9 @@ pub(super) fn profile(granted: u64) -> Profile {
             args: None,
         });
     }
-    // All sockets but those of virtual machines and of the kernel's ciphers. The kernel ignores the upper half of
-    // the argument, so the filter must too.
+    // The kernel ignores the upper half of the argument, so the filter must too.
     syscalls.push(allow("socket", None));
-    for family in [libc::AF_ALG, libc::AF_VSOCK] {
+    for family in DENIED_FAMILIES {
         let is_family = Condition {
             value_two: family.cast_unsigned().into(),
             ..condition("SCMP_CMP_MASKED_EQ", u32::MAX.into())

@@ -13,6 +13,7 @@ use super::{
 use crate::image::Image;
 use crate::message::{self, PidNamespace, Request, Running};
 use crate::mode;
+use crate::oci::{self, gvisor};
 use crate::plan::{self, SpecInputs, mounts::namespaces};
 use crate::shim::files::End;
 use crate::spec::Spec;
@@ -42,7 +43,11 @@ impl Runtime {
             .ok_or_else(|| Error::not_found("image", &wanted))?;
         plan::check(&config, &image.config).map_err(Error::invalid)?;
         plan::users::check(&pod.config, &config).map_err(Error::invalid)?;
-        apparmor_profile(&pod, &config)?;
+        let apparmor = apparmor_profile(&pod, &config)?;
+        if pod.is_gvisor {
+            let groups = self.tree.group(pod::parent(&pod.config));
+            gvisor::check_container(&config, apparmor.as_deref(), &groups)?;
+        }
         let volumes = self.volumes(&config)?;
         let id = new_id();
         let directory = self.paths.container(&id);
@@ -177,6 +182,10 @@ impl Runtime {
             stdin_once: config.stdin_once,
             pid,
             spec,
+            oci: pod
+                .is_external
+                .then(|| oci_options(pod, record))
+                .transpose()?,
         }));
         let mounts = [File::open("/proc/thread-self/ns/mnt")?.into()];
         let started = shim::call_with(&self.paths.state(&pod.id), &request, &mounts).await;
@@ -243,12 +252,24 @@ impl Runtime {
         let mut record = container.record.lock();
         if matches!(*container.state.borrow(), State::Running(_)) {
             let pod = self.pod(&record.pod)?.record.lock().clone();
+            if pod.is_gvisor {
+                gvisor::check_limits(&wanted, &self.tree.group(pod::parent(&pod.config)))?;
+            }
             self.tree.update(&group(&pod, &record.id), &wanted)?;
         }
         record.resources = Some(merge(record.resources.take().unwrap_or_default(), wanted));
         store::write(&self.paths.container(&record.id), &*record)?;
         Ok(())
     }
+}
+
+fn oci_options(pod: &store::Pod, record: &store::Container) -> Result<oci::Options, Error> {
+    let security = plan::security(&record.config);
+    Ok(oci::Options {
+        cgroup: format!("/{}", group(pod, &record.id).trim_start_matches('/')),
+        seccomp: crate::seccomp::oci::profile(&security, pod.is_gvisor).map_err(Error::failed)?,
+        privileged: security.privileged,
+    })
 }
 
 /// The AppArmor profile of a container, loaded and ready to be applied.

@@ -65,6 +65,18 @@ impl From<shim::Error> for Error {
     }
 }
 
+impl From<crate::HandlerError> for Error {
+    fn from(error: crate::HandlerError) -> Self {
+        Self::failed(error.to_string())
+    }
+}
+
+impl From<crate::oci::gvisor::Unsupported> for Error {
+    fn from(error: crate::oci::gvisor::Unsupported) -> Self {
+        Self::invalid(error.to_string())
+    }
+}
+
 impl From<crate::network::Error> for Error {
     fn from(error: crate::network::Error) -> Self {
         Self::failed(error.to_string())

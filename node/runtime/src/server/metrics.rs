@@ -98,6 +98,10 @@ impl Runtime {
             return None;
         };
         let record = container.record.lock().clone();
+        if pod.is_gvisor {
+            // Its cgroup is empty: the sandbox's has the processes.
+            return None;
+        }
         let group = container::group(pod, &record.id);
         let mut measured = Measured {
             groups: self.tree.group(&group),

@@ -8,11 +8,9 @@ use proto::cri::{ContainerEventType, NamespaceMode, PodSandboxConfig, Protocol};
 use super::{Error, Pod, Runtime, files, new_id, now, shim, store};
 use crate::message;
 use crate::network::{self, Port};
+use crate::oci::{OciRuntime, gvisor};
 use crate::plan::mounts::namespaces;
 use crate::plan::users;
-
-/// The names under which a pod may ask for this runtime; the empty one is the usual case.
-pub(super) const HANDLERS: [&str; 3] = ["", "pintle", "runc"];
 
 impl Runtime {
     /// Makes a pod, and returns its id once containers can be put into it.
@@ -24,11 +22,14 @@ impl Runtime {
         if config.metadata.is_none() {
             return Err(Error::invalid("sandbox config must include metadata"));
         }
-        if !HANDLERS.contains(&handler.as_str()) {
-            let text = format!("no runtime for {handler:?} is configured");
-            return Err(Error::failed(text));
+        let oci = self.handlers.resolve(&handler).await?;
+        if users::of_pod(&config).map_err(Error::invalid)?.is_some() && oci.is_some() {
+            return Err(Error::invalid("user namespaces need the built-in runtime"));
         }
-        users::of_pod(&config).map_err(Error::invalid)?;
+        let is_gvisor = oci.as_ref().is_some_and(|oci| oci.is_gvisor);
+        if is_gvisor {
+            gvisor::check_pod(&config)?;
+        }
         let id = new_id();
         let mut record = store::Pod {
             id: id.clone(),
@@ -36,15 +37,18 @@ impl Runtime {
             config,
             handler,
             protocol: message::PROTOCOL,
+            is_external: oci.is_some(),
+            is_gvisor,
             ..store::Pod::default()
         };
-        if let Err(error) = self.make_pod(&mut record).await {
+        if let Err(error) = self.make_pod(&mut record, oci).await {
             self.unmake_pod(&record).await;
             return Err(error);
         }
         let pod = Arc::new(Pod {
             record: record.into(),
             busy: tokio::sync::Mutex::default(),
+            cpu_shares: Default::default(),
         });
         self.pods.lock().insert(id.clone(), pod);
         self.watch(&id).await?;
@@ -57,7 +61,11 @@ impl Runtime {
         Ok(id)
     }
 
-    async fn make_pod(&self, record: &mut store::Pod) -> Result<(), Error> {
+    async fn make_pod(
+        &self,
+        record: &mut store::Pod,
+        oci: Option<OciRuntime>,
+    ) -> Result<(), Error> {
         let directory = self.paths.pod(&record.id);
         fs::create_dir_all(&directory)?;
         // A server that starts anew after a crash finds this, and cleans up.
@@ -85,11 +93,15 @@ impl Runtime {
             hostname: own(options.network()).then_some(hostname),
             sysctls: sysctls.unwrap_or_default(),
             user_namespace,
+            oci,
         };
         record.shim = shim::start(&self.launcher, &pod, self::parent(&record.config)).await?;
         if pod.network {
             let addresses = self.network.attach(&network_of(record)).await?;
             record.addresses = addresses.iter().map(ToString::to_string).collect();
+        }
+        if record.is_gvisor {
+            self.start_sandbox(record).await?;
         }
         record.ready = true;
         store::write(&directory, record)?;
@@ -105,6 +117,7 @@ impl Runtime {
             tracing::warn!(pod = record.id, %error, "failed to tear down the network of a failed pod");
         }
         let _ = shim::call::<()>(&state, &message::Request::End).await;
+        self.remove_sandbox(record).await;
         for directory in [state, self.paths.pod(&record.id)] {
             if let Err(error) = sys::fs::remove_tree(&directory) {
                 tracing::warn!(pod = record.id, %error, "failed to remove the files of a failed pod");

@@ -63,6 +63,7 @@ impl Runtime {
             let pod = Pod {
                 record: record.into(),
                 busy: tokio::sync::Mutex::default(),
+                cpu_shares: Default::default(),
             };
             self.pods.lock().insert(id.clone(), pod.into());
             if !ready || self.watch(&id).await.is_err() {
@@ -155,6 +156,7 @@ impl Runtime {
         self.settle(pod);
         let Ok(found) = self.pod(pod) else { return };
         let record = found.record.lock().clone();
+        self.remove_sandbox(&record).await;
         for container in self.containers_of(pod) {
             let State::Running(running) = container.state.borrow().clone() else {
                 continue;

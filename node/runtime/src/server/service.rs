@@ -306,11 +306,11 @@ impl RuntimeService for Service {
             message: state.err().unwrap_or_default(),
         };
         let user_namespaces = super::pod::supports_user_namespaces();
-        let handler = |name: &str| RuntimeHandler {
+        let handler = |(name, is_built_in): (&str, bool)| RuntimeHandler {
             name: name.to_owned(),
             features: Some(RuntimeHandlerFeatures {
                 recursive_read_only_mounts: true,
-                user_namespaces,
+                user_namespaces: user_namespaces && is_built_in,
             }),
         };
         answer(StatusResponse {
@@ -321,7 +321,13 @@ impl RuntimeService for Service {
                 ],
             }),
             info: HashMap::new(),
-            runtime_handlers: super::pod::HANDLERS.into_iter().map(handler).collect(),
+            runtime_handlers: self
+                .0
+                .handlers
+                .available()
+                .into_iter()
+                .map(handler)
+                .collect(),
             features: Some(RuntimeFeatures {
                 supplemental_groups_policy: true,
                 ..RuntimeFeatures::default()

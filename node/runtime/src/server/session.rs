@@ -195,13 +195,26 @@ impl Runtime {
         pod: &str,
         mut forwards: Forwards,
     ) -> io::Result<()> {
-        let state = self
-            .paths
-            .state(&self.pod(pod).map_err(io::Error::other)?.record.lock().id);
+        let record = self
+            .pod(pod)
+            .map_err(io::Error::other)?
+            .record
+            .lock()
+            .clone();
+        let state = self.paths.state(&record.id);
+        // gVisor has a network stack of its own, whose loopback the shim cannot reach.
+        let address = record.addresses.first().filter(|_| record.is_gvisor);
+        let address: Option<std::net::IpAddr> = address.and_then(|address| address.parse().ok());
         while let Some(mut forward) = forwards.next().await {
             let state = state.clone();
             tokio::spawn(async move {
-                let connected = connect(&state, forward.port).await;
+                let connected = match (connect(&state, forward.port).await, address) {
+                    (Err(_), Some(address)) => {
+                        let connected = tokio::net::TcpStream::connect((address, forward.port));
+                        connected.await.map_err(Error::from)
+                    }
+                    (connected, _) => connected,
+                };
                 let copied = match connected {
                     Ok(mut stream) => {
                         let copied = tokio::io::copy_bidirectional(&mut forward.data, &mut stream);

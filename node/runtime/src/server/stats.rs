@@ -16,10 +16,14 @@ use crate::cgroup::usage::{self, Usage};
 impl Runtime {
     pub(super) fn container_stats(&self, container: &Container) -> Result<ContainerStats, Error> {
         let record = container.record.lock().clone();
-        let pod = self.pod(&record.pod)?.record.lock().clone();
+        let sandbox = self.pod(&record.pod)?;
+        let pod = sandbox.record.lock().clone();
         let groups = self.tree.group(&container::group(&pod, &record.id));
         let running = matches!(*container.state.borrow(), State::Running(_));
-        let usage = (running && !groups.is_empty()).then(|| usage::read(&groups));
+        let usage = (running && !groups.is_empty()).then(|| match pod.is_gvisor {
+            true => self.share_of_sandbox(&sandbox, &record.id),
+            false => usage::read(&groups),
+        });
         let directory = self.paths.container(&record.id);
         let [layer, volumes] = ["upper", "volumes"].map(|name| disk(&directory.join(name)));
         let bytes = layer.0 + volumes.0 + super::files::growth(&self.paths.pod(&record.pod));

@@ -127,6 +127,9 @@ impl Runtime {
         }
         let (state, directory) = (self.paths.state(&record.id), self.paths.pod(&record.id));
         remove(vec![state, directory]).await?;
+        if record.is_external {
+            self.tree.remove_unified(pod::parent(&record.config));
+        }
         if record.owns_group {
             // Other pods may be in it, or not have left yet; then it stays.
             for group in self.tree.group(pod::parent(&record.config)) {

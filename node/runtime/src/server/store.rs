@@ -4,7 +4,7 @@
 //! ```text
 //! <root>/pods/<id>/        record  hosts  hostname  resolv.conf
 //! <root>/containers/<id>/  record  started  ended (both by the shim)  upper/ work/ root/ (overlay)
-//! <state>/<id>/            socket  log  shm/       lost on reboot
+//! <state>/<id>/            socket  log  shm/  bundles/ oci/ (of an external runtime)       lost on reboot
 //! ```
 
 use std::fs::{self, File};
@@ -41,6 +41,12 @@ pub(crate) struct Pod {
     /// The [`crate::message::PROTOCOL`] of its shim.
     #[prost(uint32, tag = "9")]
     pub(crate) protocol: u32,
+    /// Whether an external OCI runtime runs its containers. The handler's name does not say: flags can change.
+    #[prost(bool, tag = "10")]
+    pub(crate) is_external: bool,
+    /// Whether that runtime is gVisor.
+    #[prost(bool, tag = "11")]
+    pub(crate) is_gvisor: bool,
 }
 
 /// A container, as it is written.

@@ -1,6 +1,6 @@
 //! Child processes of the shim: spawning them into a PID namespace, and reaping them.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::fs::File;
 use std::io;
@@ -22,6 +22,23 @@ pub(super) struct Children {
     /// This process's own namespace of processes.
     own: File,
     waiting: RefCell<HashMap<i32, oneshot::Sender<i32>>>,
+    /// The number of [`ExpectedOrphan`]s.
+    expected: Cell<usize>,
+    /// The exit codes of the untracked children that were reaped while there was one.
+    untracked: RefCell<HashMap<i32, i32>>,
+}
+
+/// While it exists, a child can be tracked after its exit. An OCI runtime reports a PID only once the process runs.
+#[derive(Debug)]
+pub(super) struct ExpectedOrphan<'a>(&'a Children);
+
+impl Drop for ExpectedOrphan<'_> {
+    fn drop(&mut self) {
+        self.0.expected.update(|count| count - 1);
+        if self.0.expected.get() == 0 {
+            self.0.untracked.take();
+        }
+    }
 }
 
 /// The namespace of processes that a child comes into.
@@ -46,6 +63,8 @@ impl Children {
             program,
             own: File::open("/proc/self/ns/pid")?,
             waiting: RefCell::default(),
+            expected: Cell::new(0),
+            untracked: RefCell::default(),
         })
     }
 
@@ -70,6 +89,27 @@ impl Children {
         Ok(self.track(child?.id().cast_signed()))
     }
 
+    /// Starts another program.
+    pub(super) fn spawn_command(&self, command: &mut Command) -> io::Result<Child> {
+        Ok(self.track(command.spawn()?.id().cast_signed()))
+    }
+
+    pub(super) fn expect_orphan(&self) -> ExpectedOrphan<'_> {
+        self.expected.update(|count| count + 1);
+        ExpectedOrphan(self)
+    }
+
+    /// Like [`Self::track`], for an [expected orphan](Self::expect_orphan), which may have been reaped.
+    pub(super) fn adopt(&self, pid: i32) -> Child {
+        let Some(code) = self.untracked.borrow_mut().remove(&pid) else {
+            return self.track(pid);
+        };
+        let (sender, ended) = oneshot::channel();
+        // The receiver is right here.
+        let _ = sender.send(code);
+        Child { pid, ended }
+    }
+
     /// Waits for a child that has not been reaped, or for a grandchild whose parent will exit without reaping it.
     pub(super) fn track(&self, pid: i32) -> Child {
         let (sender, ended) = oneshot::channel();
@@ -84,6 +124,8 @@ impl Children {
             if let Some(waiting) = self.waiting.borrow_mut().remove(&pid) {
                 // Whoever asked may have gone.
                 let _ = waiting.send(code(status));
+            } else if self.expected.get() > 0 {
+                self.untracked.borrow_mut().insert(pid, code(status));
             }
         }
     }

@@ -26,7 +26,10 @@ const DRAIN_MAX: Duration = Duration::from_secs(2);
 /// A container that runs.
 #[derive(Debug)]
 pub(super) struct RunningContainer {
+    pub(super) id: String,
+    /// Its first process, or its gVisor sandbox.
     pub(super) pid: i32,
+    pub(super) user: Identity,
     pub(super) groups: Vec<Group>,
     /// The process spec of its init process, which exec processes inherit.
     pub(super) process: Process,
@@ -38,6 +41,15 @@ pub(super) struct RunningContainer {
     log: RefCell<Option<Log>>,
     /// The clients attached to its streams.
     pub(super) attached: AttachedClients,
+}
+
+/// A process whose program runs.
+#[derive(Debug)]
+pub(super) struct Launched {
+    pub(super) child: Child,
+    pub(super) user: Identity,
+    /// The master of its terminal, if it has one.
+    pub(super) terminal: Option<OwnedFd>,
 }
 
 /// The ends of a container's streams that stay with the shim.
@@ -52,24 +64,24 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     let (ours, theirs) = streams(&container).map_err(failed)?;
     let log = container.log.clone().map(Log::open).transpose();
     let log = log.map_err(|error| format!("failed to open the log: {error}"))?;
-    let namespace = namespace(shim, &container.pid).map_err(failed)?;
-    let into = match (&container.pid, &namespace) {
-        (PidNamespace::Own, _) => PidTarget::New,
-        (_, Some(namespace)) => PidTarget::Existing(namespace.as_fd()),
-        (_, None) => PidTarget::Host,
-    };
     let groups = container.spec.groups.clone();
-    let process = container.spec.process.clone();
-    let task = Task::Start(Box::new(container.spec));
-    let mut beside: Vec<BorrowedFd<'_>> = theirs.iter().map(AsFd::as_fd).collect();
-    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
-    beside.push(host.map_or(shim.host.as_fd(), AsFd::as_fd));
-    let (child, launched) = launch(shim, &task, &beside, into).await.map_err(failed)?;
-    drop(theirs);
-    let (user, terminal) = match launched {
+    let host = host.map_or(shim.host.as_fd(), AsFd::as_fd);
+    let launched = match &shim.oci {
+        Some(oci) => oci
+            .run(shim, &container, host, theirs)
+            .await
+            .map_err(|error| error.to_string()),
+        None => start(shim, &container, host, theirs)
+            .await
+            .map_err(failed)?,
+    };
+    let Launched {
+        child,
+        user,
+        terminal,
+    } = match launched {
         Ok(launched) => launched,
         Err(text) => {
-            let _ = child.ended.await;
             crate::cgroup::remove(&groups).await;
             return Err(text);
         }
@@ -77,15 +89,17 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     let running = Running {
         pid: child.pid,
         at: now(),
-        user,
+        user: user.clone(),
     };
     let terminal = terminal.map(Stream::new).transpose().map_err(failed)?;
     let terminal = terminal.map(Rc::new);
     let input = ours.input.map(Stream::new).transpose().map_err(failed)?;
     let live = Rc::new(RunningContainer {
+        id: container.id.clone(),
         pid: child.pid,
+        user,
         groups,
-        process,
+        process: container.spec.process,
         input: RefCell::new(input.map(Rc::new).or(terminal.clone())),
         terminal,
         stdin_once: container.stdin_once,
@@ -113,13 +127,36 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     tokio::task::spawn_local(async move {
         let code = child.ended.await.unwrap_or(255);
         let alone = container.pid == PidNamespace::Own;
-        state.end = Some(finish(&live, code, alone, pumps).await);
+        state.end = Some(finish(&shim, &live, code, alone, pumps).await);
         record(&shim, &state);
         shim.containers.borrow_mut().remove(&container.id);
         // Nobody may be watching.
         let _ = shim.ends.send(container.id);
     });
     Ok(running)
+}
+
+/// Starts a container with the built-in runtime.
+async fn start(
+    shim: &Shim,
+    container: &Container,
+    host: BorrowedFd<'_>,
+    streams: Vec<OwnedFd>,
+) -> io::Result<Result<Launched, String>> {
+    let owner = namespace_owner(shim, &container.pid)?;
+    let namespace = owner
+        .map(|pid| File::open(format!("/proc/{pid}/ns/pid")))
+        .transpose()?;
+    let into = match (&container.pid, &namespace) {
+        (PidNamespace::Own, _) => PidTarget::New,
+        (_, Some(namespace)) => PidTarget::Existing(namespace.as_fd()),
+        (_, None) => PidTarget::Host,
+    };
+    let task = Task::Start(Box::new(container.spec.clone()));
+    let mut beside: Vec<BorrowedFd<'_>> = streams.iter().map(AsFd::as_fd).collect();
+    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
+    beside.push(host);
+    launch(shim, &task, &beside, into).await
 }
 
 /// Writes a container's state to disk, or keeps it in memory for the server if that fails.
@@ -147,6 +184,7 @@ fn record(shim: &Shim, state: &Unrecorded) {
 
 /// Waits until nothing of it is left, and returns how it ended.
 async fn finish(
+    shim: &Shim,
     live: &RunningContainer,
     code: i32,
     alone: bool,
@@ -156,12 +194,17 @@ async fn finish(
         // The first process of a namespace takes all others with it; here it was another's.
         crate::cgroup::kill(&live.groups).await;
     }
+    let mut out_of_memory = crate::cgroup::out_of_memory(&live.groups);
+    if let Some(oci) = &shim.oci {
+        out_of_memory |= oci.is_out_of_memory(code);
+        oci.delete(shim, &live.id).await;
+    }
     let drained = async { while pumps.join_next().await.is_some() {} };
     let _ = tokio::time::timeout(DRAIN_MAX, drained).await;
     let end = End {
         code,
         at: now(),
-        out_of_memory: crate::cgroup::out_of_memory(&live.groups),
+        out_of_memory,
     };
     crate::cgroup::remove(&live.groups).await;
     live.attached.end();
@@ -174,7 +217,7 @@ pub(super) async fn launch(
     task: &Task,
     beside: &[BorrowedFd<'_>],
     into: PidTarget<'_>,
-) -> io::Result<(Child, Result<(Identity, Option<OwnedFd>), String>)> {
+) -> io::Result<Result<Launched, String>> {
     let (channel, theirs) = Channel::pair()?;
     let is_first = matches!(into, PidTarget::New);
     let mut child = shim.children.spawn("init", theirs, is_first)?;
@@ -201,7 +244,17 @@ pub(super) async fn launch(
             _ => Ok((user, beside.pop())),
         },
     };
-    Ok((child, launched))
+    Ok(match launched {
+        Ok((user, terminal)) => Ok(Launched {
+            child,
+            user,
+            terminal,
+        }),
+        Err(text) => {
+            let _ = child.ended.await;
+            Err(text)
+        }
+    })
 }
 
 fn streams(container: &Container) -> io::Result<(ShimEnds, Vec<OwnedFd>)> {
@@ -228,17 +281,16 @@ fn streams(container: &Container) -> io::Result<(ShimEnds, Vec<OwnedFd>)> {
     Ok((ours, theirs))
 }
 
-/// The namespace of processes that a container joins.
-fn namespace(shim: &Shim, wanted: &PidNamespace) -> io::Result<Option<File>> {
-    let of = |pid: i32| File::open(format!("/proc/{pid}/ns/pid")).map(Some);
+/// A process in the PID namespace that a container joins, if it joins one.
+pub(super) fn namespace_owner(shim: &Shim, wanted: &PidNamespace) -> io::Result<Option<i32>> {
     match wanted {
         PidNamespace::Own | PidNamespace::Host => Ok(None),
         PidNamespace::Pod => match &shim.pause {
-            Some(pause) => of(pause.pid),
+            Some(pause) => Ok(Some(pause.pid)),
             None => Err(io::Error::other("pod has no shared PID namespace")),
         },
         PidNamespace::Target(id) => match shim.containers.borrow().get(id) {
-            Some(live) => of(live.pid),
+            Some(live) => Ok(Some(live.pid)),
             None => Err(io::Error::other(format!(
                 "target container {id} is not running"
             ))),

@@ -7,9 +7,10 @@ use std::rc::Rc;
 
 use super::attached::Listener;
 use super::children::PidTarget;
-use super::container::{RunningContainer, launch};
+use super::container::{Launched, RunningContainer, launch};
 use super::pod::Shim;
 use crate::message::{Done, Ended, Kill, NOT_RUNNING, Running, Started, Task};
+use crate::spec::Process;
 use crate::stream::Stream;
 use crate::wire::Channel;
 
@@ -27,21 +28,24 @@ pub(super) async fn exec(
         let text = "cannot exec in a stopped container".to_owned();
         return connection.send(&Started::Err(text), &[]).await;
     };
-    let process = rustix::process::Pid::from_raw(live.pid).ok_or(std::io::ErrorKind::NotFound)?;
-    let flags = rustix::process::PidfdFlags::empty();
-    let process = rustix::process::pidfd_open(process, flags)?;
-    let task = Task::Enter {
-        groups: live.groups.clone(),
-        process: Box::new(crate::plan::exec(&live.process, command, terminal)),
+    let process = crate::plan::exec(&live.process, command, terminal);
+    let launched = match &shim.oci {
+        Some(oci) => oci
+            .exec(shim, &live, process, streams)
+            .await
+            .map_err(|error| error.to_string()),
+        None => enter(shim, &live, process, streams)
+            .await?
+            .map(|launched| (launched, None)),
     };
-    let mut beside: Vec<_> = streams.iter().map(AsFd::as_fd).collect();
-    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
-    beside.push(process.as_fd());
-    let namespace = File::open(format!("/proc/{}/ns/pid", live.pid))?;
-    let into = PidTarget::Existing(namespace.as_fd());
-    let (child, launched) = launch(shim, &task, &beside, into).await?;
-    drop(streams);
-    let (user, terminal) = match launched {
+    let (
+        Launched {
+            child,
+            user,
+            terminal,
+        },
+        selector,
+    ) = match launched {
         Ok(launched) => launched,
         Err(text) => return connection.send(&Started::Err(text), &[]).await,
     };
@@ -58,13 +62,37 @@ pub(super) async fn exec(
         code = &mut ended => code,
         order = connection.receive::<Kill>() => {
             if let Ok(Some(_)) = order {
-                super::signal(child.pid, rustix::process::Signal::KILL);
+                match shim.gvisor() {
+                    // It fails if the process has just exited.
+                    Some(gvisor) => drop(gvisor.signal(shim, &live.id, selector.as_deref(), libc::SIGKILL).await),
+                    None => super::signal(child.pid, rustix::process::Signal::KILL),
+                }
             }
             // A server that is gone leaves the process to its fate.
             ended.await
         }
     };
     connection.send(&Ended(code.unwrap_or(255)), &[]).await
+}
+
+/// Starts a process with the built-in runtime.
+async fn enter(
+    shim: &Shim,
+    live: &RunningContainer,
+    process: Process,
+    streams: Vec<OwnedFd>,
+) -> std::io::Result<Result<Launched, String>> {
+    let first = rustix::process::Pid::from_raw(live.pid).ok_or(std::io::ErrorKind::NotFound)?;
+    let first = rustix::process::pidfd_open(first, rustix::process::PidfdFlags::empty())?;
+    let task = Task::Enter {
+        groups: live.groups.clone(),
+        process: Box::new(process),
+    };
+    let mut beside: Vec<_> = streams.iter().map(AsFd::as_fd).collect();
+    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
+    beside.push(first.as_fd());
+    let namespace = File::open(format!("/proc/{}/ns/pid", live.pid))?;
+    launch(shim, &task, &beside, PidTarget::Existing(namespace.as_fd())).await
 }
 
 /// Joins the streams of a container with pipes: one to read from, if there is input, and two to write to.

@@ -15,6 +15,7 @@ use tokio::sync::{Notify, broadcast};
 
 use super::children::{Child, Children};
 use super::container::RunningContainer;
+use super::oci::Driver;
 use super::{namespaces, requests};
 use crate::init::seal::Program;
 use crate::message::{Done, Pod, Unrecorded};
@@ -34,6 +35,8 @@ pub(super) struct Shim {
     pub(super) user_namespace: Option<File>,
     /// The first process of the namespace that all containers share, if they do.
     pub(super) pause: Option<Child>,
+    /// The external runtime, if the pod has one.
+    pub(super) oci: Option<Driver>,
     pub(super) containers: RefCell<HashMap<String, Rc<RunningContainer>>>,
     /// By container ID: state that could not be written to disk.
     pub(super) unrecorded: RefCell<HashMap<String, Unrecorded>>,
@@ -41,6 +44,13 @@ pub(super) struct Shim {
     pub(super) ends: broadcast::Sender<String>,
     pub(super) stop: Notify,
     pub(super) stopping: Cell<bool>,
+}
+
+impl Shim {
+    /// The pod's runtime, if its containers are not processes of the host.
+    pub(super) fn gvisor(&self) -> Option<&Driver> {
+        self.oci.as_ref().filter(|oci| oci.is_gvisor())
+    }
 }
 
 /// Plays the role until the pod ends.
@@ -130,7 +140,9 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
         loopback().await?;
     }
     let children = Children::new(Program::new(&pod.state))?;
-    let pause = if pod.shared_pid {
+    let oci = Driver::of(pod);
+    // A gVisor sandbox has its own process 1.
+    let pause = if pod.shared_pid && !oci.as_ref().is_some_and(Driver::is_gvisor) {
         Some(start_pause(&children).await?)
     } else {
         None
@@ -140,6 +152,7 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
         host,
         user_namespace,
         pause,
+        oci,
         containers: RefCell::default(),
         unrecorded: RefCell::default(),
         ends: broadcast::channel(ENDS_MAX).0,

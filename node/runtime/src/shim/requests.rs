@@ -34,6 +34,20 @@ async fn handle(
     let live = |id: &str| shim.containers.borrow().get(id).cloned();
     let gone = || Done::Err(NOT_RUNNING.to_owned());
     let done = match request {
+        Request::StartSandbox {
+            id,
+            hostname,
+            groups,
+        } => {
+            let started = match shim.gvisor() {
+                Some(gvisor) => gvisor
+                    .start_sandbox(shim, id, &hostname, groups)
+                    .await
+                    .map_err(|error| format!("failed to start the gVisor sandbox: {error}")),
+                None => Err("the pod does not use gVisor".to_owned()),
+            };
+            return connection.send(&started, &[]).await;
+        }
         Request::Run(wanted) => {
             let started = match shim.stopping.get() {
                 false => container::run(shim, *wanted, beside.first()).await,
@@ -61,16 +75,21 @@ async fn handle(
             container,
             signal,
             all,
-        } => match live(&container) {
-            None => gone(),
-            Some(live) if all => {
+        } => match (live(&container), shim.gvisor()) {
+            (None, _) => gone(),
+            (Some(_), Some(gvisor)) => {
+                let sent = gvisor.signal(shim, &container, all.then_some("--all"), signal);
+                sent.await
+                    .map_err(|error| format!("failed to send signal {signal}: {error}"))
+            }
+            (Some(live), None) if all => {
                 crate::cgroup::kill(&live.groups).await;
                 if live.groups.is_empty() {
                     super::signal(live.pid, Signal::KILL);
                 }
                 Ok(())
             }
-            Some(live) => rustix::process::Pid::from_raw(live.pid)
+            (Some(live), None) => rustix::process::Pid::from_raw(live.pid)
                 .map_or(Ok(()), |pid| sys::process::kill(pid, signal))
                 .map_err(|error| format!("failed to send signal {signal}: {error}")),
         },
@@ -127,17 +146,25 @@ async fn connect(connection: &Channel, port: u16) -> io::Result<()> {
 }
 
 /// Ends all containers, and what they share.
-async fn end(shim: &Shim) {
+pub(super) async fn end(shim: &Shim) {
     shim.stopping.set(true);
     let mut ends = shim.ends.subscribe();
     let live: Vec<_> = shim.containers.borrow().values().cloned().collect();
-    for live in live {
-        crate::cgroup::kill(&live.groups).await;
-        super::signal(live.pid, Signal::KILL);
+    match shim.gvisor() {
+        Some(gvisor) => gvisor.kill_sandbox().await,
+        None => {
+            for live in live {
+                crate::cgroup::kill(&live.groups).await;
+                super::signal(live.pid, Signal::KILL);
+            }
+        }
     }
     while !shim.containers.borrow().is_empty() {
         // A process in the midst of a system call may take its time; the kernel takes it in the end.
         let _ = tokio::time::timeout(Duration::from_secs(1), ends.recv()).await;
+    }
+    if let Some(gvisor) = shim.gvisor() {
+        gvisor.remove_sandbox().await;
     }
     if let Some(pause) = &shim.pause {
         super::signal(pause.pid, Signal::KILL);

@@ -16,6 +16,7 @@ mod limits;
 mod metrics;
 mod mount_points;
 mod mounts;
+mod oci;
 mod process;
 mod propagation;
 mod restart;

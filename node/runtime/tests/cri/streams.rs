@@ -7,14 +7,14 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::node::{LIMIT, Node, shell, strings};
 
-async fn command(node: &Node, url: &str, wanted: Wanted) -> Command {
+pub(crate) async fn command(node: &Node, url: &str, wanted: Wanted) -> Command {
     let url: http::Uri = url.parse().unwrap();
     let address = url.authority().unwrap().as_str().parse().unwrap();
     let stream = node.dial(address).await;
     streams::client::exec(stream, &url, wanted).await.unwrap()
 }
 
-async fn read(reader: Option<streams::Reader>) -> String {
+pub(crate) async fn read(reader: Option<streams::Reader>) -> String {
     let mut text = String::new();
     reader.unwrap().read_to_string(&mut text).await.unwrap();
     text
@@ -91,7 +91,7 @@ async fn a_terminal_has_a_size_and_an_echo() {
     node.end().await;
 }
 
-async fn attach(node: &mut Node, id: &str) -> Command {
+pub(crate) async fn attach(node: &mut Node, id: &str) -> Command {
     let wanted = Wanted {
         stdin: true,
         stdout: true,

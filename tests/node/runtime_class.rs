@@ -1,0 +1,19 @@
+//! RuntimeClasses and `--default-runtime`, with runc and gVisor.
+
+use harness::netns;
+
+use crate::up::Up;
+
+#[test]
+fn a_runtime_class_selects_the_runtime() {
+    if !netns::alone("runtime_class::a_runtime_class_selects_the_runtime").unwrap() {
+        return;
+    }
+    let up = Up::start(&["--default-runtime=runc"]);
+    up.run(include_str!("runtime_class.txt"));
+    up.down().unwrap();
+    let processes = netns::script("ps -e -o args").unwrap();
+    for name in ["pintle-shim", "runsc", "sleep 100000"] {
+        assert!(!processes.contains(name), "{processes}");
+    }
+}
