@@ -15,6 +15,7 @@ mod cni;
 mod components;
 pub(crate) mod container_runtime;
 mod contested;
+pub(crate) mod daemons;
 mod dns;
 pub(crate) mod encryption;
 mod firewall;

@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 ADDRESS = "192.0.2.1"
@@ -107,12 +107,19 @@ def await_route(number: int) -> None:
     wait("a route", lambda: request(80, "GET", "/", f"r{number}.example") == 200)
 
 
+def children(pid: int) -> list[int]:
+    found: list[int] = []
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            found += map(int, (thread / "children").read_text().split())
+    return found
+
+
 def cpu_seconds(pid: int) -> float:
     """Of a process and its children."""
-    children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
     fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
     own = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-    return own + sum(cpu_seconds(int(child)) for child in children)
+    return own + sum(cpu_seconds(child) for child in children(pid))
 
 
 def settle(pid: int) -> None:
@@ -176,14 +183,17 @@ def cluster(binary: str, *flags: str) -> Iterator[int]:
                 "the API", lambda: request(API_PORT, "GET", "/api", "localhost") == 200
             )
             yield pid
+    # An adopted daemon would not be the next server's child.
+    subprocess.run([binary, "down"], stdout=subprocess.DEVNULL, check=True)
 
 
 def memory_mib(pid: int) -> float:
     """Once the allocator has returned what the start has freed."""
     settle(pid)
     time.sleep(15)
-    status = Path(f"/proc/{pid}/status").read_text()
-    return int(re.findall(r"RssAnon:\s+(\d+)", status)[0]) / 1024
+    paths = (Path(f"/proc/{it}/status") for it in [pid, *children(pid)])
+    status = "".join(path.read_text() for path in paths)
+    return sum(map(int, re.findall(r"RssAnon:\s+(\d+)", status))) / 1024
 
 
 def create_gateway() -> None:

@@ -1,9 +1,11 @@
 //! The check of the TCP ports that a server and a node listen on.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
-use std::{fs, io};
+
+use addons::host_ports::sockets::{listeners, ports_of, program};
 
 use super::{Check, Subject};
 use crate::data_dir::membership::Membership;
@@ -12,8 +14,6 @@ use crate::data_dir::membership::Membership;
 const KUBELET_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// The state of a listening socket in `/proc/net/tcp`.
-const LISTEN: &str = "0A";
 
 /// A listener that Pintle will open.
 struct Port {
@@ -120,47 +120,12 @@ fn wanted(subject: &Subject<'_>) -> Vec<Port> {
     ports
 }
 
-/// The listening TCP sockets of this network namespace: the port, and the target of a descriptor's link.
-fn listeners() -> Vec<(u16, String)> {
-    let read =
-        |name| fs::read_to_string(format!("/proc/thread-self/net/{name}")).unwrap_or_default();
-    let parse = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let port = u16::from_str_radix(fields.get(1)?.rsplit_once(':')?.1, 16).ok()?;
-        let link = format!("socket:[{}]", fields.get(9)?);
-        (fields[3] == LISTEN).then_some((port, link))
-    };
-    [read("tcp"), read("tcp6")]
-        .concat()
-        .lines()
-        .filter_map(parse)
-        .collect()
-}
-
-fn ports_of(pid: u32, listeners: &[(u16, String)]) -> BTreeSet<u16> {
-    let descriptors = fs::read_dir(format!("/proc/{pid}/fd"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let links = descriptors.filter_map(|entry| fs::read_link(entry.path()).ok());
-    let found = links.filter_map(|link| {
-        listeners
-            .iter()
-            .find(|(_, socket)| link.as_os_str() == socket.as_str())
-    });
-    found.map(|(port, _)| *port).collect()
-}
-
 /// The process that listens on a port, as far as this one may see.
 fn owner(port: u16) -> String {
-    let listeners = listeners();
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-    let Some(pid) = pids.find(|pid| ports_of(*pid, &listeners).contains(&port)) else {
-        return "another process".to_owned();
-    };
-    let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
-    format!("{} (process {pid})", name.trim())
+    let found = program(port, &listeners());
+    found.map_or("another process".to_owned(), |(pid, name)| {
+        format!("{name} (process {pid})")
+    })
 }
 
 fn list(ports: BTreeSet<u16>) -> String {

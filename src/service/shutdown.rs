@@ -62,6 +62,7 @@ pub(super) fn stop_pods(out: &mut dyn Write) -> anyhow::Result<()> {
         }
         let _lock = Lock::take_over(&record.data_dir)?;
         let stopped = crate::admin::block_on(stop_node(&record.data_dir, id))?;
+        crate::admin::block_on(crate::up::daemons::end(id))?;
         if stopped > 0 {
             writeln!(out, "Stopped {stopped} containers.")?;
         }

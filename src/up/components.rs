@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use addons::annotations::NodeAnnotations;
+use addons::host_ports::HostPorts;
 use apiserver::run::Ready;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -14,6 +15,7 @@ use super::addons::controllers::Controllers;
 use super::addons::{Addon, agents};
 use super::cluster_cidr::ClusterCidr;
 use super::greeting::next_steps;
+use super::identity::NodeId;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
 use super::runtimes::Runtimes;
@@ -75,14 +77,14 @@ impl Up {
         let enabled = self.server.addons.enabled(&self.data_dir);
         let privileged = rbac::client(&server, "system:pintle-addons", &["system:masters"]);
         let addons = Arc::new(Controllers::new(privileged.clone(), enabled.clone()));
-        let annotations = NodeAnnotations::default();
+        let (annotations, port_owners) = (NodeAnnotations::default(), HostPorts::recorded());
         let mut ports = self.server.ports();
         ports.extend(node_config.map(NodeConfig::kubelet_port).transpose()?);
         let manifests = self.server.addons.manifests(&self.data_dir);
         let controlling = {
             let _entered = runtimes.controllers.enter();
             addons.start(
-                node_config.map(|_| annotations.clone()),
+                node_config.map(|it| (it.id, annotations.clone(), port_owners.clone())),
                 ports,
                 manifests,
                 &stop,
@@ -107,6 +109,9 @@ impl Up {
         Access::new(url.clone(), pki).write(&self.data_dir)?;
         let Some(node_config) = node_config else {
             super::dns::allow_nodes(&server, &stop);
+            if let Ok(Some(id)) = NodeId::find(&self.data_dir) {
+                super::daemons::end_gateway(id).await;
+            }
             addons.installed().await;
             say(&next_steps(&url, &self.data_dir, "namespaces"));
             notify::ready();
@@ -133,6 +138,7 @@ impl Up {
             annotations,
             may_enforce_policies: enabled.has(Addon::NetworkPolicy),
             reserved_ports: self.server.ports(),
+            port_owners,
         };
         let own = Some(OwnServer { server, agents });
         let mut components = {

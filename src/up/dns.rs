@@ -13,6 +13,7 @@ use reconcile::supervise;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::daemons::Kind;
 use super::node_config::NodeConfig;
 use super::rbac;
 use super::service_cidr::ServiceCidr;
@@ -28,14 +29,15 @@ const PRIVATE_NETWORKS: [&str; 5] = [
     "fc00::/7",
 ];
 
-/// Starts this node's DNS server. The result holds its addresses while it serves.
+/// Starts or adopts this node's DNS server. The result holds its addresses while it serves, so those of an adopted one
+/// from the start.
 pub(super) fn start(
     proxy: Client,
     server: Option<Arc<Server>>,
     node_config: &NodeConfig,
     (services, pods): (ServiceCidr, Prefix),
     stop: &CancellationToken,
-) -> watch::Receiver<Option<LocalDns>> {
+) -> impl Future<Output = watch::Receiver<Option<LocalDns>>> + use<> {
     let (address, cluster_ip) = (node_config.address, services.dns());
     let dns = Dns {
         // Any port: pods use the Service.
@@ -59,18 +61,23 @@ pub(super) fn start(
         .filter(|_| !node_config.has_own_bridge());
     let networks = others.copied().chain([own.as_str()]);
     let networks = networks.filter_map(|it| it.parse().ok()).collect();
-    let stop = stop.clone();
-    tokio::spawn(async move {
-        let granted = async {
-            let server = server?;
-            rbac::nodes(&server, &stop).await;
-            Some(rbac::dns(&server, &stop).await)
-        };
-        let publisher = stop.run_until_cancelled(granted).await.flatten();
-        let dns = NodeDns::new(dns, publisher, report).only_for(networks);
-        supervise(vec![Arc::new(dns)], proxy, stop).await;
-    });
-    receiver
+    let (id, stop) = (node_config.id, stop.clone());
+    async move {
+        let daemon = Kind::Dns.adopt(id).await;
+        let dns = NodeDns::new(dns, None, report)
+            .only_for(networks)
+            .in_daemon(daemon);
+        tokio::spawn(async move {
+            let granted = async {
+                let server = server?;
+                rbac::nodes(&server, &stop).await;
+                Some(rbac::dns(&server, &stop).await)
+            };
+            let publisher = stop.run_until_cancelled(granted).await.flatten();
+            supervise(vec![Arc::new(dns.published_by(publisher))], proxy, stop).await;
+        });
+        receiver
+    }
 }
 
 /// On a server without a node: creates the roles that joined nodes need.

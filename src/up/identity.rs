@@ -97,7 +97,7 @@ impl NodeId {
         Self::parse(text.trim()).with_context(damaged).map(Some)
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let id = Self(u64::from_str_radix(text, 16).ok()?);
         (id.to_string() == text).then_some(id)
     }

@@ -2,6 +2,7 @@
 
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::prelude::*;
 
 /// Libraries whose debug messages describe each frame or page, and may contain credentials.
@@ -49,19 +50,24 @@ impl LogFlags {
             Level::Info => LevelFilter::INFO,
             Level::Debug => LevelFilter::DEBUG,
         };
-        let quiet = QUIET
-            .iter()
-            .map(|name| (*name, level.min(LevelFilter::WARN)));
-        let mut filter = Targets::new().with_default(level).with_targets(quiet);
-        if level == LevelFilter::WARN {
-            filter = filter.with_target(TOKEN_SCHEME, LevelFilter::ERROR);
-        }
-        let text = tracing_subscriber::fmt::layer()
-            .with_writer(std::io::stderr)
-            .with_ansi(false);
-        let _ = tracing_subscriber::registry()
-            .with(filter)
-            .with(text)
-            .try_init();
+        init(level, BoxMakeWriter::new(std::io::stderr));
     }
+}
+
+/// Starts logging to `writer`.
+pub(super) fn init(level: LevelFilter, writer: BoxMakeWriter) {
+    let quiet = QUIET
+        .iter()
+        .map(|name| (*name, level.min(LevelFilter::WARN)));
+    let mut filter = Targets::new().with_default(level).with_targets(quiet);
+    if level == LevelFilter::WARN {
+        filter = filter.with_target(TOKEN_SCHEME, LevelFilter::ERROR);
+    }
+    let text = tracing_subscriber::fmt::layer()
+        .with_writer(writer)
+        .with_ansi(false);
+    let _ = tracing_subscriber::registry()
+        .with(filter)
+        .with(text)
+        .try_init();
 }

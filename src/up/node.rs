@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use addons::annotations::NodeAnnotations;
+use addons::host_ports::HostPorts;
 use anyhow::{Context, anyhow};
 use apiserver::server::Server;
 use k8s_openapi::api::core::v1::Node;
@@ -21,7 +22,7 @@ use proxy::routes::PodRoutes;
 use proxy::uplink::Uplink;
 use proxy::{Proxy, Reserved};
 use reconcile::informer::wait_for;
-use reconcile::{Controller, supervise};
+use reconcile::supervise;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -30,9 +31,9 @@ use super::cluster_cidr::ClusterCidr;
 use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
-use super::node_name;
 use super::role_args::path_flag;
 use super::service_cidr::ServiceCidr;
+use super::{daemons, node_name};
 
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
@@ -203,9 +204,21 @@ pub(crate) fn start(
         annotations: NodeAnnotations::default(),
         may_enforce_policies: true,
         reserved_ports: Vec::new(),
+        port_owners: HostPorts::recorded(),
     });
     context.reserved_ports.push(config.settings.port);
     let reserved = Reserved::new(context.reserved_ports.clone(), vec![services.0, pods]);
+    let (owners, reader, name) = (
+        context.port_owners.clone(),
+        client.clone(),
+        node_config.name.clone(),
+    );
+    let has_gateway = server.is_some();
+    let restoring = async move { owners.restore(reader, &name, has_gateway).await };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(restoring));
+    if !has_gateway {
+        tokio::spawn(daemons::end_gateway(node_config.id));
+    }
     let hooks = agents::start(context, client.clone(), node_config, services, stop);
     let serving = config.serve(client, stop.clone(), shutdown, hooks);
     spawn_component(&mut components, "kubelet", serving);
@@ -221,9 +234,12 @@ pub(crate) fn start(
         pods: vec![pods],
         ..node_config.roles.proxy()?
     };
-    let rules = rules.guarded(local_dns, reserved);
-    let controllers: Vec<Arc<dyn Controller>> = vec![Arc::new(rules), Arc::new(routes)];
-    tokio::spawn(supervise(controllers, proxy, stop.clone()));
+    let stop = stop.clone();
+    tokio::spawn(async move {
+        // Rules without an adopted DNS server would take it from the pods.
+        let rules = rules.guarded(local_dns.await, reserved);
+        supervise(vec![Arc::new(rules), Arc::new(routes)], proxy, stop).await;
+    });
     Ok(components)
 }
 

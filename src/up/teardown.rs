@@ -1,4 +1,4 @@
-//! Node teardown: removes the pods, mounts, cgroups and network of one node from the kernel, and nothing of another's.
+//! Node teardown: removes the pods, daemons, mounts, cgroups and network of one node from the kernel, and nothing of another's.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::claim::{NetworkLock, Record};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::{node, storage};
+use super::{daemons, node, storage};
 
 /// The kernel releases the cgroups and interfaces of killed processes asynchronously: how often and at what interval
 /// that is checked.
@@ -74,6 +74,7 @@ pub(crate) async fn orphan(id: NodeId) -> anyhow::Result<usize> {
 /// Takes down what is known by the node ID alone. Returns the number of pods that were still running.
 pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usize> {
     let ended = runtime::end_shims(&id.state_dir()).await;
+    daemons::end(id).await?;
     for cgroup in cgroups(id) {
         remove_cgroup(&cgroup).await?;
     }
@@ -114,7 +115,11 @@ pub(crate) async fn foreign_pods(data_dir: &Path, id: NodeId) -> anyhow::Result<
 
 /// Whether any container of the node is running.
 pub(crate) fn has_processes(id: NodeId) -> bool {
-    let mut all = cgroups(id).into_iter().flat_map(|root| subtree(&root));
+    let mut all = cgroups(id).into_iter().flat_map(|root| {
+        let (mut all, own) = (subtree(&root), root.join(daemons::CGROUP));
+        all.retain(|cgroup| !cgroup.starts_with(&own));
+        all
+    });
     all.any(|cgroup| !processes(&cgroup).is_empty())
 }
 

@@ -1,5 +1,6 @@
 //! The built-in add-ons with real pods. The test's own namespace is the client outside the cluster.
 
+mod daemons;
 mod directories;
 mod external_ips;
 mod ingress;

@@ -13,6 +13,7 @@ pub mod annotations;
 pub mod class;
 pub mod directory;
 pub mod ext4;
+pub mod host_ports;
 pub mod informer;
 pub mod load_balancer;
 pub mod local_volume;

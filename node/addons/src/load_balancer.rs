@@ -13,13 +13,16 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, Service};
 use kube::Resource as _;
 use kube::runtime::watcher::Config;
+use reconcile::informer::Key;
 
 pub use controller::LoadBalancers;
 pub use ports::PortHolder;
 
 /// The Node annotation with a [`PortReport`].
-const ANNOTATION: &str = "pintle.io/load-balancer-ports";
+pub(crate) const ANNOTATION: &str = "pintle.io/load-balancer-ports";
 const FIELD_MANAGER: &str = "pintle-load-balancer";
+/// The most ports of all Services, so that a node's report fits the 256 KiB that its annotations share.
+const MAX_PORTS: usize = 10_000;
 
 /// For each port, such as `TCP/80`, why it could not be reserved; empty if it was.
 type PortReport = BTreeMap<String, String>;
@@ -64,6 +67,20 @@ impl Balancer {
             addresses: ingress.into_iter().filter_map(|it| it.ip).collect(),
         }
     }
+}
+
+/// The Services whose ports exceed [`MAX_PORTS`]. Those with the fewest come first, so a large one displaces no other.
+fn over_limit<'a>(services: &[(&'a Key, &'a Balancer)]) -> BTreeSet<&'a Key> {
+    let mut services = services.to_vec();
+    services.sort_by_key(|(key, it)| (it.ports.len(), it.created, *key));
+    let mut ports = BTreeSet::new();
+    services.retain(|(_, service)| {
+        let new = service.ports.iter().filter(|it| !ports.contains(it));
+        let is_over = ports.len() + new.count() > MAX_PORTS;
+        ports.extend(service.ports.iter().filter(|_| !is_over));
+        is_over
+    });
+    services.into_iter().map(|it| it.0).collect()
 }
 
 fn only_load_balancers(config: Config) -> Config {

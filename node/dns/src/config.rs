@@ -10,12 +10,15 @@ use kube::{Api, Client};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::{self, Change, Store};
 
-use crate::forward::{Forwarder, Reply};
+use crate::forward::Reply;
 use crate::publish::{NAME, NAMESPACE};
 
 const DNS_PORT: u16 = 53;
 /// The TTL of extra hosts, in seconds.
 const TTL: u32 = 30;
+
+/// The data of the ConfigMap.
+pub(crate) type Data = BTreeMap<String, String>;
 
 /// How names outside the cluster domain are resolved.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,7 +29,7 @@ pub(crate) struct Config {
 }
 
 impl Config {
-    fn parse(data: &BTreeMap<String, String>) -> Result<Self, String> {
+    pub(crate) fn parse(data: &Data) -> Result<Self, String> {
         let mut config = Self::default();
         for (key, text) in data.iter().filter(|(_, text)| !text.trim().is_empty()) {
             let parsed = config.parse_key(key, text);
@@ -119,23 +122,31 @@ fn parse_servers(texts: &[String]) -> Result<Vec<SocketAddr>, String> {
     texts.iter().map(parse).collect()
 }
 
-/// Applies the ConfigMap to the forwarder for as long as it is polled. An invalid one gets an Event and changes nothing.
-pub(crate) async fn follow(client: &Client, node: &str, forwarder: &Forwarder) {
+/// Passes the ConfigMap's data to `apply` for as long as it is polled. An invalid one gets an Event instead.
+pub(crate) async fn follow(
+    client: &Client,
+    node: &str,
+    store: &Store<ConfigMap>,
+    apply: impl Fn(Data) + Sync,
+) {
     let api: Api<ConfigMap> = Api::namespaced(client.clone(), NAMESPACE);
     let config = informer::config().fields(&format!("metadata.name={NAME}"));
-    let apply = |change: Change<ConfigMap>| match change {
-        Change::Applied(_, map) => match Config::parse(&map.data.clone().unwrap_or_default()) {
-            Ok(config) => forwarder.configure(config),
-            Err(cause) => {
-                tracing::warn!(cause, "failed to apply ConfigMap {NAMESPACE}/{NAME}");
-                let events = Recorder::on_node(client, "dns", node);
-                events.record(&*map, EventType::Warning, "InvalidConfiguration", cause);
+    let check = |change: Change<ConfigMap>| match change {
+        Change::Applied(_, map) => {
+            let data = map.data.clone().unwrap_or_default();
+            match Config::parse(&data) {
+                Ok(_) => apply(data),
+                Err(cause) => {
+                    tracing::warn!(cause, "failed to apply ConfigMap {NAMESPACE}/{NAME}");
+                    let events = Recorder::on_node(client, "dns", node);
+                    events.record(&*map, EventType::Warning, "InvalidConfiguration", cause);
+                }
             }
-        },
-        Change::Deleted(..) => forwarder.configure(Config::default()),
-        Change::Synced => {}
+        }
+        Change::Synced if !store.is_empty() => {}
+        Change::Deleted(..) | Change::Synced => apply(Data::new()),
     };
-    informer::follow(api, config, Store::default(), |map| map, apply).await;
+    informer::follow(api, config, store.clone(), |map| map, check).await;
 }
 
 #[cfg(test)]

@@ -5,13 +5,12 @@
 
 mod cache;
 mod exchange;
-mod resolv;
+pub(crate) mod resolv;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -26,7 +25,6 @@ use reconcile::FailureLog;
 use crate::config::Config;
 use cache::Cache;
 pub(crate) use exchange::PAYLOAD;
-use resolv::Servers;
 
 /// Questions on their way at the same time; more are answered with a failure.
 const MAX_IN_FLIGHT: usize = 1000;
@@ -60,8 +58,10 @@ impl Reply {
 type Question = (Query, bool);
 
 /// The caching forwarder for names outside the cluster domain.
+#[derive(Default)]
 pub(crate) struct Forwarder {
-    servers: Servers,
+    /// Those of the node.
+    servers: Mutex<Vec<SocketAddr>>,
     config: Mutex<Config>,
     /// The server that responded last, which is tried first.
     preferred: AtomicUsize,
@@ -71,16 +71,9 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    /// Forwards to the servers in a `resolv.conf`, except this server's `own` addresses.
-    pub(crate) fn new(file: PathBuf, own: Vec<IpAddr>) -> Self {
-        Self {
-            servers: Servers::new(file, own),
-            config: Mutex::default(),
-            preferred: AtomicUsize::new(0),
-            failures: FailureLog::default(),
-            cache: Mutex::default(),
-            asking: Mutex::default(),
-        }
+    /// Sets the servers for the names that the configuration has none for.
+    pub(crate) fn set_servers(&self, servers: Vec<SocketAddr>) {
+        *self.servers.lock() = servers;
     }
 
     /// Replaces the configuration, and forgets what was resolved under another one.
@@ -134,7 +127,7 @@ impl Forwarder {
     /// Tries the servers in turn until one responds: each at least once, and at least two attempts in total.
     async fn exchange(&self, (query, signed): &Question) -> Reply {
         let configured = self.config.lock().servers(&query.name);
-        let servers: Vec<SocketAddr> = configured.unwrap_or_else(|| self.servers.now());
+        let servers: Vec<SocketAddr> = configured.unwrap_or_else(|| self.servers.lock().clone());
         let mut last = Reply::of(ResponseCode::ServFail);
         let first = self.preferred.load(Ordering::Relaxed);
         for attempt in 0..servers.len().max(2) {

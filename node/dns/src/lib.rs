@@ -1,9 +1,10 @@
 //! The cluster DNS server: serves records for Services and pods with hickory.
 //!
 //! ```text
-//! Services, EndpointSlices, Namespaces ─▶ source ─▶ zone (pure: a name and a type ─▶ records) ─┐
-//! pods ─▶ Service kube-dns ─▶ serve: of the cluster? ───────────────────────────────────────────┴▶ answer
-//!              └ publish                └ no ─▶ forward ─▶ the servers of this machine, or the cache
+//! Services, EndpointSlices, Namespaces ─▶ source ─▶ update ─▶ server, in this process or in a daemon
+//!                                                               ▼
+//! pods ─▶ Service kube-dns ─▶ listen ─▶ serve: of the cluster? ─▶ zone (pure: a name and a type ─▶ records)
+//!              └ publish                          └ no ─▶ forward ─▶ the servers of this machine, or the cache
 //! ```
 //! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
 //! expect. Queries are served from memory and never cause a request to the API server.
@@ -11,27 +12,38 @@
 mod clients;
 mod config;
 mod forward;
+mod listen;
 mod model;
 mod node;
+mod place;
 mod publish;
 mod serve;
+mod server;
 mod source;
+mod update;
 mod zone;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use kube::Client;
 use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
-use crate::clients::Clients;
-use crate::forward::Forwarder;
 pub use crate::node::NodeDns;
-pub use crate::serve::Ports;
+use crate::place::Place;
+pub use crate::server::run_daemon;
 use crate::source::Source;
+
+/// Where the server listens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ports {
+    /// The UDP port.
+    pub udp: u16,
+    /// The TCP port.
+    pub tcp: u16,
+}
 
 /// The DNS server of one node, which publishes itself as the Service `kube-dns` in `kube-system`.
 #[derive(Clone, Debug)]
@@ -57,54 +69,19 @@ impl Controller for Dns {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let publisher = &client;
-        let announce = |ports, source: Arc<Source>, _| async move {
-            publish::keep(publisher, self, ports, &source.published).await;
+        let source = Source::new(self, None)?;
+        let (ports, mut place) = (tokio::sync::watch::Sender::new(None), Place::local());
+        let work = async {
+            tokio::select! {
+                () = source.follow(&client) => Ok(()),
+                () = publish::keep(&client, self, ports.subscribe(), &source.published) => Ok(()),
+                ended = place.serve(&source, self.listen, |now| _ = ports.send_replace(now)) => ended,
+            }
         };
-        let ended = self.serve(&client, Arc::default(), &stop, announce).await;
+        let ended = until(&stop, work).await;
         if stop.is_cancelled() {
             publish::withdraw(&client, self).await;
         }
         ended
-    }
-}
-
-impl Dns {
-    /// Serves until `stop`, and runs `announce` alongside once the sockets are bound.
-    async fn serve<F: Future<Output = ()>>(
-        &self,
-        client: &Client,
-        clients: Arc<Clients>,
-        stop: &CancellationToken,
-        announce: impl FnOnce(Ports, Arc<Source>, Arc<Forwarder>) -> F,
-    ) -> Result<(), Error> {
-        let wrong =
-            |error| Error::Malformed(format!("invalid cluster domain {:?}: {error}", self.zone));
-        let source = Arc::new(Source::new(&self.zone, self.cluster_ip).map_err(wrong)?);
-        let own = [self.listen.ip(), self.cluster_ip];
-        let forwarder = Arc::new(Forwarder::new(self.resolv_conf.clone(), own.to_vec()));
-        let serving = async {
-            // Before, names that exist would be denied.
-            source.synced().await;
-            let (mut server, ports) =
-                serve::start(self.listen, clients, source.clone(), forwarder.clone())
-                    .await
-                    .map_err(|error| {
-                        Error::Malformed(format!("failed to listen on {}: {error}", self.listen))
-                    })?;
-            let publishing = announce(ports, source.clone(), forwarder);
-            let served = tokio::select! {
-                ended = server.block_until_done() => ended,
-                () = publishing => Ok(()),
-            };
-            served.map_err(|error| Error::Malformed(error.to_string()))
-        };
-        let work = async {
-            tokio::select! {
-                () = source.follow(client) => Ok(()),
-                ended = serving => ended,
-            }
-        };
-        until(stop, work).await
     }
 }

@@ -4,9 +4,10 @@ use std::net::IpAddr;
 
 use k8s_openapi::api::core::v1 as core;
 use k8s_openapi::api::discovery::v1 as discovery;
+use serde::{Deserialize, Serialize};
 
 /// What counts of a Service.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Service {
     /// Empty for headless ones: their names lead to endpoints.
     pub(crate) addresses: Vec<IpAddr>,
@@ -16,7 +17,7 @@ pub(crate) struct Service {
 }
 
 /// A port of a Service or a slice.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Port {
     pub(crate) name: String,
     /// In lower case, as names have it.
@@ -25,7 +26,7 @@ pub(crate) struct Port {
 }
 
 /// What counts of an EndpointSlice.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Slice {
     pub(crate) service: String,
     pub(crate) ports: Vec<Port>,

@@ -7,13 +7,16 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use daemon::Supervisor;
 use ipnet::IpNet;
 use kube::Client;
-use reconcile::{Controller, Error};
+use reconcile::{Controller, Error, run::until};
+use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::clients::Clients;
-use crate::{Dns, Ports, config, publish};
+use crate::place::{self, Place};
+use crate::source::Source;
+use crate::{Dns, Ports, publish};
 
 /// A DNS server that reports its ports instead of relying on the Service's endpoints.
 pub struct NodeDns {
@@ -21,6 +24,7 @@ pub struct NodeDns {
     publisher: Option<Client>,
     pods: Option<Vec<IpNet>>,
     report: Arc<dyn Fn(Option<Ports>) + Send + Sync>,
+    daemon: Option<Mutex<Supervisor>>,
 }
 
 impl NodeDns {
@@ -36,6 +40,7 @@ impl NodeDns {
             publisher,
             pods: None,
             report: Arc::new(report),
+            daemon: None,
         }
     }
 
@@ -44,6 +49,21 @@ impl NodeDns {
     pub fn only_for(mut self, pods: Vec<IpNet>) -> Self {
         self.pods = Some(pods);
         self
+    }
+
+    /// Serves in a daemon that runs [`crate::run_daemon`], and goes on when this controller stops. The ports of one
+    /// that serves already are reported at once.
+    #[must_use]
+    pub fn in_daemon(mut self, daemon: Supervisor) -> Self {
+        (self.report)(place::ports(&daemon.sockets, self.dns.listen));
+        self.daemon = Some(Mutex::new(daemon));
+        self
+    }
+
+    /// Sets the client of [`Self::new`]'s `publisher`.
+    #[must_use]
+    pub fn published_by(self, publisher: Option<Client>) -> Self {
+        Self { publisher, ..self }
     }
 }
 
@@ -57,22 +77,43 @@ impl Controller for NodeDns {
     /// and to get Nodes. With a publisher and [`Self::only_for`], it must also list and watch them.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let (dns, reader) = (&self.dns, &client);
-        let clients = &Arc::new(Clients::new(self.pods.clone()));
-        let announce = |ports, source: Arc<crate::Source>, forwarder: Arc<crate::Forwarder>| async move {
-            (self.report)(Some(ports));
-            let configuring = config::follow(reader, &dns.node, &forwarder);
+        let source = Source::new(dns, self.pods.clone())?;
+        let mut daemon = match &self.daemon {
+            Some(daemon) => Some(daemon.lock().await),
+            None => None,
+        };
+        let mut place = daemon
+            .as_deref_mut()
+            .map_or_else(Place::local, Place::Daemon);
+        let ports = watch::Sender::new(None);
+        let report = |now| {
+            ports.send_replace(now);
+            (self.report)(now);
+        };
+        let publishing = async {
             let Some(publisher) = &self.publisher else {
-                return configuring.await;
+                return;
             };
             tokio::join!(
-                configuring,
-                clients.follow(reader),
-                publish::keep(publisher, dns, ports, &source.published),
+                source.follow_nodes(reader),
+                publish::keep(publisher, dns, ports.subscribe(), &source.published),
                 publish::prune(publisher, reader, dns, &source),
             );
         };
-        let ended = dns.serve(&client, clients.clone(), &stop, announce).await;
-        (self.report)(None);
+        let following = async {
+            let configuring = source.follow_config(reader, &dns.node);
+            tokio::join!(source.follow(reader), configuring, publishing)
+        };
+        let work = async {
+            tokio::select! {
+                _ = following => Ok(()),
+                ended = place.serve(&source, dns.listen, report) => ended,
+            }
+        };
+        let ended = until(&stop, work).await;
+        if self.daemon.is_none() {
+            (self.report)(None);
+        }
         if let Some(publisher) = self.publisher.as_ref().filter(|_| stop.is_cancelled()) {
             publish::withdraw(publisher, dns).await;
         }

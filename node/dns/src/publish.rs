@@ -11,11 +11,10 @@ use kube::Client;
 use reconcile::call::{self, Propagation, delete_options, text};
 use reconcile::{Error, FailureLog};
 use serde_json::{Value, json};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
-use crate::Dns;
-use crate::serve::Ports;
 use crate::source::Source;
+use crate::{Dns, Ports};
 
 /// Where upstream has it.
 pub(crate) const NAMESPACE: &str = "kube-system";
@@ -31,8 +30,17 @@ const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
 const MANAGER: &str = "pintle-dns";
 
 /// Reconciles the Service and its EndpointSlice for as long as it is polled; `changed` signals that they were modified.
-pub(crate) async fn keep(client: &Client, dns: &Dns, ports: Ports, changed: &Notify) {
+pub(crate) async fn keep(
+    client: &Client,
+    dns: &Dns,
+    mut ports: watch::Receiver<Option<Ports>>,
+    changed: &Notify,
+) {
     let failures = FailureLog::default();
+    // Once bound, they stay the same.
+    let Ok(Some(ports)) = ports.wait_for(Option::is_some).await.map(|it| *it) else {
+        return;
+    };
     loop {
         let published = publish(client, dns, ports).await;
         failures.track("publish the DNS Service", NAME, &published);

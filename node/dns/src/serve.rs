@@ -1,78 +1,31 @@
-//! The DNS request handler and its UDP and TCP listeners.
+//! The DNS request handler.
 
-use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use async_trait::async_trait;
-use hickory_server::Server;
-use hickory_server::net::runtime::Time;
 use hickory_server::proto::op::{Edns, Metadata, OpCode, Query, ResponseCode};
 use hickory_server::proto::rr::{DNSClass, Name, Record, RecordType};
-use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
+use hickory_server::server::{Request, ResponseHandler};
 use hickory_server::zone_handler::MessageResponseBuilder;
+use parking_lot::RwLock;
 use rand::seq::SliceRandom;
-use tokio::net::{TcpListener, UdpSocket};
 
 use crate::clients::Clients;
 use crate::forward::{Forwarder, PAYLOAD, Reply};
-use crate::source::Source;
-use crate::zone::{Answer, alias};
+use crate::zone::{Answer, Zone, alias};
 
-/// How long a connection over TCP may be silent.
-const TCP_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Answers that wait for a slow client.
-const RESPONSE_BUFFER: usize = 16;
 /// Names that stand for names of the cluster that stand for others, and so on.
 const DEPTH: usize = 8;
 
-/// Where the server listens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ports {
-    /// The UDP port.
-    pub udp: u16,
-    /// The TCP port.
-    pub tcp: u16,
-}
-
-/// Binds the sockets and starts serving queries.
-pub(crate) async fn start(
-    listen: SocketAddr,
-    clients: Arc<Clients>,
-    source: Arc<Source>,
-    forwarder: Arc<Forwarder>,
-) -> io::Result<(Server<Handler>, Ports)> {
-    let udp = UdpSocket::bind(listen).await?;
-    let tcp = TcpListener::bind(listen).await?;
-    let ports = Ports {
-        udp: udp.local_addr()?.port(),
-        tcp: tcp.local_addr()?.port(),
-    };
-    let mut server = Server::new(Handler {
-        clients,
-        source,
-        forwarder,
-    });
-    server.register_socket(udp);
-    server.register_listener(tcp, TCP_IDLE_TIMEOUT, RESPONSE_BUFFER);
-    Ok((server, ports))
-}
-
 /// Resolves queries from the zone or through the forwarder.
 pub(crate) struct Handler {
-    clients: Arc<Clients>,
-    source: Arc<Source>,
-    forwarder: Arc<Forwarder>,
+    pub(crate) clients: RwLock<Clients>,
+    pub(crate) zone: RwLock<Zone>,
+    pub(crate) forwarder: Arc<Forwarder>,
 }
 
-#[async_trait]
-impl RequestHandler for Handler {
-    async fn handle_request<R: ResponseHandler, T: Time>(
-        &self,
-        request: &Request,
-        mut out: R,
-    ) -> ResponseInfo {
+impl Handler {
+    pub(crate) async fn handle(&self, request: &Request, mut out: impl ResponseHandler) {
         let mut metadata = Metadata::response_from_request(&request.metadata);
         metadata.recursion_available = true;
         let mut edns = None;
@@ -114,23 +67,13 @@ impl RequestHandler for Handler {
             none,
             &reply.additionals,
         );
-        match out.send_response(response).await {
-            Ok(info) => info,
-            Err(error) => {
-                tracing::debug!(%error, "failed to send DNS response");
-                hickory_server::proto::op::Header {
-                    metadata,
-                    counts: hickory_server::proto::op::HeaderCounts::default(),
-                }
-                .into()
-            }
+        if let Err(error) = out.send_response(response).await {
+            tracing::debug!(%error, "failed to send DNS response");
         }
     }
-}
 
-impl Handler {
     async fn reply(&self, request: &Request, signed: bool, metadata: &mut Metadata) -> Reply {
-        if !self.clients.allows(request.src().ip()) {
+        if !self.clients.read().allows(request.src().ip()) {
             metadata.recursion_available = false;
             return Reply::of(ResponseCode::Refused);
         }
@@ -182,7 +125,7 @@ impl Handler {
 
     /// What the zone says; `None` if the name is not of it.
     fn own(&self, query: &Query) -> Option<Answer> {
-        let zone = self.source.zone.read();
+        let zone = self.zone.read();
         zone.has(&query.name)
             .then(|| zone.answer(&query.name, query.query_type))
     }
@@ -197,7 +140,7 @@ impl Handler {
             _ => (ResponseCode::NXDomain, Vec::new(), Vec::new()),
         };
         let authorities = if answers.is_empty() {
-            vec![self.source.zone.read().authority()]
+            vec![self.zone.read().authority()]
         } else {
             Vec::new()
         };
@@ -216,7 +159,7 @@ impl Handler {
             return None;
         }
         let address = address(&query.name)?;
-        let answers = self.source.zone.read().names(&query.name, address);
+        let answers = self.zone.read().names(&query.name, address);
         (!answers.is_empty()).then(|| Reply {
             answers,
             ..Reply::of(ResponseCode::NoError)

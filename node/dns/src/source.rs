@@ -1,75 +1,161 @@
-//! Informers that keep the DNS zone in sync with Services, EndpointSlices and Namespaces.
+//! The informers, and `resolv.conf`, from which the updates of a server are made.
 
-use std::net::IpAddr;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
 
-use futures::future::join3;
-use hickory_server::proto::ProtoError;
-use k8s_openapi::api::core::v1::{Namespace, Service as ServiceObject};
+use ipnet::IpNet;
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Node, Service as ServiceObject};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
-use parking_lot::RwLock;
+use parking_lot::Mutex;
+use reconcile::Error;
 use reconcile::informer::{self, Change, Key, Store};
 use tokio::sync::Notify;
 
+use crate::forward::resolv;
 use crate::model::{Service, Slice};
-use crate::publish;
+use crate::update::{Settings, Update, ZoneChange};
 use crate::zone::Zone;
+use crate::{Dns, config, publish};
 
-/// The zone, and the informer state that it is built from.
+/// How long a handover waits for the ConfigMap, which a node may not be allowed to read.
+const CONFIG_TIMEOUT: Duration = Duration::from_secs(5);
+
 pub(crate) struct Source {
-    pub(crate) zone: RwLock<Zone>,
+    /// There is a new update.
+    pub(crate) changed: Notify,
     /// What this server has published was changed.
     pub(crate) published: Notify,
     /// The same, for the task that deletes the EndpointSlices of failed servers.
     pub(crate) peers_changed: Notify,
+    settings: Settings,
+    resolv_conf: PathBuf,
+    /// The addresses of this server, which it never forwards to.
+    own: [IpAddr; 2],
     services: Store<Service>,
     slices: Store<Slice>,
     namespaces: Store<()>,
+    config_maps: Store<ConfigMap>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// What has changed since the last update.
+    pending: Update,
+    config: Option<config::Data>,
+    resolvers: Vec<SocketAddr>,
+    /// By name; `None` until they have been listed.
+    nodes: Option<BTreeMap<String, Vec<IpAddr>>>,
+    have_nodes_changed: bool,
 }
 
 impl Source {
-    /// Creates a source with an empty zone.
-    pub(crate) fn new(zone: &str, server: IpAddr) -> Result<Self, ProtoError> {
-        Ok(Self {
-            zone: RwLock::new(Zone::new(zone, server)?),
+    pub(crate) fn new(dns: &Dns, pods: Option<Vec<IpNet>>) -> Result<Self, Error> {
+        let invalid =
+            |error| Error::Malformed(format!("invalid cluster domain {:?}: {error}", dns.zone));
+        Zone::new(&dns.zone, dns.cluster_ip).map_err(invalid)?;
+        let source = Self {
+            changed: Notify::new(),
             published: Notify::new(),
             peers_changed: Notify::new(),
+            settings: Settings {
+                zone: dns.zone.clone(),
+                cluster_ip: dns.cluster_ip,
+                pods,
+            },
+            resolv_conf: dns.resolv_conf.clone(),
+            own: [dns.listen.ip(), dns.cluster_ip],
             services: Store::default(),
             slices: Store::default(),
             namespaces: Store::default(),
-        })
+            config_maps: Store::default(),
+            state: Mutex::default(),
+        };
+        source.read_resolvers();
+        Ok(source)
     }
 
-    /// Follows the server for as long as it is polled.
+    /// Follows the zone and the host's resolvers for as long as it is polled.
     pub(crate) async fn follow(&self, client: &Client) {
-        join3(
+        tokio::join!(
             informer::follow(
                 Api::<ServiceObject>::all(client.clone()),
                 informer::config(),
                 self.services.clone(),
                 Service::of,
-                |change| self.service(change),
+                |change| self.record(change, service_change),
             ),
             informer::follow(
                 Api::<EndpointSlice>::all(client.clone()),
                 informer::config(),
                 self.slices.clone(),
                 Slice::of,
-                |change| self.slice(change),
+                |change| self.record(change, slice_change),
             ),
             informer::follow(
                 Api::<Namespace>::all(client.clone()),
                 informer::config(),
                 self.namespaces.clone(),
                 |_| (),
-                |change| match change {
-                    Change::Applied(key, _) => self.zone.write().set_namespace(&key.name, true),
-                    Change::Deleted(key, _) => self.zone.write().set_namespace(&key.name, false),
-                    Change::Synced => {}
-                },
+                |change| self.record(change, namespace_change),
             ),
-        )
-        .await;
+            async {
+                loop {
+                    tokio::time::sleep(resolv::RELOAD_INTERVAL).await;
+                    self.read_resolvers();
+                }
+            },
+        );
+    }
+
+    /// Follows the ConfigMap for as long as it is polled.
+    pub(crate) async fn follow_config(&self, client: &Client, node: &str) {
+        let apply = |data: config::Data| {
+            let mut state = self.state.lock();
+            (state.config, state.pending.config) = (Some(data.clone()), Some(data));
+            self.changed.notify_one();
+        };
+        config::follow(client, node, &self.config_maps, apply).await;
+    }
+
+    /// Follows the nodes' addresses. Only a server that other nodes fall back to needs them.
+    pub(crate) async fn follow_nodes(&self, client: &Client) {
+        if self.settings.pods.is_none() {
+            return;
+        }
+        let addresses = |node: Node| -> Vec<IpAddr> {
+            let all = node
+                .status
+                .and_then(|it| it.addresses)
+                .into_iter()
+                .flatten();
+            all.filter_map(|it| it.address.parse().ok()).collect()
+        };
+        let store: Store<Vec<IpAddr>> = Store::default();
+        let apply = |change: Change<Vec<IpAddr>>| {
+            let mut state = self.state.lock();
+            let is_new = match (change, &mut state.nodes) {
+                (Change::Synced, nodes) => {
+                    let all = store.all().into_iter();
+                    *nodes = Some(all.map(|(key, it)| (key.name, it.to_vec())).collect());
+                    true
+                }
+                (Change::Applied(key, new), Some(nodes)) => {
+                    nodes.insert(key.name, new.to_vec()).as_ref() != Some(&*new)
+                }
+                (Change::Deleted(key, _), Some(nodes)) => nodes.remove(&key.name).is_some(),
+                (_, None) => false,
+            };
+            if is_new {
+                state.have_nodes_changed = true;
+                self.changed.notify_one();
+            }
+        };
+        let api = Api::all(client.clone());
+        informer::follow(api, informer::config(), store.clone(), addresses, apply).await;
     }
 
     /// Waits until all names of the start are known.
@@ -79,35 +165,95 @@ impl Source {
         self.namespaces.synced().await;
     }
 
-    fn service(&self, change: Change<Service>) {
-        let (key, service) = match change {
-            Change::Applied(key, service) => (key, Some(service)),
-            Change::Deleted(key, _) => (key, None),
-            Change::Synced => return,
-        };
-        self.zone.write().set_service(&key, service);
-        self.update_zone(&key);
+    /// Waits for the ConfigMap, for a limited time.
+    pub(crate) async fn configured(&self) {
+        _ = tokio::time::timeout(CONFIG_TIMEOUT, self.config_maps.synced()).await;
     }
 
-    fn slice(&self, change: Change<Slice>) {
-        let (key, slice, there) = match change {
-            Change::Applied(key, slice) => (key, slice, true),
-            Change::Deleted(key, slice) => (key, slice, false),
-            Change::Synced => return,
-        };
-        let service = Key {
-            namespace: key.namespace,
-            name: slice.service.clone(),
-        };
-        let content = there.then(|| slice.clone());
-        self.zone.write().set_slice(&service, &key.name, content);
-        self.update_zone(&service);
+    /// What has changed since the last call, or all there is. The zone must be [`Self::synced`].
+    pub(crate) fn take(&self, is_whole: bool) -> Update {
+        let mut state = self.state.lock();
+        let mut update = std::mem::take(&mut state.pending);
+        if std::mem::take(&mut state.have_nodes_changed) || is_whole {
+            let nodes = state.nodes.as_ref();
+            update.nodes = nodes.map(|it| it.values().flatten().copied().collect());
+        }
+        if is_whole {
+            let all = whole(&self.services, service_change)
+                .chain(whole(&self.slices, slice_change))
+                .chain(whole(&self.namespaces, namespace_change));
+            update.changes = all.collect();
+            update.settings = Some(self.settings.clone());
+            update.config.clone_from(&state.config);
+            update.resolvers = Some(state.resolvers.clone());
+        }
+        update
     }
 
-    fn update_zone(&self, service: &Key) {
-        if service.namespace == publish::NAMESPACE && service.name == publish::NAME {
+    fn read_resolvers(&self) {
+        let resolvers = resolv::read(&self.resolv_conf, &self.own);
+        let mut state = self.state.lock();
+        if state.resolvers != resolvers {
+            state.pending.resolvers = Some(resolvers.clone());
+            state.resolvers = resolvers;
+            self.changed.notify_one();
+        }
+    }
+
+    fn record<T>(&self, change: Change<T>, convert: Convert<T>) {
+        let change = match change {
+            Change::Applied(key, object) => convert(key, &object, true),
+            Change::Deleted(key, object) => convert(key, &object, false),
+            Change::Synced => return,
+        };
+        if let ZoneChange::Service {
+            namespace,
+            name: service,
+            ..
+        }
+        | ZoneChange::Slice {
+            namespace, service, ..
+        } = &change
+            && namespace == publish::NAMESPACE
+            && service == publish::NAME
+        {
             self.published.notify_one();
             self.peers_changed.notify_one();
         }
+        // The first update is a whole one.
+        if self.services.is_synced() && self.slices.is_synced() && self.namespaces.is_synced() {
+            self.state.lock().pending.changes.push(change);
+            self.changed.notify_one();
+        }
     }
+}
+
+/// Takes an object, and whether it exists.
+type Convert<T> = fn(Key, &T, bool) -> ZoneChange;
+
+fn whole<T>(store: &Store<T>, convert: Convert<T>) -> impl Iterator<Item = ZoneChange> {
+    let all = store.all().into_iter();
+    all.map(move |(key, object)| convert(key, &object, true))
+}
+
+fn service_change(key: Key, service: &Service, exists: bool) -> ZoneChange {
+    ZoneChange::Service {
+        namespace: key.namespace,
+        name: key.name,
+        service: exists.then(|| service.clone()),
+    }
+}
+
+fn slice_change(key: Key, slice: &Slice, exists: bool) -> ZoneChange {
+    ZoneChange::Slice {
+        namespace: key.namespace,
+        name: key.name,
+        service: slice.service.clone(),
+        slice: exists.then(|| slice.clone()),
+    }
+}
+
+fn namespace_change(key: Key, (): &(), exists: bool) -> ZoneChange {
+    let name = key.name;
+    ZoneChange::Namespace { name, exists }
 }

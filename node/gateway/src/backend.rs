@@ -74,6 +74,21 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
+    pub(crate) fn new(is_http2: bool) -> Arc<Self> {
+        Arc::new(Self {
+            is_http2,
+            ..Self::default()
+        })
+    }
+
+    pub(crate) fn endpoints(&self) -> Vec<SocketAddr> {
+        self.endpoints.read().clone()
+    }
+
+    pub(crate) fn set_endpoints(&self, endpoints: Vec<SocketAddr>) {
+        *self.endpoints.write() = endpoints;
+    }
+
     /// The next endpoint in turn, preferably not one that has `failed`.
     pub(crate) fn next(&self, failed: &[SocketAddr]) -> Option<SocketAddr> {
         let endpoints = self.endpoints.read();
@@ -107,10 +122,7 @@ impl Backends {
         {
             return found;
         }
-        let backend = Arc::new(Backend {
-            is_http2,
-            ..Backend::default()
-        });
+        let backend = Backend::new(is_http2);
         let ports = self.0.entry(service.clone()).or_default();
         ports.push((port.to_owned(), Arc::downgrade(&backend)));
         backend
@@ -153,7 +165,7 @@ impl Backends {
                 endpoints.sort_unstable();
                 endpoints.dedup();
                 if let Some(backend) = backend.upgrade() {
-                    *backend.endpoints.write() = endpoints;
+                    backend.set_endpoints(endpoints);
                 }
             }
         }

@@ -2,15 +2,24 @@
 
 use std::sync::Arc;
 
+use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{ClientHello, ParsedCertificate};
 use rustls::sign::CertifiedKey;
+use serde::{Deserialize, Serialize};
 
 /// A certificate chain with its key.
-#[derive(Clone, Debug)]
-pub(crate) struct Certificate(Arc<CertifiedKey>);
+#[derive(Clone)]
+pub(crate) struct Certificate(Arc<CertifiedKey>, Arc<Pem>);
+
+/// The two as a Secret has them.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Pem {
+    chain: ByteString,
+    key: ByteString,
+}
 
 impl PartialEq for Certificate {
     fn eq(&self, other: &Self) -> bool {
@@ -20,18 +29,27 @@ impl PartialEq for Certificate {
 
 impl Certificate {
     pub(crate) fn of(secret: Secret) -> Result<Self, String> {
-        let data = secret.data.unwrap_or_default();
-        let field = |name: &str| data.get(name).map_or(&[][..], |it| &it.0);
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(field("tls.crt")).collect();
+        let mut data = secret.data.unwrap_or_default();
+        let mut field = |name: &str| data.remove(name).unwrap_or_default();
+        let (chain, key) = (field("tls.crt"), field("tls.key"));
+        Self::parse(Arc::new(Pem { chain, key }))
+    }
+
+    pub(crate) fn parse(pem: Arc<Pem>) -> Result<Self, String> {
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem.chain.0).collect();
         let chain = chain.ok().filter(|it| !it.is_empty());
         let chain = chain.ok_or("tls.crt has no certificate in PEM format")?;
-        let key = PrivateKeyDer::from_pem_slice(field("tls.key"));
+        let key = PrivateKeyDer::from_pem_slice(&pem.key.0);
         let key = key.map_err(|_| "tls.key has no private key in PEM format")?;
         let certified =
             CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
         let certified = certified
             .map_err(|error| format!("tls.crt and tls.key are no usable pair: {error}"))?;
-        Ok(Self(Arc::new(certified)))
+        Ok(Self(Arc::new(certified), pem))
+    }
+
+    pub(crate) fn pem(&self) -> &Arc<Pem> {
+        &self.1
     }
 
     fn is_valid_for(&self, name: &str) -> bool {

@@ -4,32 +4,40 @@ use http::header::HOST;
 use http::request::Parts;
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri};
+use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Default)]
+use crate::plain;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Filters {
     pub(crate) request_headers: HeaderChanges,
     pub(crate) response_headers: HeaderChanges,
     pub(crate) redirect: Option<Redirect>,
+    #[serde(with = "plain")]
     pub(crate) host: Option<HeaderValue>,
     pub(crate) path: Option<PathChange>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct HeaderChanges {
+    #[serde(with = "plain")]
     pub(crate) set: Vec<(HeaderName, HeaderValue)>,
+    #[serde(with = "plain")]
     pub(crate) add: Vec<(HeaderName, HeaderValue)>,
+    #[serde(with = "plain")]
     pub(crate) remove: Vec<HeaderName>,
 }
 
 /// Both hold a valid path without a query.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum PathChange {
     Full(String),
     Prefix(String),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Redirect {
+    #[serde(with = "plain")]
     pub(crate) status: StatusCode,
     pub(crate) is_https: Option<bool>,
     pub(crate) host: Option<String>,

@@ -16,6 +16,7 @@ use crate::certificate::Certificate;
 use crate::objects::{self, ingress, route};
 use crate::source::Snapshot;
 use crate::table::Table;
+use crate::update::{Decoder, Encoder};
 
 #[derive(Default)]
 pub(crate) struct Objects {
@@ -141,9 +142,16 @@ impl Objects {
             .insert(key(name), Arc::new(Certificate::of(secret)));
     }
 
+    /// The table is the one that a daemon would have.
     pub(crate) fn build(&self) -> (Table, Outcome) {
-        let mut backends = Backends::default();
-        let built = build(&self.snapshot, &mut backends);
+        let (table, outcome) = self.build_with(&mut Backends::default());
+        let update = serde_json::to_vec(&Encoder::default().encode(&Arc::new(table), true));
+        let table = Decoder::default().decode(serde_json::from_slice(&update.unwrap()).unwrap());
+        (table.unwrap().unwrap(), outcome)
+    }
+
+    pub(crate) fn build_with(&self, backends: &mut Backends) -> (Table, Outcome) {
+        let built = build(&self.snapshot, backends);
         backends.refresh(&self.slices);
         built
     }

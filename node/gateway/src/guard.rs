@@ -6,15 +6,18 @@
 
 use percent_encoding::percent_decode_str;
 use reconcile::informer::Key;
+use serde::{Deserialize, Serialize};
 
+use crate::plain;
 use crate::rule::{PathMatch, Rule};
 
 /// The characters that make a path a regular expression or a glob. A dot alone does not.
 const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '\\', '$', '^', '|', '*', '+', '?', '{'];
 
 /// The requests of one rule of an Ingress.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Guard {
+    #[serde(with = "plain")]
     service: Option<Key>,
     /// In canonical form.
     path: String,
@@ -23,7 +26,7 @@ pub(crate) struct Guard {
 }
 
 /// Which paths that begin with a guard's path it covers.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 enum Extent {
     Exact,
     Segments,

@@ -2,8 +2,10 @@
 
 use std::collections::HashMap;
 
+use serde::{Deserialize, Serialize};
+
 /// Values by host pattern: a name, `*.suffix`, or the empty string for all hosts.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct HostMap<T>(HashMap<Box<str>, T>);
 
 /// How a pattern matches a host.
@@ -50,6 +52,23 @@ impl<T> HostMap<T> {
 
     pub(crate) fn best(&self, host: &str) -> Option<&T> {
         self.matching(host).next().map(|it| it.1)
+    }
+
+    pub(crate) fn map<U>(&self, mut convert: impl FnMut(&T) -> U) -> HostMap<U> {
+        let all = self.0.iter();
+        HostMap(
+            all.map(|(key, value)| (key.clone(), convert(value)))
+                .collect(),
+        )
+    }
+
+    pub(crate) fn try_map<U, E>(
+        self,
+        mut convert: impl FnMut(T) -> Result<U, E>,
+    ) -> Result<HostMap<U>, E> {
+        let all = self.0.into_iter();
+        let all = all.map(|(key, value)| Ok((key, convert(value)?)));
+        all.collect::<Result<_, E>>().map(HostMap)
     }
 
     pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {

@@ -1,11 +1,11 @@
 //! The built-in HTTP proxy, which serves Ingresses and Gateway API's routes from one routing table.
 //!
 //! ```text
-//! informers ─▶ build ─┬▶ table, swapped atomically ─▶ proxy: one thread per core ─▶ endpoints
+//! informers ─▶ build ─┬▶ table ─▶ update ─▶ proxy, in a daemon: one thread per core ─▶ endpoints
 //!                     └▶ outcome ─▶ status, on the leader ◀── the ports that each server has opened
 //! ```
 //! It runs on servers, so that the Secrets of certificates never reach other nodes. Until an Ingress or a Gateway of
-//! its class exists, it has no socket and no thread.
+//! its class exists, it has no socket and no process.
 
 mod backend;
 mod build;
@@ -17,34 +17,43 @@ mod guard;
 mod host;
 mod install;
 mod objects;
+mod place;
+mod plain;
+mod ports;
 mod proxy;
+mod regexes;
 mod rule;
 mod source;
 mod status;
 mod table;
+mod update;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use addons::annotations::NodeAnnotations;
+use addons::host_ports::{GATEWAY_ANNOTATION as ANNOTATION, HostPorts};
 use addons::informer::RETRY_INTERVAL;
 use api::ingress::CONTROLLER;
 use async_trait::async_trait;
+use daemon::Supervisor;
 use kube::Client;
 use reconcile::{Controller, Error, run::until};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
 use backend::Backends;
 pub use install::{INGRESS_CLASS, install_gateway_api};
-use proxy::Proxy;
+use place::Place;
+pub use place::run_daemon;
+use ports::Ports;
+pub use proxy::workers;
 use source::Source;
+use update::Encoder;
 
 const GROUP: &str = "gateway.networking.k8s.io";
-/// The Node annotation with a [`PortReport`].
-const ANNOTATION: &str = "pintle.io/gateway-ports";
 
-/// For each port, why it could not be opened; empty if it was.
+/// The Node's annotation: for each port, why it could not be opened; empty if it was.
 type PortReport = BTreeMap<u16, String>;
 
 /// The APIs that are served.
@@ -68,30 +77,83 @@ pub struct Gateway {
     pub leading: watch::Receiver<bool>,
 }
 
+/// A gateway whose proxy is a daemon.
+struct InDaemon {
+    gateway: Gateway,
+    daemon: Mutex<Supervisor>,
+    owners: HostPorts,
+}
+
 impl Gateway {
-    async fn serve(&self, client: &Client, outcomes: watch::Sender<Arc<build::Outcome>>) {
+    /// This gateway, with its proxy in a daemon that runs [`run_daemon`] and goes on when the controller stops. It opens
+    /// only the ports that `owners` gives it.
+    #[must_use]
+    pub fn in_daemon(self, daemon: Supervisor, owners: HostPorts) -> impl Controller {
+        InDaemon {
+            gateway: self,
+            daemon: Mutex::new(daemon),
+            owners,
+        }
+    }
+
+    async fn run_in(
+        &self,
+        (place, owners): (Place<'_>, &HostPorts),
+        client: &Client,
+        stop: &CancellationToken,
+    ) -> Result<(), Error> {
+        let (sender, outcomes) = watch::channel(Arc::default());
+        let work = async {
+            let writing = status::write(client, outcomes, self.leading.clone());
+            tokio::join!(self.serve(place, owners, client, sender), writing);
+            Ok(())
+        };
+        until(stop, work).await
+    }
+
+    async fn serve(
+        &self,
+        mut place: Place<'_>,
+        owners: &HostPorts,
+        client: &Client,
+        outcomes: watch::Sender<Arc<build::Outcome>>,
+    ) {
         let mut source = Source::new(client, self.apis);
-        let mut backends = Backends::default();
-        let mut proxy = Proxy::new(self.reserved_ports.clone());
+        let (mut backends, mut encoder) = (Backends::default(), Encoder::default());
+        let mut table = Arc::<table::Table>::default();
+        let reserved = &self.reserved_ports;
+        let ports = Ports { reserved, owners };
+        owners.restored().await;
         loop {
-            if let Some(snapshot) = source.changed_snapshot().await {
-                let (table, outcome) = build::build(&snapshot, &mut backends);
-                // Before the swap, so that a new route has its endpoints.
-                source.refresh_endpoints(&backends, true);
-                proxy.set_table(table);
-                outcomes.send_replace(Arc::new(outcome));
-            }
-            source.refresh_endpoints(&backends, false);
+            let outcome = source.changed_snapshot().await.map(|snapshot| {
+                let (built, outcome) = build::build(&snapshot, &mut backends);
+                table = Arc::new(built);
+                outcome
+            });
+            source.refresh_endpoints(&backends, outcome.is_some());
             let mut retry = None;
             if let Some(annotations) = &self.annotations {
-                let report = proxy.sync_ports();
+                let mut report =
+                    ports.sync(&table.ports.keys().copied().collect(), place.sockets());
+                let is_served = place.update(&table, &mut encoder).await;
+                ports.release(&report);
+                for cause in report.values_mut().filter(|it| it.is_empty() && !is_served) {
+                    "the gateway does not start; see the node's log".clone_into(cause);
+                }
                 retry = report
                     .values()
                     .any(|it| !it.is_empty())
                     .then_some(RETRY_INTERVAL);
                 annotations.set(ANNOTATION, Some(&report).filter(|it| !it.is_empty()));
             }
-            source.changes.wait(retry).await;
+            // After the update, so that a route is served by the time its status says so.
+            if let Some(outcome) = outcome {
+                outcomes.send_replace(Arc::new(outcome));
+            }
+            tokio::select! {
+                () = source.changes.wait(retry) => {}
+                () = place.exited() => {}
+            }
         }
     }
 }
@@ -103,12 +165,21 @@ impl Controller for Gateway {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let (sender, outcomes) = watch::channel(Arc::default());
-        let work = async {
-            let writing = status::write(&client, outcomes, self.leading.clone());
-            tokio::join!(self.serve(&client, sender), writing);
-            Ok(())
-        };
-        until(&stop, work).await
+        let owners = HostPorts::default();
+        self.run_in((Place::local(), &owners), &client, &stop).await
+    }
+}
+
+#[async_trait]
+impl Controller for InDaemon {
+    fn name(&self) -> &'static str {
+        self.gateway.name()
+    }
+
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let mut daemon = self.daemon.lock().await;
+        daemon.forget_updates();
+        let place = (Place::Daemon(&mut daemon), &self.owners);
+        self.gateway.run_in(place, &client, &stop).await
     }
 }

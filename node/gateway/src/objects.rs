@@ -3,7 +3,6 @@
 mod filters;
 pub(crate) mod gateway;
 pub(crate) mod ingress;
-mod regexes;
 pub(crate) mod route;
 
 use jiff::Timestamp;

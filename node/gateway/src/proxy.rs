@@ -15,29 +15,27 @@ mod retry;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::RwLock;
 use reconcile::FailureLog;
 use rustix::process::{Resource, getrlimit};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
-use tokio::task::{AbortHandle, JoinSet};
-use tokio_util::sync::CancellationToken;
+use tokio::task::JoinSet;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::PortReport;
 use crate::table::Table;
 use pool::Pool;
 
 /// The most client connections. More wait in the kernel's queue.
 const MAX_CONNECTIONS: u64 = 10_000;
 const MAX_WORKERS: usize = 16;
-const BACKLOG: u32 = 4096;
 /// The delay after a failed accept, which is usually a lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The most bytes of a message's header, and of a connection's buffer in each direction.
@@ -45,15 +43,17 @@ const BUFFER_SIZE: u32 = 64 << 10;
 /// The most fields of an HTTP/1 message's header.
 const MAX_HEADERS: usize = 1000;
 
-type SharedTable = Arc<RwLock<Table>>;
+type SharedTable = Arc<RwLock<Arc<Table>>>;
 
 /// Dropping it closes all sockets and ends its threads.
 pub(crate) struct Proxy {
     table: SharedTable,
-    reserved_ports: Vec<u16>,
+    worker_count: usize,
     workers: Arc<[Worker]>,
+    max_connections: u32,
     connections: Arc<Semaphore>,
-    listeners: BTreeMap<u16, AbortHandle>,
+    is_draining: Arc<AtomicBool>,
+    listeners: BTreeMap<u16, DropGuard>,
     tasks: JoinSet<()>,
     stop: CancellationToken,
 }
@@ -63,77 +63,77 @@ struct Worker {
     pool: Arc<Pool>,
 }
 
+/// How many threads should serve connections on this machine.
+#[must_use]
+pub fn workers() -> usize {
+    // The backends run on this machine too. With a worker on every core they preempt each other, and a request costs
+    // more CPU time.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (cores - 1).clamp(1, MAX_WORKERS)
+}
+
 impl Proxy {
-    pub(crate) fn new(reserved_ports: Vec<u16>) -> Self {
+    pub(crate) fn new(worker_count: usize) -> Self {
         // Each may have a connection to a backend, and the rest of the process needs descriptors too.
         let share = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX) / 4;
+        let max_connections = share.min(MAX_CONNECTIONS) as u32;
         Self {
             table: Arc::default(),
-            reserved_ports,
+            worker_count,
             workers: Arc::default(),
-            connections: Arc::new(Semaphore::new(share.min(MAX_CONNECTIONS) as usize)),
+            max_connections,
+            connections: Arc::new(Semaphore::new(max_connections as usize)),
+            is_draining: Arc::default(),
             listeners: BTreeMap::new(),
             tasks: JoinSet::new(),
             stop: CancellationToken::new(),
         }
     }
 
-    pub(crate) fn set_table(&self, table: Table) {
+    pub(crate) fn set_table(&self, table: impl Into<Arc<Table>>) {
         // The old one is freed after the lock is released.
-        let _old = std::mem::replace(&mut *self.table.write(), table);
+        let _old = std::mem::replace(&mut *self.table.write(), table.into());
     }
 
-    /// Opens the table's ports and closes the others, whose connections go on.
-    pub(crate) fn sync_ports(&mut self) -> PortReport {
-        let ports: Vec<u16> = self.table.read().ports.keys().copied().collect();
-        self.listeners.retain(|port, listener| {
-            if !ports.contains(port) {
-                listener.abort();
-            }
-            ports.contains(port)
-        });
+    pub(crate) fn ports(&self) -> BTreeSet<u16> {
+        self.listeners.keys().copied().collect()
+    }
+
+    /// Stops accepting on a port. Its connections go on.
+    pub(crate) fn close(&mut self, port: u16) {
+        self.listeners.remove(&port);
         while self.tasks.try_join_next().is_some() {}
-        let open = |port| {
-            (
-                port,
-                self.open(port)
-                    .err()
-                    .map(|it| it.to_string())
-                    .unwrap_or_default(),
-            )
-        };
-        ports.into_iter().map(open).collect()
     }
 
-    fn open(&mut self, port: u16) -> io::Result<()> {
-        if self.reserved_ports.contains(&port) {
-            return Err(io::Error::other("reserved for Pintle"));
+    /// Closes all ports, and asks each client to reconnect after its next request. The future completes when all have.
+    pub(crate) fn drain(&mut self) -> impl Future<Output = ()> + use<> {
+        self.listeners.clear();
+        self.is_draining.store(true, Ordering::Relaxed);
+        let mut accepting = std::mem::take(&mut self.tasks);
+        let (connections, all) = (self.connections.clone(), self.max_connections);
+        async move {
+            while accepting.join_next().await.is_some() {}
+            _ = connections.acquire_many(all).await;
         }
-        if !self.listeners.contains_key(&port) {
-            let socket = TcpSocket::new_v4()?;
-            socket.set_reuseaddr(true)?;
-            socket.bind(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)))?;
-            self.serve(port, socket.listen(BACKLOG)?)?;
-        }
-        Ok(())
     }
 
     /// Serves the routes of `port` on a socket.
-    fn serve(&mut self, port: u16, listener: TcpListener) -> io::Result<()> {
+    pub(crate) fn serve(&mut self, port: u16, listener: TcpListener) -> io::Result<()> {
         if self.workers.is_empty() {
-            // The backends run on this machine too. With a worker on every core they preempt each other, and a
-            // request costs more CPU time.
-            let cores = std::thread::available_parallelism().map_or(1, usize::from);
-            let workers =
-                (0..(cores - 1).clamp(1, MAX_WORKERS)).map(|_| Worker::start(self.stop.clone()));
+            let workers = (0..self.worker_count.max(1)).map(|_| Worker::start(self.stop.clone()));
             self.workers = workers.collect::<io::Result<_>>()?;
         }
-        let site = Arc::new(connection::Site::new(port, self.table.clone())?);
+        let site = connection::Site::new(port, self.table.clone(), self.is_draining.clone());
+        let (site, closed) = (Arc::new(site?), CancellationToken::new());
+        self.listeners.insert(port, closed.clone().drop_guard());
         let (workers, connections) = (self.workers.clone(), self.connections.clone());
         let accepting = async move {
             let failures = FailureLog::default();
             for worker in workers.iter().cycle() {
-                let accepted = listener.accept().await;
+                // Only here, so that every accepted connection is served.
+                let Some(accepted) = closed.run_until_cancelled(listener.accept()).await else {
+                    return;
+                };
                 let (stream, client) = match accepted.and_then(|it| Ok((it.0.into_std()?, it.1))) {
                     Ok(accepted) => accepted,
                     Err(error) => {
@@ -155,7 +155,7 @@ impl Proxy {
                 });
             }
         };
-        self.listeners.insert(port, self.tasks.spawn(accepting));
+        self.tasks.spawn(accepting);
         Ok(())
     }
 }

@@ -7,10 +7,12 @@ use http::request::Parts;
 use http::{HeaderName, Method};
 use reconcile::informer::Key;
 use regex::bytes::Regex;
+use serde::{Deserialize, Serialize};
 
 use crate::filter::Filters;
+use crate::plain::{self, Plain};
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Rule {
     /// Any of them suffices.
     pub(crate) matches: Box<[Match]>,
@@ -24,34 +26,38 @@ pub(crate) struct Rule {
     pub(crate) is_fallback: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct BackendRef {
     /// `None` if it is not a Service.
+    #[serde(with = "plain")]
     pub(crate) service: Option<Key>,
     pub(crate) port: ServicePort,
     pub(crate) weight: u32,
     pub(crate) filters: Option<Box<Filters>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum ServicePort {
     Number(i32),
     Name(String),
 }
 
 /// Conditions that must all hold.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Match {
     pub(crate) path: PathMatch,
+    #[serde(with = "plain")]
     pub(crate) method: Option<Method>,
+    #[serde(with = "plain")]
     pub(crate) headers: Box<[(HeaderName, Pattern)]>,
+    #[serde(with = "plain")]
     pub(crate) query: Box<[(String, Pattern)]>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum PathMatch {
     Exact(Box<str>),
-    Regex(Regex),
+    Regex(#[serde(with = "plain")] Regex),
     /// Whole segments, without a trailing slash.
     Prefix(Box<str>),
 }
@@ -89,6 +95,25 @@ impl Pattern {
         match self {
             Self::Exact(text) => text.as_bytes() == value,
             Self::Regex(regex) => regex.is_match(value),
+        }
+    }
+}
+
+/// Whether it is a regular expression, and its text.
+impl Plain for Pattern {
+    type Form = (bool, String);
+
+    fn to_form(&self) -> Self::Form {
+        match self {
+            Self::Exact(text) => (false, text.clone()),
+            Self::Regex(regex) => (true, regex.to_form()),
+        }
+    }
+
+    fn from_form((is_regex, text): Self::Form) -> Option<Self> {
+        match is_regex {
+            true => Regex::from_form(text).map(Self::Regex),
+            false => Some(Self::Exact(text)),
         }
     }
 }

@@ -1,15 +1,18 @@
 //! The informers. Only Ingresses, Gateways and GatewayClasses are watched until one of them is Pintle's.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
 use addons::informer::{Changes, Informer, in_process};
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::networking::v1::IngressClass;
-use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
-use kube::{Api, Client, ResourceExt as _};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
+use kube::runtime::watcher::Config;
+use kube::{Api, Client, Resource, ResourceExt as _};
 use reconcile::informer::{Key, Store};
+use serde::de::DeserializeOwned;
 
 use crate::backend::{self, Backends, PortInfo, Slice};
 use crate::certificate::Certificate;
@@ -19,7 +22,7 @@ use crate::objects::route::{self, Route};
 use crate::objects::{self, Object};
 use crate::{Apis, CONTROLLER, GROUP};
 
-/// How long the first table waits for a kind whose CRD may be missing.
+/// After this time without a first list, a custom kind is checked for whether it can be listed at all.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Objects by key.
@@ -43,6 +46,8 @@ pub(crate) struct Snapshot {
 pub(crate) struct Source {
     pub(crate) changes: Changes,
     client: Client,
+    apis: Apis,
+    is_started: bool,
     ingresses: Slot<Object<Ingress>>,
     /// For Pintle's, whether it is the default.
     ingress_classes: Slot<Option<bool>>,
@@ -61,12 +66,46 @@ pub(crate) struct Source {
 /// An informer that may not have been started.
 struct Slot<T>(Option<Informer<T>>);
 
-impl<T> Slot<T> {
-    /// Starts it if needed, and then waits for its first list.
-    async fn ensure(&mut self, start: impl FnOnce() -> Informer<T>) {
+impl<T: PartialEq + Send + Sync + 'static> Slot<T> {
+    /// Starts it if needed, and then waits for its first list. A table without it would replace a complete one that a
+    /// daemon still serves.
+    async fn ensure<K>(
+        &mut self,
+        (changes, client): (&Changes, &Client),
+        config: Config,
+        extract: fn(K) -> T,
+    ) where
+        K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
+    {
         if self.0.is_none() {
-            let informer = self.0.insert(start());
-            _ = tokio::time::timeout(SYNC_TIMEOUT, informer.synced()).await;
+            let informer = changes.watch(Api::all(client.clone()), config, extract);
+            self.0.insert(informer).synced().await;
+        }
+    }
+
+    /// The same for a kind of Gateway API, which counts as empty while its CRD is missing or broken.
+    async fn ensure_custom(
+        &mut self,
+        (changes, client): (&Changes, &Client),
+        (version, plural): (&str, &str),
+        extract: fn(DynamicObject) -> T,
+    ) {
+        if self.0.is_some() {
+            return;
+        }
+        let api = custom(client, version, plural);
+        let informer = self
+            .0
+            .insert(changes.watch(api.clone(), in_process(), extract));
+        while tokio::time::timeout(SYNC_TIMEOUT, informer.synced())
+            .await
+            .is_err()
+        {
+            let listed = api.list(&ListParams::default().limit(1)).await;
+            if matches!(listed, Err(kube::Error::Api(status)) if ![429, 503, 504].contains(&status.code))
+            {
+                return;
+            }
         }
     }
 
@@ -81,27 +120,10 @@ impl<T> Slot<T> {
 
 impl Source {
     pub(crate) fn new(client: &Client, apis: Apis) -> Self {
-        let changes = Changes::default();
-        let watch_ingresses =
-            || changes.watch(Api::all(client.clone()), in_process(), ingress::parse);
-        let classes = || {
-            changes.watch(
-                custom(client, "v1", "gatewayclasses"),
-                in_process(),
-                objects::parse,
-            )
-        };
-        let gateways = || {
-            changes.watch(
-                custom(client, "v1", "gateways"),
-                in_process(),
-                objects::parse,
-            )
-        };
         Self {
-            ingresses: Slot(apis.ingress.then(watch_ingresses)),
-            classes: Slot(apis.gateway_api.then(classes)),
-            gateways: Slot(apis.gateway_api.then(gateways)),
+            ingresses: Slot(None),
+            classes: Slot(None),
+            gateways: Slot(None),
             ingress_classes: Slot(None),
             http_routes: Slot(None),
             grpc_routes: Slot(None),
@@ -112,13 +134,31 @@ impl Source {
             secrets: Slot(None),
             slices: Slot(None),
             client: client.clone(),
-            changes,
+            changes: Changes::default(),
+            apis,
+            is_started: false,
         }
     }
 
     /// The current objects, if any but endpoints have changed since the last call. Starts the informers they need.
     pub(crate) async fn changed_snapshot(&mut self) -> Option<Snapshot> {
+        let (changes, client) = (self.changes.clone(), self.client.clone());
+        let with = (&changes, &client);
+        if self.apis.ingress {
+            self.ingresses
+                .ensure(with, in_process(), ingress::parse)
+                .await;
+        }
+        if self.apis.gateway_api {
+            tokio::join!(
+                self.classes
+                    .ensure_custom(with, ("v1", "gatewayclasses"), objects::parse),
+                self.gateways
+                    .ensure_custom(with, ("v1", "gateways"), objects::parse),
+            );
+        }
         let is_dirty = [
+            !std::mem::replace(&mut self.is_started, true),
             self.ingresses.take_dirty(),
             self.ingress_classes.take_dirty(),
             self.classes.take_dirty(),
@@ -134,11 +174,11 @@ impl Source {
         if !is_dirty.contains(&true) {
             return None;
         }
-        let (changes, client) = (self.changes.clone(), self.client.clone());
         let mut ingresses: Objects<Object<Ingress>> = self.ingresses.all();
         if !ingresses.is_empty() {
-            let start = || changes.watch(Api::all(client.clone()), in_process(), ingress_class);
-            self.ingress_classes.ensure(start).await;
+            self.ingress_classes
+                .ensure(with, in_process(), ingress_class)
+                .await;
             let classes: Objects<Option<bool>> = self.ingress_classes.all();
             ingresses.retain(|_, ingress| {
                 classes
@@ -158,26 +198,14 @@ impl Source {
                 .any(|class| class.name == it.spec.gateway_class_name)
         });
         if !gateways.is_empty() {
-            self.ensure_routes(&changes, &client).await;
+            self.ensure_routes(with).await;
         }
         if !gateways.is_empty() || !ingresses.is_empty() {
             let secrets = in_process().fields("type=kubernetes.io/tls");
             tokio::join!(
-                self.services.ensure(|| changes.watch(
-                    Api::all(client.clone()),
-                    in_process(),
-                    backend::ports
-                )),
-                self.slices.ensure(|| changes.watch(
-                    Api::all(client.clone()),
-                    in_process(),
-                    Slice::of
-                )),
-                self.secrets.ensure(|| changes.watch(
-                    Api::all(client.clone()),
-                    secrets,
-                    Certificate::of
-                )),
+                self.services.ensure(with, in_process(), backend::ports),
+                self.slices.ensure(with, in_process(), Slice::of),
+                self.secrets.ensure(with, secrets, Certificate::of),
             );
         }
         Some(Snapshot {
@@ -196,35 +224,18 @@ impl Source {
         })
     }
 
-    async fn ensure_routes(&mut self, changes: &Changes, client: &Client) {
-        let api = |version, plural| custom(client, version, plural);
+    async fn ensure_routes(&mut self, with: (&Changes, &Client)) {
         let labels = |namespace: Namespace| namespace.labels().clone();
         tokio::join!(
-            self.http_routes.ensure(|| changes.watch(
-                api("v1", "httproutes"),
-                in_process(),
-                route::parse_http
-            )),
-            self.grpc_routes.ensure(|| changes.watch(
-                api("v1", "grpcroutes"),
-                in_process(),
-                route::parse_grpc
-            )),
-            self.grants.ensure(|| changes.watch(
-                api("v1beta1", "referencegrants"),
-                in_process(),
-                objects::parse
-            )),
-            self.tls_policies.ensure(|| changes.watch(
-                api("v1", "backendtlspolicies"),
-                in_process(),
-                objects::parse
-            )),
-            self.namespaces.ensure(|| changes.watch(
-                Api::all(client.clone()),
-                in_process(),
-                labels
-            )),
+            self.http_routes
+                .ensure_custom(with, ("v1", "httproutes"), route::parse_http),
+            self.grpc_routes
+                .ensure_custom(with, ("v1", "grpcroutes"), route::parse_grpc),
+            self.grants
+                .ensure_custom(with, ("v1beta1", "referencegrants"), objects::parse),
+            self.tls_policies
+                .ensure_custom(with, ("v1", "backendtlspolicies"), objects::parse),
+            self.namespaces.ensure(with, in_process(), labels),
         );
     }
 

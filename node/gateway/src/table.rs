@@ -63,6 +63,11 @@ impl Entry {
         })
     }
 
+    /// Its action, and the index of its match in the rule.
+    pub(crate) fn parts(&self) -> (&Arc<Action>, usize) {
+        (&self.action, self.index)
+    }
+
     fn condition(&self) -> &Match {
         &self.action.rule.matches[self.index]
     }

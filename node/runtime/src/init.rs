@@ -14,7 +14,7 @@ mod null;
 pub(crate) mod oci;
 pub(crate) mod pause;
 mod pid_namespace;
-mod process;
+pub(crate) mod process;
 mod root;
 mod rootfs;
 pub(crate) mod seal;

@@ -17,6 +17,7 @@
 mod apparmor;
 mod cgroup;
 mod clear;
+pub mod confine;
 mod handlers;
 mod id;
 pub mod image;
@@ -35,7 +36,6 @@ pub mod shim;
 mod spec;
 mod stream;
 mod text;
-mod wire;
 
 pub use clear::clear;
 pub use handlers::{HandlerError, Handlers};
@@ -45,6 +45,7 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
+use ::wire;
 use proto::archives::archives_server::ArchivesServer;
 use proto::cri::image_service_server::ImageServiceServer;
 use proto::cri::runtime_service_server::RuntimeServiceServer;

@@ -4,6 +4,7 @@
 
 mod architecture;
 mod bpf;
+pub(crate) mod daemon;
 mod default;
 pub(crate) mod oci;
 

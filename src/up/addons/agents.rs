@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use addons::annotations::NodeAnnotations;
+use addons::host_ports::HostPorts;
 use addons::load_balancer::PortHolder;
 use addons::local_volume::{AgentSettings, VolumeAgent};
 use addons::network_policy::{self, Enforcer};
@@ -35,6 +36,7 @@ pub(crate) struct Context {
     pub(crate) may_enforce_policies: bool,
     /// The ports of Pintle itself.
     pub(crate) reserved_ports: Vec<u16>,
+    pub(crate) port_owners: HostPorts,
 }
 
 struct Agents {
@@ -57,6 +59,7 @@ pub(crate) fn start(
         annotations,
         may_enforce_policies,
         reserved_ports,
+        port_owners,
     } = context;
     let kubelet_root = node.data_dir.join("kubelet");
     let root = kubelet_root.clone();
@@ -76,6 +79,7 @@ pub(crate) fn start(
         reserved_ports,
         annotations: annotations.clone(),
     };
+    let ports = ports.with_owners(port_owners);
     let mut controllers: Vec<Arc<dyn Controller>> = vec![volumes.clone(), Arc::new(ports)];
     let enforcer =
         may_enforce_policies.then(|| Arc::new(Enforcer::new(node.name.clone(), services.dns())));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use addons::annotations::NodeAnnotations;
+use addons::host_ports::HostPorts;
 use addons::load_balancer::LoadBalancers;
 use addons::local_volume::{self, Provisioner};
 use addons::{manifests, switches};
@@ -17,6 +18,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{Addon, Enabled};
+use crate::up::daemons::Kind;
+use crate::up::identity::NodeId;
 
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
@@ -41,21 +44,21 @@ impl Controllers {
         }
     }
 
-    /// Starts what every server runs. `annotations` are those of its node, if it has one.
+    /// Starts what every server runs. The gateway needs a node, with its annotations and its ports' owners.
     pub(crate) fn start(
         self: &Arc<Self>,
-        annotations: Option<NodeAnnotations>,
+        node: Option<(NodeId, NodeAnnotations, HostPorts)>,
         reserved_ports: Vec<u16>,
         manifests_dir: Option<PathBuf>,
         stop: &CancellationToken,
     ) {
         let (apis, leading) = (self.apis(), self.leading.subscribe());
-        let gateway: Arc<dyn Controller> = Arc::new(Gateway {
+        let gateway = Gateway {
             apis,
-            annotations,
+            annotations: node.as_ref().map(|it| it.1.clone()),
             reserved_ports,
             leading,
-        });
+        };
         let (this, token) = (self.clone(), stop.clone());
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             let client = &this.client;
@@ -71,6 +74,12 @@ impl Controllers {
                     gateway::install_gateway_api(client, apis.gateway_api)
                 })
                 .await;
+                let gateway: Arc<dyn Controller> = match node {
+                    Some((id, _, owners)) => {
+                        Arc::new(gateway.in_daemon(Kind::Gateway.adopt(id).await, owners))
+                    }
+                    None => Arc::new(gateway),
+                };
                 supervise(vec![gateway], client.clone(), token).await;
             };
             tokio::join!(applying, serving);

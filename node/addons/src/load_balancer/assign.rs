@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use reconcile::informer::Key;
 
-use super::{Balancer, PortReport};
+use super::{Balancer, MAX_PORTS, PortReport, over_limit};
 
 /// A node that can take traffic.
 pub(super) struct Candidate {
@@ -27,12 +27,19 @@ pub(super) fn assign<'a>(
     nodes: &[Candidate],
     has_endpoint: impl Fn(&Key, &str) -> bool,
 ) -> BTreeMap<&'a Key, Assignment> {
+    let over_limit = over_limit(services);
     let mut services = services.to_vec();
     services.sort_by_key(|(key, it)| (it.addresses.is_empty(), it.created, *key));
     let mut owners: BTreeMap<(&str, &str), &Key> = BTreeMap::new();
     let mut assignments = BTreeMap::new();
     for (key, service) in services {
         let assignment: &mut Assignment = assignments.entry(key).or_default();
+        if over_limit.contains(key) {
+            let message =
+                format!("All LoadBalancer Services together can have at most {MAX_PORTS} ports");
+            assignment.problems.push(("TooManyPorts", message));
+            continue;
+        }
         let requested = service.requested_ip.as_ref();
         if let Some(ip) = requested.filter(|ip| nodes.iter().all(|it| it.address != **ip)) {
             let message = format!("loadBalancerIP {ip} is not the address of a ready node");
@@ -136,6 +143,22 @@ mod tests {
         assert_eq!(
             run(&[service(&["TCP/80", "TCP/443"])]),
             [(String::new(), vec![])]
+        );
+    }
+
+    #[test]
+    fn a_service_beyond_the_limit_of_ports_hurts_only_itself() {
+        let large = Balancer {
+            ports: (1..=MAX_PORTS).map(|it| format!("UDP/{it}")).collect(),
+            addresses: vec!["a".to_owned()],
+            ..Balancer::default()
+        };
+        assert_eq!(
+            run(&[large, service(&["TCP/80"])]),
+            [
+                (String::new(), vec!["TooManyPorts"]),
+                ("a b".to_owned(), vec![])
+            ]
         );
     }
 

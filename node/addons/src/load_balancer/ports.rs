@@ -1,19 +1,26 @@
 //! Reserves the ports of LoadBalancer Services on a node, so that a Service never hides a program on the host.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, TcpListener, UdpSocket};
 use std::os::fd::OwnedFd;
 
 use async_trait::async_trait;
 use kube::{Api, Client};
-use reconcile::{Controller, Error, informer, run::until};
+use reconcile::informer::{self, Key};
+use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
-use super::{ANNOTATION, Balancer, PortReport, only_load_balancers};
+use super::{ANNOTATION, Balancer, PortReport, only_load_balancers, over_limit};
 use crate::annotations::NodeAnnotations;
+use crate::host_ports::{Claimant, HostPorts};
 use crate::informer::{Changes, RETRY_INTERVAL, on_demand};
 use crate::switches::Switches;
+
+/// The UDP port of the tunnel between nodes, which is opened only when a node on another subnet joins.
+const VXLAN_PORT: u16 = 4789;
+/// The size of the causes in a report. A port that is left out counts as not reserved too.
+const MAX_CAUSE_BYTES: usize = 16 << 10;
 
 /// The agent that holds a socket on each port of the Services. The sockets get no traffic.
 pub struct PortHolder {
@@ -25,14 +32,19 @@ pub struct PortHolder {
     pub annotations: NodeAnnotations,
 }
 
+/// A holder that shares the node's ports with the gateway.
+struct WithOwners(PortHolder, HostPorts);
+
 impl PortHolder {
-    async fn hold(&self, client: Client) -> Result<(), Error> {
+    /// This holder, which takes only the ports that `owners` gives it.
+    #[must_use]
+    pub fn with_owners(self, owners: HostPorts) -> impl Controller {
+        WithOwners(self, owners)
+    }
+
+    async fn hold(&self, client: Client, owners: &HostPorts) -> Result<(), Error> {
         let changes = Changes::default();
-        let extract = |service| {
-            Some(Balancer::of(service))
-                .filter(|it| !it.is_foreign)
-                .map(|it| it.ports)
-        };
+        let extract = |service| Some(Balancer::of(service)).filter(|it| !it.is_foreign);
         let services = changes.watch(
             Api::all(client.clone()),
             only_load_balancers(informer::config()),
@@ -41,6 +53,7 @@ impl PortHolder {
         let mut held: BTreeMap<String, Option<OwnedFd>> = BTreeMap::new();
         let mut switches = None;
         services.synced().await;
+        owners.restored().await;
         loop {
             let mut all = services.all();
             let start = || Switches::watch(&changes, &client);
@@ -49,24 +62,33 @@ impl PortHolder {
             {
                 all.clear();
             }
-            let wanted: BTreeSet<&String> =
-                all.iter().flat_map(|it| it.1.iter().flatten()).collect();
-            held.retain(|port, _| wanted.contains(port));
-            let mut report = PortReport::new();
-            for port in wanted {
-                let mut failure = String::new();
-                if !held.contains_key(port) {
-                    match self.bind(port) {
-                        Ok(socket) => drop(held.insert(port.clone(), socket)),
-                        Err(error) => failure = error.to_string(),
+            let own = all
+                .iter()
+                .filter_map(|(key, it)| Some((key, Option::as_ref(it)?)));
+            let wanted = wanted(own.collect());
+            held.retain(|port, _| wanted.contains_key(&**port));
+            owners.retain(Claimant::LoadBalancer(""), |port| wanted.contains_key(port));
+            let (mut report, mut cause_bytes) = (PortReport::new(), 0);
+            for (&port, service) in &wanted {
+                let name = service.to_string();
+                let (claimant, mut cause) = (Claimant::LoadBalancer(&name), String::new());
+                if held.contains_key(port) {
+                    owners.confirm(port, claimant);
+                } else {
+                    match owners.claim(port, claimant, || self.bind(port)) {
+                        Ok(socket) => drop(held.insert(port.to_owned(), socket)),
+                        Err(error) => cause = error.to_string(),
                     }
                 }
-                report.insert(port.clone(), failure);
+                cause_bytes += cause.len();
+                if cause.is_empty() || cause_bytes <= MAX_CAUSE_BYTES {
+                    report.insert(port.to_owned(), cause);
+                }
             }
             self.annotations
                 .set(ANNOTATION, Some(&report).filter(|it| !it.is_empty()));
             changes
-                .wait((held.len() < report.len()).then_some(RETRY_INTERVAL))
+                .wait((held.len() < wanted.len()).then_some(RETRY_INTERVAL))
                 .await;
         }
     }
@@ -78,6 +100,9 @@ impl PortHolder {
         Ok(match protocol {
             "TCP" if self.reserved_ports.contains(&address.1) => {
                 return Err(io::Error::other("reserved for Pintle"));
+            }
+            "UDP" if address.1 == VXLAN_PORT => {
+                return Err(io::Error::other("reserved for VXLAN"));
             }
             "TCP" => Some(TcpListener::bind(address)?.into()),
             "UDP" => Some(UdpSocket::bind(address)?.into()),
@@ -93,6 +118,31 @@ impl Controller for PortHolder {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, self.hold(client)).await
+        until(&stop, self.hold(client, &HostPorts::default())).await
     }
+}
+
+#[async_trait]
+impl Controller for WithOwners {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        until(&stop, self.0.hold(client, &self.1)).await
+    }
+}
+
+/// The ports to hold, each with the Service that has it, or else the oldest that wants it.
+fn wanted<'a>(mut services: Vec<(&'a Key, &'a Balancer)>) -> BTreeMap<&'a str, &'a Key> {
+    let over_limit = over_limit(&services);
+    services.retain(|it| !over_limit.contains(it.0));
+    services.sort_by_key(|(key, it)| (it.addresses.is_empty(), it.created, *key));
+    let mut wanted = BTreeMap::new();
+    for (key, service) in services {
+        for port in &service.ports {
+            wanted.entry(port.as_str()).or_insert(key);
+        }
+    }
+    wanted
 }

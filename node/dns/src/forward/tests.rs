@@ -69,21 +69,19 @@ async fn server(truncated: bool, answers: usize) -> (SocketAddr, tokio::task::Jo
     (listen, task)
 }
 
-fn forwarder(servers: &[SocketAddr]) -> (Arc<Forwarder>, tempfile::NamedTempFile) {
-    let file = tempfile::NamedTempFile::new().unwrap();
+fn forwarder(servers: &[SocketAddr]) -> Arc<Forwarder> {
     let line = |server: &SocketAddr| format!("nameserver {}#{}\n", server.ip(), server.port());
-    std::fs::write(file.path(), servers.iter().map(line).collect::<String>()).unwrap();
-    (
-        Arc::new(Forwarder::new(file.path().into(), Vec::new())),
-        file,
-    )
+    let text: String = servers.iter().map(line).collect();
+    let forwarder = Forwarder::default();
+    forwarder.set_servers(resolv::parse(&text, &[]));
+    Arc::new(forwarder)
 }
 
 #[tokio::test]
 async fn answers_are_asked_for_once() {
     for truncated in [false, true] {
         let (listen, task) = server(truncated, 1).await;
-        let (forwarder, _file) = forwarder(&[listen]);
+        let forwarder = forwarder(&[listen]);
         let (upper, lower) = (query("WWW.example.com."), query("www.example.com."));
         let (first, second) = tokio::join!(
             forwarder.resolve(&upper, false),
@@ -105,7 +103,7 @@ async fn the_next_server_is_asked_if_one_fails() {
         .local_addr()
         .unwrap();
     let (listen, task) = server(false, 1).await;
-    let (forwarder, _file) = forwarder(&[closed, listen]);
+    let forwarder = forwarder(&[closed, listen]);
     assert_eq!(
         forwarder
             .resolve(&query("a.example."), false)
@@ -119,7 +117,7 @@ async fn the_next_server_is_asked_if_one_fails() {
 
 #[tokio::test]
 async fn without_servers_there_is_a_failure() {
-    let (forwarder, _file) = forwarder(&[]);
+    let forwarder = forwarder(&[]);
     let reply = forwarder.resolve(&query("a.example."), false).await;
     assert_eq!(reply, Reply::of(ResponseCode::ServFail));
 }

@@ -12,6 +12,9 @@ use crate::objects::route::RouteKind;
 use crate::objects::{Object, Problem, Reference};
 use crate::table::Port;
 
+/// The report on all ports must fit the Node's annotations, beside those of the other add-ons.
+const MAX_PORTS: usize = 500;
+
 impl Builder<'_> {
     pub(super) fn add_gateway(&mut self, key: &Key, object: &Arc<Object<Gateway>>) {
         let rejected = self.check_gateway(&object.spec).err();
@@ -90,6 +93,12 @@ impl Builder<'_> {
             }
         };
         if !is_accepted || outcome.rejected.is_some() || outcome.kinds.is_empty() {
+            return outcome;
+        }
+        let ports = &self.table.ports;
+        if ports.len() >= MAX_PORTS && !ports.contains_key(&listener.port) {
+            let message = format!("Older listeners have all of the gateway's {MAX_PORTS} ports");
+            outcome.rejected = Some(Problem::new("PortUnavailable", message));
             return outcome;
         }
         match self.port(listener.port, is_tls) {

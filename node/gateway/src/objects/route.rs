@@ -10,9 +10,9 @@ use reconcile::informer::Key;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::regexes::Regexes;
 use super::{Object, Reference, filters};
 use crate::GROUP;
+use crate::regexes::Regexes;
 use crate::rule::{BackendRef, Match, PathMatch, Pattern, Rule, ServicePort};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,8 +4,10 @@ use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use http::HeaderValue;
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, StatusCode, Version};
 use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -30,6 +32,8 @@ const MAX_STREAMS: u32 = 100;
 pub(super) struct Site {
     pub(super) port: u16,
     pub(super) table: SharedTable,
+    /// Another process has taken over the port.
+    is_draining: Arc<AtomicBool>,
     tls: TlsAcceptor,
     http: auto::Builder<TokioExecutor>,
 }
@@ -44,10 +48,15 @@ pub(super) struct Connection {
     pub(super) activity: Arc<Activity>,
     /// The client's and the backend's side, once both have switched protocols.
     pub(super) tunnel: Mutex<Option<(OnUpgrade, OnUpgrade)>>,
+    needs_goaway: AtomicBool,
 }
 
 impl Site {
-    pub(super) fn new(port: u16, table: SharedTable) -> io::Result<Self> {
+    pub(super) fn new(
+        port: u16,
+        table: SharedTable,
+        is_draining: Arc<AtomicBool>,
+    ) -> io::Result<Self> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let versions =
             ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
@@ -72,6 +81,7 @@ impl Site {
         Ok(Self {
             port,
             table,
+            is_draining,
             tls: Arc::new(tls).into(),
             http,
         })
@@ -121,6 +131,7 @@ pub(super) async fn serve(
         client: client.to_string().try_into()?,
         activity: activity.clone(),
         tunnel: Mutex::default(),
+        needs_goaway: AtomicBool::new(false),
     };
     // A task of its own, so that the timeout's timer is not polled with every request.
     let serving = tokio::spawn(async move {
@@ -146,15 +157,37 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let shared = connection.clone();
-    let service = service_fn(move |request| {
+    // Closing an idle connection could lose a request that is on its way, so a drain waits for that request.
+    let service = service_fn(move |request: Request<_>| {
         let connection = shared.clone();
-        async move { Ok::<_, Infallible>(forward::handle(&connection, request).await) }
+        async move {
+            let is_http2 = request.version() == Version::HTTP_2;
+            let mut response = forward::handle(&connection, request).await;
+            if connection.site.is_draining.load(Ordering::Relaxed) {
+                if is_http2 {
+                    connection.needs_goaway.store(true, Ordering::Relaxed);
+                } else if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+                    let close = HeaderValue::from_static("close");
+                    response.headers_mut().insert(CONNECTION, close);
+                }
+            }
+            Ok::<_, Infallible>(response)
+        }
     });
-    connection
-        .site
-        .http
-        .serve_connection_with_upgrades(TokioIo::new(stream), service)
+    {
+        let http = &connection.site.http;
+        let mut serving =
+            std::pin::pin!(http.serve_connection_with_upgrades(TokioIo::new(stream), service));
+        // The response that sets the flag wakes this task.
+        std::future::poll_fn(|context| {
+            if connection.needs_goaway.load(Ordering::Relaxed) {
+                connection.needs_goaway.store(false, Ordering::Relaxed);
+                serving.as_mut().graceful_shutdown();
+            }
+            serving.as_mut().poll(context)
+        })
         .await?;
+    }
     let Some((client, backend)) = connection.tunnel.lock().take() else {
         return Ok(());
     };

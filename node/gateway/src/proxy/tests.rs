@@ -4,6 +4,7 @@ mod messages;
 mod multiplexing;
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 
 use bytes::Bytes;
 use http::{Request, Response};
@@ -68,7 +69,7 @@ async fn echo_server() -> SocketAddr {
 
 /// Serves the table's port 80 at the returned address.
 async fn start(objects: &Objects) -> (Proxy, SocketAddr) {
-    let (mut proxy, (listener, address)) = (Proxy::new(Vec::new()), listen().await);
+    let (mut proxy, (listener, address)) = (Proxy::new(1), listen().await);
     proxy.set_table(objects.build().0);
     proxy.serve(80, listener).unwrap();
     (proxy, address)
@@ -94,6 +95,42 @@ async fn exchange(proxy: SocketAddr, line: &str, headers: &str, body: &str) -> S
     _ = stream.write_all(request.as_bytes()).await;
     _ = stream.read_to_end(&mut response).await;
     String::from_utf8(response).unwrap()
+}
+
+#[tokio::test]
+async fn a_drain_closes_each_connection_after_one_more_request() {
+    let (mut proxy, address) = plain(json!([rule("/", "web")]), &[echo_server().await]).await;
+    let connect = async || TokioIo::new(TcpStream::connect(address).await.unwrap());
+    let request = || {
+        let request = Request::get("http://shop.example/").header("host", "shop.example");
+        request.body(Full::<Bytes>::default()).unwrap()
+    };
+    let (mut one, first) = hyper::client::conn::http1::handshake(connect().await)
+        .await
+        .unwrap();
+    let handshake = hyper::client::conn::http2::handshake(TokioExecutor::new(), connect().await);
+    let (mut two, second) = handshake.await.unwrap();
+    let connections = [tokio::spawn(first), tokio::spawn(second)];
+    let mut drained = None;
+    for is_last in [false, true] {
+        one.ready().await.unwrap();
+        for response in [
+            one.send_request(request()).await,
+            two.send_request(request()).await,
+        ] {
+            let response = response.unwrap();
+            assert_eq!(response.status(), 200);
+            response.collect().await.unwrap();
+        }
+        if !is_last {
+            drained = Some(proxy.drain());
+        }
+    }
+    for connection in connections {
+        connection.await.unwrap().unwrap();
+    }
+    drained.unwrap().await;
+    assert!(proxy.ports().is_empty());
 }
 
 #[tokio::test]

@@ -146,7 +146,7 @@ fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
 }
 
 /// Takes the IDs of `who`, and keeps only the capabilities that `process` grants.
-pub(super) fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
+pub(crate) fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
     let become_them = || -> rustix::io::Result<()> {
         if process.no_new_privileges {
             rustix::thread::set_no_new_privs(true)?;

@@ -185,3 +185,30 @@ fn a_missing_or_invalid_profile_is_an_error() {
         assert!(error.unwrap_err().contains(expected), "{expected}");
     }
 }
+
+#[test]
+fn a_daemon_has_threads_and_ip_sockets_but_no_files_or_processes() {
+    let (program, abi) = (
+        super::daemon::filter(7).unwrap(),
+        Architecture::of_host().unwrap()[0],
+    );
+    for (name, arguments, expected) in [
+        ("socket", &[2_u64][..], ALLOW),
+        ("socket", &[1], EPERM),
+        ("socketpair", &[1, 2], EPERM),
+        ("clone", &[0x1_0900], ALLOW),
+        ("clone", &[0x11], EPERM),
+        ("clone3", &[], ENOSYS),
+        ("mmap", &[0, 4096, 3], ALLOW),
+        ("mprotect", &[0, 4096, 5], EPERM),
+        ("tgkill", &[7], ALLOW),
+        ("tgkill", &[1], EPERM),
+        ("kill", &[], EPERM),
+        ("openat", &[], EPERM),
+        ("execve", &[], EPERM),
+        ("ptrace", &[], EPERM),
+        ("unshare", &[], EPERM),
+    ] {
+        assert_eq!(call(&program, abi, name, arguments), expected, "{name}");
+    }
+}

@@ -1,4 +1,4 @@
-//! Framing of the shim protocol, which server, shims and init processes speak over Unix sockets:
+//! Framing of the messages that the server, shims, init processes and daemons exchange over Unix sockets:
 //!
 //! ```text
 //! length (4 bytes, little endian) | JSON of that length       and beside the first byte: file descriptors
@@ -18,13 +18,13 @@ use tokio::io::Interest;
 use tokio::net::UnixStream;
 
 /// The most descriptors that one message carries.
-pub(crate) const DESCRIPTORS_MAX: usize = 5;
+pub const DESCRIPTORS_MAX: usize = 5;
 
-/// No message is longer; a container's whole description has some ten thousand bytes.
+/// The default limit of a message; a container's whole description has some ten thousand bytes.
 const LENGTH_MAX: usize = 16 << 20;
 
 /// Sends a message over a socket that blocks.
-pub(crate) fn send(
+pub fn send(
     socket: impl AsFd,
     message: &impl Serialize,
     descriptors: &[BorrowedFd<'_>],
@@ -39,9 +39,7 @@ pub(crate) fn send(
 }
 
 /// Receives the next message from a blocking socket; `None` if the peer has closed it.
-pub(crate) fn receive<T: DeserializeOwned>(
-    socket: impl AsFd,
-) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
+pub fn receive<T: DeserializeOwned>(socket: impl AsFd) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
     let mut descriptors = Vec::new();
     let mut fill = |buffer: &mut [u8]| -> io::Result<bool> {
         let mut filled = 0;
@@ -57,7 +55,7 @@ pub(crate) fn receive<T: DeserializeOwned>(
     if !fill(&mut length)? {
         return Ok(None);
     }
-    let mut body = vec![0; checked(length)?];
+    let mut body = vec![0; checked(length, LENGTH_MAX)?];
     if !fill(&mut body)? && !body.is_empty() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
@@ -65,7 +63,7 @@ pub(crate) fn receive<T: DeserializeOwned>(
 }
 
 /// Receives a descriptor that another program has sent with a few bytes of any form.
-pub(crate) fn receive_descriptor(socket: impl AsFd) -> io::Result<OwnedFd> {
+pub fn receive_descriptor(socket: impl AsFd) -> io::Result<OwnedFd> {
     let mut descriptors = Vec::new();
     read(socket.as_fd(), &mut [0; 256], &mut descriptors)?;
     descriptors
@@ -73,23 +71,37 @@ pub(crate) fn receive_descriptor(socket: impl AsFd) -> io::Result<OwnedFd> {
         .ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 
-/// The async end of a shim protocol connection.
+/// The async end of a connection.
 #[derive(Debug)]
-pub(crate) struct Channel(UnixStream);
+pub struct Channel {
+    stream: UnixStream,
+    length_max: usize,
+}
 
 impl Channel {
-    pub(crate) fn new(stream: UnixStream) -> Self {
-        Self(stream)
+    /// A channel on a connected socket.
+    pub fn new(stream: UnixStream) -> Self {
+        Self {
+            stream,
+            length_max: LENGTH_MAX,
+        }
+    }
+
+    /// Sets the size of the largest message that it receives.
+    #[must_use]
+    pub fn with_limit(self, length_max: usize) -> Self {
+        Self { length_max, ..self }
     }
 
     /// A channel, and its other end as a descriptor for another process, which blocks.
-    pub(crate) fn pair() -> io::Result<(Self, OwnedFd)> {
+    pub fn pair() -> io::Result<(Self, OwnedFd)> {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         ours.set_nonblocking(true)?;
-        Ok((Self(UnixStream::from_std(ours)?), theirs.into()))
+        Ok((Self::new(UnixStream::from_std(ours)?), theirs.into()))
     }
 
-    pub(crate) async fn send(
+    /// Sends a message. Not to be cancelled or to run beside another call, unless the channel is then dropped.
+    pub async fn send(
         &self,
         message: &impl Serialize,
         descriptors: &[BorrowedFd<'_>],
@@ -98,22 +110,20 @@ impl Channel {
         let mut sent = 0;
         while sent < bytes.len() {
             let beside = if sent == 0 { descriptors } else { &[] };
-            let step = || write(self.0.as_fd(), &bytes[sent..], beside);
-            sent += self.0.async_io(Interest::WRITABLE, step).await?;
+            let step = || write(self.stream.as_fd(), &bytes[sent..], beside);
+            sent += self.stream.async_io(Interest::WRITABLE, step).await?;
         }
         Ok(())
     }
 
     /// The next message; none if the other side is gone. Not to be cancelled in the midst of one.
-    pub(crate) async fn receive<T: DeserializeOwned>(
-        &self,
-    ) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
+    pub async fn receive<T: DeserializeOwned>(&self) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
         let mut descriptors = Vec::new();
         let mut length = [0; 4];
         if !self.fill(&mut length, &mut descriptors).await? {
             return Ok(None);
         }
-        let mut body = vec![0; checked(length)?];
+        let mut body = vec![0; checked(length, self.length_max)?];
         if !self.fill(&mut body, &mut descriptors).await? && !body.is_empty() {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -123,8 +133,8 @@ impl Channel {
     async fn fill(&self, buffer: &mut [u8], descriptors: &mut Vec<OwnedFd>) -> io::Result<bool> {
         let mut filled = 0;
         while filled < buffer.len() {
-            let step = || read(self.0.as_fd(), &mut buffer[filled..], descriptors);
-            match self.0.async_io(Interest::READABLE, step).await? {
+            let step = || read(self.stream.as_fd(), &mut buffer[filled..], descriptors);
+            match self.stream.async_io(Interest::READABLE, step).await? {
                 0 => return ended(filled),
                 more => filled += more,
             }
@@ -141,9 +151,9 @@ fn encode(message: &impl Serialize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn checked(length: [u8; 4]) -> io::Result<usize> {
+fn checked(length: [u8; 4], length_max: usize) -> io::Result<usize> {
     match u32::from_le_bytes(length) as usize {
-        length if length <= LENGTH_MAX => Ok(length),
+        length if length <= length_max => Ok(length),
         length => Err(io::Error::other(format!(
             "message of {length} bytes exceeds the size limit"
         ))),

@@ -11,25 +11,18 @@ const TOTAL_SIZE: usize = 8 << 20;
 
 /// Counts the memory of the expressions that it has compiled.
 #[derive(Default)]
-pub(super) struct Regexes(Cell<usize>);
+pub(crate) struct Regexes(Cell<usize>);
 
 /// Why an expression is refused.
 #[derive(Debug)]
-pub(super) enum Error {
+pub(crate) enum Error {
     Invalid(String),
     OverLimit,
 }
 
 impl Regexes {
     /// Compiles an expression that must match the whole text.
-    pub(super) fn compile(&self, expression: &str) -> Result<Regex, Error> {
-        let build = |text: &str| {
-            SIZES.into_iter().find_map(|size| {
-                let mut builder = RegexBuilder::new(text);
-                builder.size_limit(size).dfa_size_limit(size).unicode(false);
-                Some((builder.build().ok()?, size))
-            })
-        };
+    pub(crate) fn compile(&self, expression: &str) -> Result<Regex, Error> {
         // Alone first: an unbalanced one could escape the anchors.
         let built = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
         let (regex, size) = built.ok_or_else(|| Error::Invalid(expression.to_owned()))?;
@@ -39,6 +32,15 @@ impl Regexes {
         }
         Ok(regex)
     }
+}
+
+/// Compiles an expression as it is, and returns the size that it counts as.
+pub(crate) fn build(text: &str) -> Option<(Regex, usize)> {
+    SIZES.into_iter().find_map(|size| {
+        let mut builder = RegexBuilder::new(text);
+        builder.size_limit(size).dfa_size_limit(size).unicode(false);
+        Some((builder.build().ok()?, size))
+    })
 }
 
 impl fmt::Display for Error {

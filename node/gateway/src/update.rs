@@ -1,0 +1,273 @@
+//! The updates that carry a routing table to a daemon, as JSON.
+//!
+//! ```text
+//! rules, certificates, backends    each under a number, and only while it is new or its endpoints have changed
+//! layout                           the table with those numbers in place of its parts, if it is a new one
+//! ```
+//! So a change of one route compiles no other's regular expressions, and the daemon gets only the keys that it serves.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::backend::Backend;
+use crate::certificate::{Certificate, Pem};
+use crate::guard::Guard;
+use crate::host::HostMap;
+use crate::plain::Shared;
+use crate::rule::Rule;
+use crate::table::{Action, Entry, Port, Table};
+
+type Id = u64;
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Update {
+    /// The numbers of earlier updates no longer count.
+    is_first: bool,
+    rules: Vec<(Id, Shared<Rule>)>,
+    certificates: Vec<(Id, Shared<Pem>)>,
+    /// Whether each speaks HTTP/2, and its endpoints.
+    backends: Vec<(Id, bool, Vec<SocketAddr>)>,
+    layout: Option<Layout>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Layout {
+    /// The rule, its backends, and whether it is refused.
+    actions: Vec<(Id, Vec<Option<Id>>, bool)>,
+    ports: BTreeMap<u16, PortLayout>,
+    guards: BTreeMap<u16, HostMap<Vec<Shared<Guard>>>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct PortLayout {
+    is_tls: bool,
+    certificates: HostMap<Vec<Id>>,
+    /// The index of each entry's action, and that of its match.
+    listeners: HostMap<HostMap<Vec<(usize, usize)>>>,
+}
+
+/// What a daemon has been sent.
+#[derive(Default)]
+pub(crate) struct Encoder {
+    table: Option<Arc<Table>>,
+    rules: Numbers<Rule>,
+    certificates: Numbers<Pem>,
+    backends: Numbers<Backend>,
+    endpoints: HashMap<Id, Vec<SocketAddr>>,
+}
+
+/// Numbers for shared values, which it keeps alive so that their addresses stay unique.
+struct Numbers<T> {
+    current: HashMap<usize, (Id, Arc<T>)>,
+    /// Those of the last table that the new one has not used yet.
+    earlier: HashMap<usize, (Id, Arc<T>)>,
+    next: Id,
+}
+
+/// The parts of a daemon's table.
+#[derive(Default)]
+pub(crate) struct Decoder {
+    rules: HashMap<Id, Arc<Rule>>,
+    certificates: HashMap<Id, Certificate>,
+    backends: HashMap<Id, Arc<Backend>>,
+}
+
+/// Why an update cannot be applied.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("an update refers to a part that was not sent")]
+    Missing,
+    #[error("an update has an invalid certificate: {0}")]
+    Certificate(String),
+}
+
+impl Encoder {
+    /// What a daemon lacks to have `table` with its current endpoints.
+    pub(crate) fn encode(&mut self, table: &Arc<Table>, is_first: bool) -> Update {
+        if is_first {
+            *self = Self::default();
+        }
+        let mut update = Update {
+            is_first,
+            ..Update::default()
+        };
+        let sent = self.table.replace(table.clone());
+        if sent.is_none_or(|sent| !Arc::ptr_eq(&sent, table)) {
+            update.layout = Some(self.lay_out(table, &mut update));
+        }
+        let mut sent = std::mem::take(&mut self.endpoints);
+        for (id, backend) in self.backends.current.values() {
+            let endpoints = backend.endpoints();
+            if sent.remove(id).as_ref() != Some(&endpoints) {
+                update
+                    .backends
+                    .push((*id, backend.is_http2, endpoints.clone()));
+            }
+            self.endpoints.insert(*id, endpoints);
+        }
+        update
+    }
+
+    fn lay_out(&mut self, table: &Table, update: &mut Update) -> Layout {
+        self.rules.begin();
+        self.certificates.begin();
+        self.backends.begin();
+        let (mut actions, mut indices) = (Vec::new(), HashMap::new());
+        let mut entry = |entry: &Entry| {
+            let (action, index) = entry.parts();
+            let position = indices.entry(Arc::as_ptr(action)).or_insert_with(|| {
+                let rule = self
+                    .rules
+                    .number(&action.rule, |new| update.rules.push(new));
+                let backends = action.backends.iter();
+                let backends = backends.map(|it| Some(self.backends.number(it.as_ref()?, drop)));
+                actions.push((rule, backends.collect(), action.is_refused));
+                actions.len() - 1
+            });
+            (*position, index)
+        };
+        let mut certificate = |it: &Certificate| {
+            let send = |new| update.certificates.push(new);
+            self.certificates.number(it.pem(), send)
+        };
+        let ports = table.ports.iter().map(|(number, port)| {
+            let layout = PortLayout {
+                is_tls: port.is_tls,
+                certificates: port
+                    .certificates
+                    .map(|all| all.iter().map(&mut certificate).collect()),
+                listeners: port
+                    .listeners
+                    .map(|hosts| hosts.map(|all| all.iter().map(&mut entry).collect())),
+            };
+            (*number, layout)
+        });
+        let ports = ports.collect();
+        let share = |all: &Vec<Arc<Guard>>| all.iter().cloned().map(Shared).collect();
+        let guards = table
+            .guards
+            .iter()
+            .map(|(port, hosts)| (*port, hosts.map(share)));
+        self.rules.earlier = HashMap::new();
+        self.certificates.earlier = HashMap::new();
+        self.backends.earlier = HashMap::new();
+        Layout {
+            actions,
+            ports,
+            guards: guards.collect(),
+        }
+    }
+}
+
+impl<T> Default for Numbers<T> {
+    fn default() -> Self {
+        Self {
+            current: HashMap::new(),
+            earlier: HashMap::new(),
+            next: 0,
+        }
+    }
+}
+
+impl<T> Numbers<T> {
+    fn begin(&mut self) {
+        self.earlier = std::mem::take(&mut self.current);
+    }
+
+    /// The number of a value. `send` gets one that had none.
+    fn number(&mut self, value: &Arc<T>, send: impl FnOnce((Id, Shared<T>))) -> Id {
+        let address = Arc::as_ptr(value).addr();
+        let known = self.current.entry(address).or_insert_with(|| {
+            self.earlier.remove(&address).unwrap_or_else(|| {
+                self.next += 1;
+                send((self.next, Shared(value.clone())));
+                (self.next, value.clone())
+            })
+        });
+        known.0
+    }
+}
+
+impl Decoder {
+    /// Sets the endpoints of an update, and returns its table if it has one.
+    pub(crate) fn decode(&mut self, update: Update) -> Result<Option<Table>, Error> {
+        if update.is_first {
+            *self = Self::default();
+        }
+        self.rules
+            .extend(update.rules.into_iter().map(|(id, rule)| (id, rule.0)));
+        for (id, pem) in update.certificates {
+            let certificate = Certificate::parse(pem.0).map_err(Error::Certificate)?;
+            self.certificates.insert(id, certificate);
+        }
+        for (id, is_http2, endpoints) in update.backends {
+            let backend = self
+                .backends
+                .entry(id)
+                .or_insert_with(|| Backend::new(is_http2));
+            backend.set_endpoints(endpoints);
+        }
+        update
+            .layout
+            .map(|layout| self.assemble(layout))
+            .transpose()
+    }
+
+    /// Keeps only the parts that the table has.
+    fn assemble(&mut self, layout: Layout) -> Result<Table, Error> {
+        let known = std::mem::take(self);
+        let actions = layout
+            .actions
+            .into_iter()
+            .map(|(rule, backends, is_refused)| {
+                let backend = |id: Option<Id>| {
+                    id.map(|id| keep(id, &known.backends, &mut self.backends))
+                        .transpose()
+                };
+                Ok(Arc::new(Action {
+                    backends: backends
+                        .into_iter()
+                        .map(backend)
+                        .collect::<Result<_, _>>()?,
+                    rule: keep(rule, &known.rules, &mut self.rules)?,
+                    is_refused,
+                }))
+            });
+        let actions: Vec<Arc<Action>> = actions.collect::<Result<_, _>>()?;
+        let entry = |(action, index): (usize, usize)| {
+            let entry = actions.get(action).and_then(|it| Entry::all(it).nth(index));
+            entry.ok_or(Error::Missing)
+        };
+        let mut certificate = |id| keep(id, &known.certificates, &mut self.certificates);
+        let mut table = Table::default();
+        for (number, port) in layout.ports {
+            let port = Port {
+                is_tls: port.is_tls,
+                certificates: port
+                    .certificates
+                    .try_map(|all| all.into_iter().map(&mut certificate).collect())?,
+                listeners: port
+                    .listeners
+                    .try_map(|hosts| hosts.try_map(|all| all.into_iter().map(entry).collect()))?,
+            };
+            table.ports.insert(number, port);
+        }
+        for (port, hosts) in layout.guards {
+            let guards = hosts.map(|all| all.iter().map(|it| it.0.clone()).collect());
+            table.guards.insert(port, guards);
+        }
+        table.finish();
+        Ok(table)
+    }
+}
+
+fn keep<T: Clone>(id: Id, known: &HashMap<Id, T>, kept: &mut HashMap<Id, T>) -> Result<T, Error> {
+    let part = known.get(&id).ok_or(Error::Missing)?;
+    Ok(kept.entry(id).or_insert_with(|| part.clone()).clone())
+}
