@@ -1,5 +1,6 @@
 //! Development tasks, run as `cargo xtask <task>`.
 
+mod api_check;
 mod audit;
 mod bench;
 mod checkout;
@@ -21,6 +22,7 @@ mod netns;
 mod package;
 mod peers;
 mod process;
+mod releases;
 mod suite;
 mod test_binaries;
 mod upgrade;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::{cargo, conda, critest, install, peers, run_visibly, test_binaries};
+use crate::{api_check, cargo, conda, critest, install, peers, run_visibly, test_binaries};
 
 /// The conda-forge package that has kubeadm.
 const KUBEADM_PACKAGE: &str = "kubernetes-node=1.34.3";
@@ -41,13 +41,17 @@ pub(crate) enum Suite {
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
     Install,
+    /// The crates' public API, compared with that of every release by cargo-semver-checks
+    Api,
 }
 
 /// Builds what the suite needs, and runs it.
 pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
-    if matches!(suite, Suite::Critest) {
-        // It needs none of the programs that the other suites share.
-        return critest::run(workspace);
+    // These need none of the programs that the other suites share.
+    match suite {
+        Suite::Critest => return critest::run(workspace),
+        Suite::Api => return api_check::run(workspace),
+        _ => {}
     }
     peers::run(workspace)?;
     run_visibly(
@@ -66,7 +70,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             let mut kube = test("kube")?;
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
-        Suite::Critest => unreachable!("handled above"),
+        Suite::Critest | Suite::Api => unreachable!("handled above"),
         Suite::Csi => {
             let driver = peers::csi_test_driver(workspace)?;
             run_visibly(test("csi_driver")?.env("PINTLE_TEST_CSI_TEST_DRIVER", driver))

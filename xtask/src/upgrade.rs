@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
-/// The last released commit. Three members of its store, and three of its servers, are upgraded one by one.
-const LAST_RELEASE: &str = "a2a95164ad9acca8463e4aa3806f632593ee3097";
+use crate::releases::RELEASES;
+
+/// Three members of its store, and three of its servers, are upgraded one by one.
+const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1].commit;
 /// The release whose running pods are adopted. That test expects its data directory, which has no node ID.
-const FIRST_RELEASE: &str = "565fbf1b2f91e7d25a528c05f032db57a3298838";
+const FIRST_RELEASE: &str = RELEASES[0].commit;
 /// Names a release's binary to a test. If it is already set, the last release is not built.
 const VARIABLE: &str = "PINTLE_RELEASED_BINARY";
 
