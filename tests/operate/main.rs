@@ -12,6 +12,7 @@ mod chaos;
 mod cluster;
 mod containment;
 mod flags;
+mod hardening;
 mod import;
 mod join;
 mod keys;

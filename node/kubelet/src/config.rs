@@ -1,5 +1,6 @@
 //! A kubelet's whole configuration.
 
+use crate::hardening::Hardening;
 use crate::settings::Settings;
 
 /// [`Settings`], and the options that it has no field for. [`crate::run::configure_all`] makes one of a command line.
@@ -11,6 +12,7 @@ pub struct Config {
     pub(crate) pod_pids_limit: Option<i64>,
     /// The score that the process gives itself.
     pub(crate) oom_score_adj: Option<i32>,
+    pub(crate) hardening: Hardening,
 }
 
 impl From<Settings> for Config {
@@ -19,6 +21,7 @@ impl From<Settings> for Config {
             settings,
             pod_pids_limit: None,
             oom_score_adj: None,
+            hardening: Hardening::default(),
         }
     }
 }

@@ -44,6 +44,8 @@ pub(crate) struct Options {
     /// OOM score adjustment of the kubelet's process [default: -999]
     #[arg(long, value_name = "SCORE", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
     pub(crate) oom_score_adj: Option<i32>,
+    #[command(flatten)]
+    pub(crate) hardening: crate::hardening::Flags,
 }
 
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.

@@ -31,6 +31,7 @@ pub mod events;
 mod evict;
 mod expand;
 pub mod flags;
+mod hardening;
 mod hook;
 mod hooks;
 pub mod hosts;

@@ -15,6 +15,7 @@ use unenforced::Warnings;
 use crate::config::Config;
 use crate::credentials::{self, Sources};
 use crate::flags::{File, Options, ignored};
+use crate::hardening::Hardening;
 use crate::hooks::NoHooks;
 use crate::settings::Settings;
 
@@ -54,6 +55,10 @@ pub fn configure(arguments: Vec<String>) -> Result<(Settings, Warnings), String>
     let (config, mut warnings) = configure_all(arguments)?;
     if config.pod_pids_limit.is_some() {
         warnings.add(PIDS_LIMIT, "the embedding program does not pass it on");
+    }
+    if config.hardening != Hardening::default() {
+        let settings = "the TLS version, cipher suites or idle timeout";
+        warnings.add(settings, "the embedding program does not pass it on");
     }
     Ok((config.settings, warnings))
 }
@@ -98,7 +103,9 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
         );
     }
     let oom_score_adj = options.oom_score_adj.or(file.oom_score_adj);
+    let hardening = options.hardening.resolve(&file, warnings);
     let config = Config {
+        hardening: hardening.map_err(|error| error.to_string())?,
         settings,
         pod_pids_limit,
         oom_score_adj: oom_score_adj.or(Some(OOM_SCORE_ADJ)),

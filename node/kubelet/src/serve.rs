@@ -170,6 +170,7 @@ async fn run(
         source,
     })?;
     let (runtime, version) = version(&cri, endpoint).await;
+    let hardening = std::mem::take(&mut config.hardening);
     let shared = Arc::new(share(config, client, cri, runtime, &version, hooks));
     let nodes = shared.nodes.clone();
     let pods: Store<Pod> = Store::default();
@@ -186,7 +187,7 @@ async fn run(
     let stop = CancellationToken::new();
     let _guard = stop.clone().drop_guard();
     let serving = async {
-        if let Err(error) = front::serve(&shared, listeners, stop).await {
+        if let Err(error) = front::serve(&shared, listeners, hardening, stop).await {
             tracing::error!(%error, "failed to start kubelet server: logs and exec are unavailable");
         }
         std::future::pending().await

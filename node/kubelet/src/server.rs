@@ -19,6 +19,7 @@ mod exec;
 mod files;
 mod forward;
 mod front;
+mod idle;
 mod info;
 mod logs;
 mod reply;
@@ -30,6 +31,7 @@ mod stream;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::Request;
 use hyper::body::Incoming;
@@ -79,6 +81,7 @@ struct Server {
     root: PathBuf,
     config: serde_json::Value,
     figures: stats::StatsState,
+    stream_idle_timeout: Option<Duration>,
 }
 
 /// Serves until `stop`. `runtime` is the CRI channel, and `client` calls the API server as this node.
@@ -87,6 +90,18 @@ struct Server {
 /// The certificate, its key or the authorities cannot be read.
 pub async fn serve(
     settings: Settings,
+    pods: Arc<dyn Pods>,
+    runtime: Channel,
+    client: kube::Client,
+    stop: CancellationToken,
+) -> io::Result<()> {
+    serve_with_timeout(settings, None, pods, runtime, client, stop).await
+}
+
+/// As [`serve`], and closes streams that are idle for this long.
+pub(crate) async fn serve_with_timeout(
+    settings: Settings,
+    stream_idle_timeout: Option<Duration>,
     pods: Arc<dyn Pods>,
     runtime: Channel,
     client: kube::Client,
@@ -106,6 +121,7 @@ pub async fn serve(
         root: settings.root,
         config: settings.config,
         figures: stats::StatsState::default(),
+        stream_idle_timeout,
     });
     if let Some(health) = settings.health {
         tokio::spawn(front::health(health, stop.clone()));

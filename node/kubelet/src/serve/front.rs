@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
+use crate::hardening::Hardening;
 use crate::server;
 use crate::settings::Settings;
 use crate::shared::Shared;
@@ -64,10 +65,11 @@ async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
 pub(super) async fn serve(
     shared: &Shared,
     listeners: Listeners,
+    hardening: Hardening,
     stop: CancellationToken,
 ) -> io::Result<()> {
     let settings = &shared.settings;
-    let tls = match &settings.certificate {
+    let mut tls = match &settings.certificate {
         Some((cert, key)) => tls::Settings {
             cert: cert.clone(),
             key: key.clone(),
@@ -81,6 +83,7 @@ pub(super) async fn serve(
             tls::self_signed::in_directory(&folder, &names, YEARS).map_err(io::Error::other)?
         }
     };
+    (tls.min, tls.suites) = (hardening.tls_min_version, hardening.tls_cipher_suites);
     let authorities = settings.client_ca_file.as_ref();
     let authorities = authorities.map(fs::read_to_string).transpose()?;
     let own = server::Settings {
@@ -97,7 +100,8 @@ pub(super) async fn serve(
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
     let pods: Arc<dyn crate::pods::Pods> = pods;
-    server::serve(own, pods, runtime, shared.client.clone(), stop).await
+    let (client, timeout) = (shared.client.clone(), hardening.stream_idle_timeout);
+    server::serve_with_timeout(own, timeout, pods, runtime, client, stop).await
 }
 
 /// What the kubelet goes by, in the form of its file.

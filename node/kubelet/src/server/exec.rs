@@ -75,7 +75,7 @@ pub(super) async fn exec(
     };
     let answer = server.runtime.clone().exec(request).await;
     let answer = answer.map_err(|why| Reply::runtime(&why))?.into_inner();
-    join(parts, &answer.url, wanted).await
+    join(server, parts, &answer.url, wanted).await
 }
 
 /// Attaches a client to what runs already.
@@ -105,7 +105,7 @@ pub(super) async fn attach(
     };
     let answer = server.runtime.clone().attach(request).await;
     let answer = answer.map_err(|why| Reply::runtime(&why))?.into_inner();
-    join(parts, &answer.url, wanted).await
+    join(server, parts, &answer.url, wanted).await
 }
 
 /// Refuses requests that are not for streams before the runtime is asked for any.
@@ -117,11 +117,16 @@ pub(super) fn needs_upgrade(parts: &Parts) -> Result<(), Reply> {
 }
 
 /// Leads a client to a streaming URL.
-async fn join(parts: &mut Parts, url: &str, wanted: Wanted) -> Result<Response, Reply> {
-    let url = stream::url(url)?;
+async fn join(
+    server: &Server,
+    parts: &mut Parts,
+    url: &str,
+    wanted: Wanted,
+) -> Result<Response, Reply> {
+    let (url, idle_timeout) = (stream::url(url)?, server.stream_idle_timeout);
     let headers = &parts.headers;
     if !is_websocket(headers) || !subprotocols(headers).any(|it| it == WITH_ENDS) {
-        return stream::pass(parts, &url).await;
+        return stream::pass(parts, &url, idle_timeout).await;
     }
     let (response, session) = match streams::server::exec(parts, wanted) {
         Ok(taken) => taken,
@@ -132,7 +137,7 @@ async fn join(parts: &mut Parts, url: &str, wanted: Wanted) -> Result<Response, 
             Ok(session) => session,
             Err(error) => return tracing::debug!(%error, "failed to open stream"),
         };
-        let command = match stream::dial(&url).await {
+        let command = match stream::dial(&url, idle_timeout).await {
             Ok(io) => streams::client::exec(io, &url, wanted).await,
             Err(reply) => Err(streams::client::Error::Io(std::io::Error::other(
                 reply.text,

@@ -39,9 +39,9 @@ pub(super) async fn answer(
     let answer = answer.map_err(|why| Reply::runtime(&why))?.into_inner();
     let url = stream::url(&answer.url)?;
     if !is_tunnel {
-        return stream::pass(parts, &url).await;
+        return stream::pass(parts, &url, server.stream_idle_timeout).await;
     }
-    let io = stream::dial(&url).await?;
+    let io = stream::dial(&url, server.stream_idle_timeout).await?;
     let mut runtime = match streams::client::upgrade(io, &url, &[PROTOCOL]).await {
         Ok(io) => io,
         Err(streams::client::Error::Refused { code, text }) => return Err(Reply::new(code, text)),

@@ -12,6 +12,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
+use super::idle::IdleTimeout;
 use super::reply::{Reply, Response, full};
 
 /// How long the runtime may take to accept a connection.
@@ -25,8 +26,11 @@ pub(super) fn url(text: &str) -> Result<Uri, Reply> {
         .map_err(|why| Reply::internal(format!("parse {text:?}: {why}")))
 }
 
-/// Connects to where a URL leads.
-pub(super) async fn dial(url: &Uri) -> Result<TcpStream, Reply> {
+/// Connects to where a URL leads. All bytes of a stream pass this connection, so its idle timeout applies here.
+pub(super) async fn dial(
+    url: &Uri,
+    idle_timeout: Option<Duration>,
+) -> Result<IdleTimeout<TcpStream>, Reply> {
     if url.scheme_str() != Some("http") {
         let text = format!("unsupported scheme of the runtime's streaming server: {url}");
         return Err(Reply::internal(text));
@@ -39,14 +43,18 @@ pub(super) async fn dial(url: &Uri) -> Result<TcpStream, Reply> {
     let socket = socket.map_err(|why| failed(why.to_string()))?;
     // Only a hint: without it what is typed waits.
     let _ = socket.set_nodelay(true);
-    Ok(socket)
+    Ok(IdleTimeout::new(socket, idle_timeout))
 }
 
 /// Passes a request for streams on as it is.
-pub(super) async fn pass(parts: &mut Parts, url: &Uri) -> Result<Response, Reply> {
+pub(super) async fn pass(
+    parts: &mut Parts,
+    url: &Uri,
+    idle_timeout: Option<Duration>,
+) -> Result<Response, Reply> {
     let upgrade = parts.extensions.remove::<OnUpgrade>();
     let client = upgrade.ok_or_else(|| Reply::internal("Upgrade request required"))?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(dial(url).await?))
+    let (mut sender, connection) = http1::handshake(TokioIo::new(dial(url, idle_timeout).await?))
         .await
         .map_err(Reply::internal)?;
     tokio::spawn(connection.with_upgrades());
