@@ -108,6 +108,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    containment::install_hook();
     osutil::open_files::raise_limit();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments

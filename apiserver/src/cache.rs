@@ -138,7 +138,7 @@ impl Cache {
     /// Sets the shape of a resource's objects, and rebuilds those already cached.
     pub fn set_shape(&self, folder: &str, shape: ObjectShape) {
         let bucket = self.bucket(folder);
-        self.shapes.set(folder, shape, |shape| bucket.remake(shape));
+        containment::fatal(|| self.shapes.set(folder, shape, |shape| bucket.remake(shape)));
     }
 
     /// Returns the lease for new objects of a resource; 0 if they do not expire.

@@ -218,12 +218,16 @@ pub async fn serve_on(
     let feeding = tokio::spawn(cache::run(cache.clone(), feeding_stopped));
     let server = Arc::new(server);
     let following = tokio::spawn(gate.follow(cache.clone(), stop.clone()));
-    let labelling = tokio::spawn(crate::controllers::legacy_token_usage::run(
-        server.clone(),
-        stop.clone(),
-    ));
-    let defining = tokio::spawn(custom::run(server.clone(), stop.clone()));
-    let aggregating = tokio::spawn(aggregate::run(server.clone(), trust, stop.clone()));
+    let controllers = (&server, &stop);
+    let labelling = spawn_controller(
+        "legacy token usage",
+        controllers,
+        crate::controllers::legacy_token_usage::run,
+    );
+    let defining = spawn_controller("CRDs", controllers, custom::run);
+    let aggregating = spawn_controller("APIServices", controllers, move |server, stop| {
+        aggregate::run(server, trust.clone(), stop)
+    });
     let publishing = service::run_with(
         server.clone(),
         address,
@@ -233,7 +237,7 @@ pub async fn serve_on(
     );
     let publishing = tokio::spawn(publishing);
     let type_checking =
-        type_checks.then(|| tokio::spawn(policy_status::run(server.clone(), stop.clone())));
+        type_checks.then(|| spawn_controller("policy status", controllers, policy_status::run));
     let looping = tokio::spawn(production.loops.run(server.clone(), stop.clone()));
     let compacting = tokio::spawn(compaction::run(store, interval, stop.clone()));
     let making = start::run(server.clone(), stop.clone());
@@ -263,6 +267,17 @@ pub async fn serve_on(
         task.await?;
     }
     Ok(())
+}
+
+/// Spawns a loop that reads users' objects, and restarts it after a panic.
+fn spawn_controller<F: Future<Output = ()> + Send + 'static>(
+    name: &'static str,
+    (server, stop): (&Arc<Server>, &watch::Receiver<bool>),
+    run: impl Fn(Arc<Server>, watch::Receiver<bool>) -> F + Send + 'static,
+) -> tokio::task::JoinHandle<()> {
+    let (server, stop) = (server.clone(), stop.clone());
+    let start = move || run(server.clone(), stop.clone());
+    tokio::spawn(containment::restart(name, start))
 }
 
 fn store_tls(flags: &Flags) -> Result<Option<tls::Client>, Failure> {

@@ -11,10 +11,12 @@ mod tunnel;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use containment::Unit;
 use http::{Method, Request, Response, Version};
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::Incoming;
@@ -82,7 +84,10 @@ pub async fn serve<A: Handler>(
         match accepted {
             Ok((socket, address)) => {
                 let (tls, answer, stop) = (tls.clone(), answer.clone(), stop.clone());
-                connections.spawn(connection(socket, address, tls, answer, stop));
+                connections.spawn(async move {
+                    let serving = pin!(connection(socket, address, tls, answer, stop));
+                    let _ = containment::catch_async(Unit::Connection, address, serving).await;
+                });
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection");

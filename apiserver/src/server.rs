@@ -7,18 +7,21 @@ pub mod health;
 mod index;
 mod managed;
 mod own;
+mod panics;
 mod presentation;
 mod provision;
 mod request;
 mod route;
 mod swagger;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::resources::Verb;
 use api::status::Reason;
 use bytes::Bytes;
+use containment::Unit;
 use futures::StreamExt as _;
 use http::request::Parts;
 use http::{HeaderValue, Request, Response};
@@ -51,6 +54,7 @@ pub(crate) use filters::Filters;
 use filters::{AUDIT_ID, read_body};
 pub(crate) use managed::Write;
 pub use own::Gvr;
+use panics::RequestLine;
 use presentation::Presentation;
 use request::{info, is_apply, is_long};
 
@@ -122,7 +126,18 @@ impl Server {
     }
 
     /// Handles a request. Its body is read only when it is needed.
-    pub(crate) async fn handle<B>(&self, mut parts: Parts, mut body: B) -> Response<Body>
+    pub(crate) async fn handle<B>(&self, parts: Parts, body: B) -> Response<Body>
+    where
+        B: http_body::Body<Data = Bytes> + Unpin,
+        B::Error: std::fmt::Display,
+    {
+        let line = RequestLine::of(&parts);
+        let responding = pin!(self.respond(&line, parts, body));
+        let response = containment::catch_async(Unit::Request, &line, responding).await;
+        response.unwrap_or_else(|_| panics::response())
+    }
+
+    async fn respond<B>(&self, line: &RequestLine, mut parts: Parts, mut body: B) -> Response<Body>
     where
         B: http_body::Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
@@ -164,7 +179,7 @@ impl Server {
         requests.answered(&asked, code, since);
         // Whoever still sends would otherwise be hung up on before the answer is read.
         body::drain(&mut body).await;
-        let mut response = presentation.apply(outcome);
+        let mut response = line.contain(presentation.apply(outcome));
         if let Some(record) = record {
             response = Box::pin(record.respond(response)).await;
         }

@@ -87,7 +87,7 @@ impl Controller for Approver {
             },
         );
         let (client, failures) = (&client, &failures);
-        let working = queue.work(1, |name: String| async move {
+        let working = queue.run(1, |name: String| async move {
             let Err(error) = self.decide(client, &name).await else {
                 failures.clear("decide CSR", &name);
                 return Next::Done;

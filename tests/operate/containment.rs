@@ -116,3 +116,44 @@ fn safe_mode_is_suggested_after_crashes_and_runs_only_the_api() {
     machine.await_kubectl(owner, "web");
     machine.await_kubectl("exec idle -- ls /tmp", "kept");
 }
+
+#[test]
+fn a_panic_costs_one_request_queue_item_or_pod_sync() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut machine = network.machine("a", 0);
+    let units = ["request", "informer", "reconcile", "scheduling", "pod_sync"];
+    let name = |unit: &str| format!("bad-{}", unit.replace('_', "-"));
+    let failpoints = units.map(|unit| format!("{unit}={}", name(unit)));
+    let variable = format!("PINTLE_INJECT_PANIC={}", failpoints.join(","));
+    let pintle = std::mem::replace(&mut machine.program, "env".into());
+    machine.spawn(&[&variable, pintle.to_str().unwrap(), "up"]);
+    machine.program = pintle;
+    machine.wait_until_ready();
+    machine.import_image();
+
+    let error = machine.try_kubectl("get secret bad-request").unwrap_err();
+    assert!(error.contains("InternalError"), "{error}");
+    for name in ["bad-informer", "bad-scheduling", "bad-pod-sync"] {
+        run(&machine, name, "sleep 600", "");
+    }
+    for name in ["bad-reconcile", "good"] {
+        let create = format!("create deployment {name} --image={IMAGE} -- sleep 600");
+        machine.kubectl(&create);
+    }
+    machine.await_kubectl("get deploy good -o jsonpath={.status.readyReplicas}", "1");
+    let event =
+        "get events --field-selector=reason=FailedSync -o jsonpath={.items[0].involvedObject.name}";
+    machine.await_kubectl(event, "bad-pod-sync");
+    for unit in units {
+        let series = format!("pintle_panics_total{{unit=\"{unit}\"}}");
+        let is_counted = || machine.kubectl("get --raw /metrics").contains(&series);
+        assert!(eventually(LIMIT, is_counted), "{unit}");
+        let names_object = |line: &str| line.contains("panic: ") && line.contains(&name(unit));
+        let is_logged = || machine.log().lines().any(names_object);
+        assert!(eventually(LIMIT, is_logged), "{unit}: {}", machine.log());
+    }
+    machine.kubectl("delete deployment bad-reconcile");
+    assert_eq!(machine.kubectl("get --raw /livez"), "ok");
+}

@@ -1,12 +1,16 @@
 //! The gRPC transport to etcd: a channel to `--etcd-servers`, or direct calls into the in-process store.
 
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use dial::{Stream, Target};
 use futures::future::BoxFuture;
+use http_body::Frame;
 use hyper_util::rt::TokioIo;
 use proto::etcdserverpb::{TxnRequest, TxnResponse};
 use tonic::transport::{Channel, Endpoint};
@@ -100,23 +104,44 @@ fn error_chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// A route to the store of this process.
+/// A route to the store of this process. The store's code runs in the caller's task, where its panic must not be caught.
 #[must_use]
 pub fn to_own(routes: tonic::service::Routes) -> Route {
     let routes = routes.prepare().into_axum_router();
     let service = routes
         .map_request(|request: http::Request<tonic::body::Body>| request.map(axum::body::Body::new))
         .map_response(|response: http::Response<axum::body::Body>| {
-            response.map(tonic::body::Body::new)
-        });
+            response.map(|body| tonic::body::Body::new(StoreBody(body)))
+        })
+        // The router's future calls the handler when it is first polled.
+        .map_future(containment::fatal_async);
     BoxCloneSyncService::new(service.map_err(|error| match error {}))
+}
+
+/// A response of the store of this process, which computes a stream when it is polled.
+struct StoreBody(axum::body::Body);
+
+impl http_body::Body for StoreBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        containment::fatal(|| Pin::new(&mut self.0).poll_frame(context))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.0.is_end_stream()
+    }
 }
 
 type Txn = dyn Fn(TxnRequest) -> BoxFuture<'static, tonic::Result<TxnResponse>> + Send + Sync;
 
 /// Runs transactions on the store of this process without gRPC, which costs as much as the write itself.
 #[derive(Clone)]
-pub struct LocalTxn(pub(super) Arc<Txn>);
+pub struct LocalTxn(Arc<Txn>);
 
 impl LocalTxn {
     /// `call` must reach the same store as the [`Route`] that this is used with.
@@ -127,6 +152,10 @@ impl LocalTxn {
         + 'static,
     ) -> Self {
         Self(Arc::new(call))
+    }
+
+    pub(super) async fn run(&self, request: TxnRequest) -> tonic::Result<TxnResponse> {
+        containment::fatal_async(containment::fatal(|| (self.0)(request))).await
     }
 }
 

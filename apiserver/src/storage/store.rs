@@ -356,7 +356,7 @@ impl Store {
             }],
         };
         let mut outcome = outcome(match &self.local_txn {
-            Some(local) if is_small => (local.0)(transaction).await?,
+            Some(local) if is_small => local.run(transaction).await?,
             _ => Box::pin(self.kv.clone().txn(transaction))
                 .await?
                 .into_inner(),

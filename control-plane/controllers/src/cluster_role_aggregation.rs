@@ -73,7 +73,7 @@ impl Controller for ClusterRoleAggregation {
                     crate::work::outcome(failures, self.name(), &name, next)
                 }
             };
-            queue.work(WORKERS, handle).await
+            queue.run(WORKERS, handle).await
         };
         until(&stop, async {
             tokio::select! {

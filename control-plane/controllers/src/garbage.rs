@@ -67,12 +67,12 @@ impl Controller for GarbageCollector {
                 let (ready, collector) = (ready.clone(), collector.clone());
                 gate(ready, async move { collector.examine_one(uid).await })
             };
-            let examining = collector.examine.work(WORKERS, handle);
+            let examining = collector.examine.run(WORKERS, handle);
             let handle = |uid: Uid| {
                 let (ready, collector) = (ready.clone(), collector.clone());
                 gate(ready, async move { collector.orphan_one(uid).await })
             };
-            let orphaning = collector.orphan.work(WORKERS, handle);
+            let orphaning = collector.orphan.run(WORKERS, handle);
             tokio::select! {
                 never = examining => match never {},
                 never = orphaning => match never {},

@@ -107,7 +107,7 @@ impl Controller for Namespaces {
                     crate::work::outcome(failures, self.name(), &name, next)
                 }
             };
-            queue.work(WORKERS, handle).await
+            queue.run(WORKERS, handle).await
         };
         until(&stop, async {
             tokio::select! {

@@ -75,7 +75,7 @@ impl Controller for ResourceQuotas {
             },
         );
         let state = &state;
-        let working = state.queue.work(WORKERS, |key: Key| async move {
+        let working = state.queue.run(WORKERS, |key: Key| async move {
             let next = state.sync(&key).await.map(|()| Next::Done);
             crate::work::outcome(failures, self.name(), &key, next)
         });

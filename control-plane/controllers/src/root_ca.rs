@@ -102,7 +102,7 @@ impl Controller for RootCa {
                     )
                 }
             };
-            queue.work(WORKERS, handle).await
+            queue.run(WORKERS, handle).await
         };
         until(&stop, async {
             tokio::select! {

@@ -80,7 +80,7 @@ impl Controller for ServiceAccounts {
                     crate::work::outcome(failures, self.name(), &namespace, next)
                 }
             };
-            queue.work(WORKERS, handle).await
+            queue.run(WORKERS, handle).await
         };
         until(&stop, async {
             tokio::select! {

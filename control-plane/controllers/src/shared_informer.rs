@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use containment::Unit;
 use futures::FutureExt as _;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -458,7 +459,8 @@ impl<K> Listeners<K> {
     fn notify(&self, key: Key, old: Option<Arc<K>>, new: Option<Arc<K>>) {
         let change = Change { key, old, new };
         for (_, listener) in &self.all {
-            listener(&change);
+            // The other controllers still need the change.
+            let _ = containment::catch(Unit::Informer, &change.key, || listener(&change));
         }
     }
 }

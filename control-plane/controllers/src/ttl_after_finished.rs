@@ -53,7 +53,7 @@ impl Controller for TtlAfterFinished {
                 }
             },
         );
-        let working = queue.work(WORKERS, |key: Key| {
+        let working = queue.run(WORKERS, |key: Key| {
             let (client, resource) = (&client, &resource);
             async move {
                 let next = expire(client, &resource.object(&key.namespace, &key.name)).await;

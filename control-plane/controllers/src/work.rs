@@ -30,7 +30,7 @@ where
         let syncing = sync(key.clone());
         async move { outcome(failures, name, &key, syncing.await) }
     };
-    until(stop, async { match queue.work(workers, handle).await {} }).await
+    until(stop, async { match queue.run(workers, handle).await {} }).await
 }
 
 /// Logs how the controller `name` fared with `key`, and returns what the queue does next. A conflict is a warning

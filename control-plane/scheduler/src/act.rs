@@ -39,6 +39,20 @@ impl Actor {
     /// Executes the work item of an attempt that began at `started`. A failure is reported to the state, which requeues
     /// the pod.
     pub(crate) async fn act(self, work: Work, started: Instant) {
+        let (Work::Bind(pod, _) | Work::Tell(pod, _)) = &work;
+        let (pod, executing) = (pod.clone(), std::pin::pin!(self.execute(work, started)));
+        let name = format!("{}/{}", pod.namespace(), pod.name);
+        let executed = containment::catch_async(containment::Unit::Scheduling, name, executing);
+        if executed.await.is_err() {
+            let now = Instant::now();
+            self.shared.change(|state| {
+                state.not_bound(&pod, now);
+                state.made_room(&pod, false, now);
+            });
+        }
+    }
+
+    async fn execute(&self, work: Work, started: Instant) {
         match work {
             Work::Bind(pod, placement) => self.bind(&pod, &placement, started).await,
             Work::Tell(pod, verdict) => {

@@ -9,6 +9,7 @@ mod tests;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use containment::Unit;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use tokio::time::Instant;
@@ -80,27 +81,28 @@ impl State {
     pub fn step(&mut self, now: Instant) -> Option<Work> {
         loop {
             let pod = self.queue.take(now)?;
-            let profile = self
-                .profiles
-                .iter()
-                .find(|profile| profile.name == pod.scheduler);
-            let Some(profile) = profile.filter(|_| !pod.family.is_leaving) else {
-                self.queue.remove(&pod.uid);
-                continue;
-            };
-            return Some(
-                match cycle::decide(profile, &pod, &self.world, &mut self.turn) {
-                    Ok(placement) => {
-                        self.place(&pod, &placement);
-                        Work::Bind(pod, placement)
-                    }
-                    Err(fit_error) => {
-                        let verdict = self.refuse(&pod, fit_error, now);
-                        Work::Tell(pod, verdict)
-                    }
-                },
-            );
+            let name = format_args!("{}/{}", pod.namespace(), pod.name);
+            match containment::catch(Unit::Scheduling, &name, || self.schedule(&pod, now)) {
+                Ok(Some(work)) => return Some(work),
+                Ok(None) => drop(self.queue.remove(&pod.uid)),
+                Err(_) => self.queue.failed(&pod.uid, now),
+            }
         }
+    }
+
+    /// Returns `None` for a pod that is not to be scheduled.
+    fn schedule(&mut self, pod: &Arc<Pod>, now: Instant) -> Option<Work> {
+        let mut profiles = self.profiles.iter();
+        let profile = profiles.find(|profile| profile.name == pod.scheduler);
+        let profile = profile.filter(|_| !pod.family.is_leaving)?;
+        let decision = cycle::decide(profile, pod, &self.world, &mut self.turn);
+        Some(match decision {
+            Ok(placement) => {
+                self.place(pod, &placement);
+                Work::Bind(pod.clone(), placement)
+            }
+            Err(fit_error) => Work::Tell(pod.clone(), self.refuse(pod, fit_error, now)),
+        })
     }
 
     /// When [`State::step`] may have something to do that it does not have now.

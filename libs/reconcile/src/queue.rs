@@ -9,10 +9,13 @@ mod tests;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::convert::Infallible;
+use std::fmt::{Debug, Display, Formatter};
 use std::future::Future;
 use std::hash::Hash;
+use std::pin::pin;
 use std::time::Duration;
 
+use containment::Unit;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -37,6 +40,7 @@ pub enum Next {
 /// A work queue. Its size is bounded by the number of distinct keys.
 #[derive(Debug)]
 pub struct Queue<K> {
+    name: &'static str,
     state: Mutex<State<K>>,
     wake: Notify,
 }
@@ -67,6 +71,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
     #[must_use]
     pub fn new(longest: Duration) -> Self {
         Self {
+            name: "a queue",
             state: Mutex::new(State {
                 ready: VecDeque::new(),
                 dirty: HashMap::new(),
@@ -84,6 +89,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
     /// Exports the `workqueue_*` metrics of a new queue under this name, which should be that of Kubernetes' queue.
     #[must_use]
     pub fn named(mut self, name: &'static str) -> Self {
+        self.name = name;
         self.state.get_mut().metrics = Some(Metrics::new(name));
         self
     }
@@ -172,7 +178,25 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         }
     }
 
-    /// Hands keys to `handle`, up to `workers` at the same time, for as long as the future is polled.
+    /// Hands keys to `handle`, up to `workers` at the same time, for as long as the future is polled. A key that
+    /// causes a panic is logged and retried with backoff.
+    pub async fn run<F, Fut>(&self, workers: usize, handle: F) -> Infallible
+    where
+        K: Debug,
+        F: Fn(K) -> Fut,
+        Fut: Future<Output = Next>,
+    {
+        let (handle, queue) = (&handle, self.name);
+        let contained = |key: K| async move {
+            let item = Item(queue, key.clone());
+            let handling = pin!(async { handle(key).await });
+            let next = containment::catch_async(Unit::Reconcile, item, handling).await;
+            next.unwrap_or(Next::Retry)
+        };
+        self.work(workers, contained).await
+    }
+
+    /// As [`Queue::run`], but a panic reaches the caller.
     pub async fn work<F, Fut>(&self, workers: usize, handle: F) -> Infallible
     where
         F: Fn(K) -> Fut,
@@ -188,6 +212,15 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         });
         let (never, _, _) = futures::future::select_all(all.map(Box::pin)).await;
         never
+    }
+}
+
+/// A queue's name and one of its keys, for the log.
+struct Item<K>(&'static str, K);
+
+impl<K: Debug> Display for Item<K> {
+    fn fmt(&self, out: &mut Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{:?} in {}", self.1, self.0)
     }
 }
 

@@ -4,10 +4,12 @@
 mod tests;
 
 use std::future::Future;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use containment::Unit;
 use kube::Client;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -79,19 +81,14 @@ where
     let mut backoff = INITIAL_BACKOFF;
     while !stop.is_cancelled() {
         let started = Instant::now();
-        // A task of its own, so that a panic ends this run and not the supervision.
-        let mut task = tokio::task::JoinSet::new();
-        task.spawn(start());
-        let ended = task.join_next().await;
+        let ended = containment::catch_async(Unit::Controller, name, pin!(start())).await;
         if stop.is_cancelled() {
             return;
         }
         match ended {
-            Some(Ok(Ok(()))) | None => {
-                tracing::warn!(name, "controller exited unexpectedly, restarting")
-            }
-            Some(Ok(Err(error))) => tracing::warn!(name, %error, "controller failed, restarting"),
-            Some(Err(error)) => tracing::error!(name, %error, "controller panicked, restarting"),
+            Ok(Ok(())) => tracing::warn!(name, "controller exited unexpectedly, restarting"),
+            Ok(Err(error)) => tracing::warn!(name, %error, "controller failed, restarting"),
+            Err(error) => tracing::error!(name, %error, "controller panicked, restarting"),
         }
         if started.elapsed() >= BACKOFF_RESET_AFTER {
             backoff = INITIAL_BACKOFF;

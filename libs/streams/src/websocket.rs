@@ -89,8 +89,9 @@ impl Channels {
         let (sink, stream) = socket.split();
         let reads = gone.clone();
         tokio::spawn(async move {
+            let read = std::pin::pin!(read(stream, coding, inlets));
             tokio::select! {
-                () = read(stream, coding, inlets) => {}
+                _ = containment::catch_async(containment::Unit::Connection, "WebSocket", read) => {}
                 () = reads.cancelled() => {}
             }
             is_reset.store(true, Ordering::Release);

@@ -140,7 +140,7 @@ async fn serve(client: &Client, flags: &Flags) {
         ));
     }
     let failures = &reconcile::FailureLog::default();
-    let working = queue.work(CONCURRENCY, |(number, key): (u32, Key)| {
+    let working = queue.run(CONCURRENCY, |(number, key): (u32, Key)| {
         let due = stores[number as usize].get(&key);
         let started = &started;
         async move {

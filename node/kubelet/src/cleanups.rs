@@ -21,6 +21,6 @@ impl Cleanups {
         work: impl FnOnce() -> io::Result<()> + Send + 'static,
     ) -> io::Result<()> {
         let _permit = self.0.acquire().await;
-        tokio::task::spawn_blocking(work).await?
+        containment::blocking(work).await?
     }
 }

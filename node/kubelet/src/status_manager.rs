@@ -69,7 +69,7 @@ pub(crate) async fn run(client: Client, table: &Table, queue: &Queue<String>) {
             table.outdated().into_iter().for_each(|uid| queue.add(uid));
         }
     };
-    let (never, ()) = tokio::join!(queue.work(WRITERS, handle), resync);
+    let (never, ()) = tokio::join!(queue.run(WRITERS, handle), resync);
     match never {}
 }
 

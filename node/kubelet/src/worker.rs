@@ -15,9 +15,11 @@ mod setup;
 mod start;
 
 use std::collections::{BTreeMap, HashMap};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use containment::Unit;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
@@ -131,7 +133,7 @@ impl Worker {
         let mut is_first = true;
         loop {
             let started = Instant::now();
-            let next = self.round().await;
+            let next = self.contained_round().await;
             metrics::pod_synced(std::mem::take(&mut is_first), started);
             tracing::trace!(?next, "pod sync finished");
             let until = match next {
@@ -152,6 +154,21 @@ impl Worker {
                 () = sleep => {}
             }
         }
+    }
+
+    /// A sync that panics is retried like one that has failed.
+    async fn contained_round(&mut self) -> Next {
+        let pod = self.desired.borrow().pod.clone();
+        let synced = {
+            let round = pin!(self.round());
+            containment::catch_async(Unit::PodSync, pod.full_name(), round).await
+        };
+        synced.unwrap_or_else(|_| {
+            let message = "Failed to sync the pod: the kubelet panicked; see its log";
+            let events = &self.shared.events;
+            events.pod(&pod, None, EventType::Warning, "FailedSync", message);
+            Next::Wait(Some(after(RETRY_INTERVAL)))
+        })
     }
 
     async fn round(&mut self) -> Next {

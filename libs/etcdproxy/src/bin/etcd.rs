@@ -7,6 +7,7 @@ use std::process::ExitCode;
 static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 
 fn main() -> ExitCode {
+    containment::install_hook();
     osutil::open_files::raise_limit();
     allocator::give_back();
     let text = |text: OsString| text.to_string_lossy().into_owned();

@@ -10,6 +10,7 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::time::Duration;
 
+use containment::Unit;
 use failures::FailureLog;
 use futures::future::BoxFuture;
 use futures::{AsyncBufRead, AsyncBufReadExt as _};
@@ -264,7 +265,9 @@ impl Source {
             "DELETED" => {
                 let identity = identity()?;
                 let reached = identity.resource_version.clone();
-                sink.notify(Event::Deleted(identity));
+                let name = self.name_of(object);
+                let notify = || sink.notify(Event::Deleted(identity));
+                let _ = containment::catch(Unit::Informer, &name, notify);
                 reached
             }
             "BOOKMARK" => identity()?.resource_version,
@@ -280,24 +283,44 @@ impl Source {
         Ok(())
     }
 
-    /// Reports one object and returns its resource version.
+    /// Reports one object and returns its resource version. One that causes a panic counts as undecodable.
     fn apply(&self, object: &str, sink: &mut dyn Sink) -> Result<Option<String>, Error> {
-        let error = match sink.apply(object) {
-            Ok(version) => return Ok(version),
-            Err(error) => error,
-        };
+        let name = self.name_of(object);
+        match containment::catch(Unit::Informer, &name, || sink.apply(object)) {
+            Ok(Ok(version)) => return Ok(version),
+            Ok(Err(error)) => {
+                // The message can quote a value of any length.
+                let cause = format!("{:.200}", error.to_string());
+                self.failures.warn("decode an object", &name, cause);
+            }
+            Err(_) => {}
+        }
         let identity = decode::identity(object).map_err(malformed)?;
-        let name = identity.name.as_deref().unwrap_or_default();
-        let object = match &identity.namespace {
-            Some(namespace) => format!("{namespace}/{name} of {}", self.name),
-            None => format!("{name} of {}", self.name),
-        };
-        // The message can quote a value of any length.
-        let cause = format!("{:.200}", error.to_string());
-        self.failures.warn("decode an object", object, cause);
         let version = identity.resource_version.clone();
         sink.notify(Event::Undecodable(identity));
         Ok(version)
+    }
+
+    fn name_of<'a>(&'a self, object: &'a str) -> ObjectName<'a> {
+        let resource = &self.name;
+        ObjectName { resource, object }
+    }
+}
+
+/// Names an object in the log. Its JSON is decoded only then.
+struct ObjectName<'a> {
+    resource: &'a str,
+    object: &'a str,
+}
+
+impl std::fmt::Display for ObjectName<'_> {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let identity = decode::identity(self.object).unwrap_or_default();
+        if let Some(namespace) = identity.namespace {
+            write!(out, "{namespace}/")?;
+        }
+        let name = identity.name.unwrap_or_default();
+        write!(out, "{name} of {}", self.resource)
     }
 }
 

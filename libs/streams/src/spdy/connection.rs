@@ -119,9 +119,10 @@ impl Connection {
         let (reader, writer) = tokio::io::split(io);
         let (reads, writes) = (shared.clone(), shared.clone());
         tokio::spawn(async move {
-            let read = read(&reads, reader, &sender);
+            let read = std::pin::pin!(read(&reads, reader, &sender));
+            let read = containment::catch_async(containment::Unit::Connection, "SPDY", read);
             tokio::select! {
-                result = read => if let Err(error) = result {
+                result = read => if let Ok(Err(error)) = result {
                     tracing::debug!(%error, "SPDY connection failed");
                 },
                 () = reads.gone.cancelled() => {}

@@ -1,9 +1,11 @@
 //! Accept loops of the kubelet's HTTPS server and of its plain HTTP `/healthz` port.
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use containment::Unit;
 use http::request::Parts;
 use http::{Method, Request, StatusCode, Version};
 use hyper::body::Incoming;
@@ -15,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
 use super::Server;
-use super::reply::Body;
+use super::reply::{Body, Reply};
 
 /// How long an accept that failed (no files left) waits for better times.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -80,7 +82,12 @@ pub(super) async fn serve(
                     // hyper drops the body of a response to HEAD only in HTTP/1.
                     let is_head =
                         request.method() == Method::HEAD && request.version() == Version::HTTP_2;
-                    let mut response = server.answer(request, &shown).await;
+                    let line = format!("{} {:.500}", request.method(), request.uri().path());
+                    let answer = pin!(server.answer(request, &shown));
+                    let answer = containment::catch_async(Unit::Request, line, answer).await;
+                    let mut response = answer.unwrap_or_else(|_| {
+                        Reply::internal("the request caused a panic; see the kubelet's log").into()
+                    });
                     if is_head {
                         *response.body_mut() = Body::default();
                     }

@@ -81,13 +81,12 @@ pub(super) async fn answer(
         }
     };
     let (sender, mut receiver) = mpsc::channel(WAITING);
-    tokio::spawn(read::show(
-        path,
-        options,
-        Timestamp::now(),
-        sender,
-        is_running,
-    ));
+    tokio::spawn(async move {
+        let name = path.display().to_string();
+        let now = Timestamp::now();
+        let showing = std::pin::pin!(read::show(path, options, now, sender, is_running));
+        let _ = containment::catch_async(containment::Unit::Request, name, showing).await;
+    });
     let mut response = Response::new(pieces(futures::stream::poll_fn(move |cx| {
         receiver.poll_recv(cx)
     })));

@@ -213,7 +213,7 @@ async fn resolve(
     if let Some(group) = fs_group.filter(|_| !is_read_only) {
         let is_shared = local::mounts(root, &bound).any(|it| it != target);
         let path = target.clone();
-        let applying = tokio::task::spawn_blocking(move || match is_shared {
+        let applying = containment::blocking(move || match is_shared {
             true => group.apply_shared(&path),
             false => group.apply(&path),
         });
