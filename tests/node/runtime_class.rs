@@ -9,7 +9,11 @@ fn a_runtime_class_selects_the_runtime() {
     if !netns::alone("runtime_class::a_runtime_class_selects_the_runtime").unwrap() {
         return;
     }
-    let up = Up::start(&["--default-runtime=runc"]);
+    // Debian 12's runsc cannot start its own network stack on a recent kernel.
+    let up = Up::start(&[
+        "--default-runtime=runc",
+        "--runtime-handler=runsc=runsc --network=host",
+    ]);
     up.run(include_str!("runtime_class.txt"));
     up.down().unwrap();
     let processes = netns::script("ps -e -o args").unwrap();

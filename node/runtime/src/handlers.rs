@@ -136,8 +136,11 @@ impl Handlers {
             "" => self.default_runtime.as_deref().unwrap_or(BUILT_IN),
             name => name,
         };
+        let is_default = self.default_runtime.as_deref() == Some(name);
         match self.runtime_handler.iter().rfind(|one| one.name == name) {
             Some(configured) => Ok(configured.clone()),
+            // Manifests name runc for an ordinary container, which the built-in runtime isolates alike.
+            None if name == "runc" && !is_default && !can_run("runc") => self.handler(BUILT_IN),
             None if name == BUILT_IN || WELL_KNOWN.contains(&name) => Ok(Handler {
                 name: name.to_owned(),
                 program: name.to_owned(),
@@ -168,6 +171,10 @@ fn parse(text: &str) -> Result<Handler, &'static str> {
         program,
         arguments,
     })
+}
+
+fn can_run(program: &str) -> bool {
+    !crate::rootless::in_user_namespace() && find(program).is_some()
 }
 
 /// An executable file, by its absolute path or in an absolute directory of the `PATH`.

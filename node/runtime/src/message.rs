@@ -44,7 +44,7 @@ pub(crate) type Done = Result<(), String>;
 /// The server to a shim; one for each connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Starts the gVisor sandbox of a pod in these cgroups. The result says whether it lacks its own network stack.
+    /// Starts the gVisor sandbox of a pod in these cgroups.
     StartSandbox {
         id: String,
         hostname: String,

@@ -24,14 +24,7 @@ impl Runtime {
             hostname: pod::hostname(&record.config),
             groups: self.tree.create(&path, &Default::default())?,
         };
-        if shim::call(&self.paths.state(&record.id), &request).await? {
-            let pod = record.config.metadata.as_ref().map(|it| it.name.as_str());
-            tracing::warn!(
-                pod,
-                "this runsc is too old to run its network stack on this kernel: the pod uses the host kernel's, in its own network namespace; upgrade gVisor"
-            );
-        }
-        Ok(())
+        Ok(shim::call(&self.paths.state(&record.id), &request).await?)
     }
 
     /// Kills what a dead shim has left of a pod's sandbox, if it has one.

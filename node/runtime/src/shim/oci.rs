@@ -6,7 +6,7 @@
 mod call;
 mod sandbox;
 
-use std::cell::{Cell, OnceCell};
+use std::cell::OnceCell;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -31,6 +31,11 @@ use crate::wire::Channel;
 pub(super) enum Error {
     #[error("OCI runtime failed: {0}")]
     Runtime(String),
+    #[error(
+        "this runsc is too old to run its network stack on this kernel: upgrade gVisor, or accept the host \
+         kernel's stack with --runtime-handler \"runsc=runsc --network=host\""
+    )]
+    NetworkStack,
     #[error("{0}")]
     Preparation(String),
     #[error("failed to call the OCI runtime: {0}")]
@@ -44,8 +49,6 @@ pub(super) struct Driver {
     /// The pod's state directory.
     state: PathBuf,
     has_network: bool,
-    /// Whether gVisor uses the sockets of the shim's network namespace instead of its own network stack.
-    uses_host_stack: Cell<bool>,
     shared_pid: bool,
     sandbox: OnceCell<Sandbox>,
 }
@@ -57,7 +60,6 @@ impl Driver {
             runtime: pod.oci.clone()?,
             state: pod.state.clone(),
             has_network: pod.network,
-            uses_host_stack: Cell::new(!pod.network),
             shared_pid: pod.shared_pid,
             sandbox: OnceCell::new(),
         })
@@ -246,7 +248,7 @@ impl Driver {
 
     fn call(&self, subcommand: &str) -> io::Result<Call> {
         // runsc is started in the sandbox's cgroup, and applies a seccomp profile only on request.
-        let flags: &[&str] = match (self.is_gvisor(), self.uses_host_stack.get()) {
+        let flags: &[&str] = match (self.is_gvisor(), !self.has_network) {
             (false, _) => &[],
             (true, false) => &["--ignore-cgroups", "--oci-seccomp"],
             (true, true) => &["--ignore-cgroups", "--oci-seccomp", "--network=host"],

@@ -45,7 +45,9 @@ async fn run_pod(
 }
 
 async fn start(handler: &str) -> (Node, String) {
-    let mut node = Node::start().await;
+    // Debian 12's runsc cannot start its own network stack on a recent kernel.
+    let prelude = r#"set -- "$@" --runtime-handler="runsc=runsc --network=host""#;
+    let mut node = Node::start_with(prelude, |_| {}).await;
     let config = node.pod_config("pod");
     let pod = run_pod(&mut node, config, handler).await.unwrap();
     (node, pod)
@@ -375,6 +377,39 @@ async fn only_configured_and_installed_handlers_run() {
         let log = fs::read_to_string(node.path("wrapper.log")).unwrap_or_default();
         assert_eq!(log.contains("--debug"), is_wrapped);
     }
+    node.end().await;
+}
+
+#[tokio::test]
+async fn without_runc_its_handler_is_the_built_in_runtime() {
+    let prelude = r#"set -- env PATH=/nowhere "$@""#;
+    let mut node = Node::start_with(prelude, |_| {}).await;
+    let config = node.pod_config("sandboxed");
+    let error = run_pod(&mut node, config, "runsc").await.unwrap_err();
+    assert!(error.contains("is not installed"), "{error}");
+    let config = node.pod_config("plain");
+    let pod = run_pod(&mut node, config, "runc").await.unwrap();
+    assert_eq!(node.script(&pod, "echo ran").await.1, "ran\n");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn gvisor_does_not_fall_back_to_the_hosts_network_stack() {
+    let prelude = r#"set -- "$@" --runtime-handler="old=$DIR/old""#;
+    let mut node = Node::start_with(prelude, |directory| {
+        let script = r#"#!/bin/sh
+case "$*" in *--version* | *--network=host* | *delete*) exec runsc "$@" ;; esac
+error='{"level":"error","msg":"cannot run with network enabled in root network namespace"}'
+for flag; do case $flag in --log=*) echo "$error" >"${flag#--log=}" ;; esac; done
+exit 128
+"#;
+        fs::write(directory.join("old"), script).unwrap();
+        fs::set_permissions(directory.join("old"), fs::Permissions::from_mode(0o755)).unwrap();
+    })
+    .await;
+    let config = node.pod_config("pod");
+    let error = run_pod(&mut node, config, "old").await.unwrap_err();
+    assert!(error.contains("upgrade gVisor"), "{error}");
     node.end().await;
 }
 

@@ -28,30 +28,21 @@ pub(super) struct Sandbox {
 }
 
 impl Driver {
-    /// Starts the sandbox. The pod's network must be complete, since gVisor takes its addresses away. Returns whether
-    /// it had to do without its own network stack.
+    /// Starts the sandbox. The pod's network must be complete, since gVisor takes its addresses away.
     pub(crate) async fn start_sandbox(
         &self,
         shim: &Rc<Shim>,
         id: String,
         hostname: &str,
         groups: Vec<Group>,
-    ) -> Result<bool, Error> {
+    ) -> Result<(), Error> {
         let id = &self.sandbox.get_or_init(|| Sandbox { id, groups }).id;
-        let mut started = self.launch_sandbox(shim, id, hostname).await;
-        let is_network_chosen = self
-            .runtime
-            .arguments
-            .iter()
-            .any(|flag| flag.trim_start_matches('-').starts_with("network"));
-        let falls_back = !is_network_chosen
-            && matches!(&started, Err(Error::Runtime(text)) if text.contains(NO_NETWORK_STACK));
-        if falls_back {
-            self.delete(shim, id).await;
-            self.uses_host_stack.set(true);
-            started = self.launch_sandbox(shim, id, hostname).await;
-        }
-        let process = started?;
+        let process = match self.launch_sandbox(shim, id, hostname).await {
+            Err(Error::Runtime(text)) if text.contains(NO_NETWORK_STACK) => {
+                Err(Error::NetworkStack)
+            }
+            started => started,
+        }?;
         let shim = shim.clone();
         tokio::task::spawn_local(async move {
             let _ = process.ended.await;
@@ -61,7 +52,7 @@ impl Driver {
                 shim.stop.notify_one();
             }
         });
-        Ok(falls_back)
+        Ok(())
     }
 
     async fn launch_sandbox(&self, shim: &Shim, id: &str, hostname: &str) -> Result<Child, Error> {
