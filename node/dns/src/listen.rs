@@ -3,9 +3,11 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use containment::{Unit, catch_async};
 use futures::StreamExt as _;
 use hickory_server::net::BufDnsStreamHandle;
 use hickory_server::net::xfer::Protocol;
@@ -45,7 +47,8 @@ pub(crate) async fn udp(socket: UdpSocket, handler: Arc<Handler>, closed: Cancel
             let query = buffer[..length].to_vec();
             while queries.try_join_next().is_some() {}
             queries.spawn(async move {
-                if let Some(response) = respond(&handler, query, client, Protocol::Udp).await
+                let response = pin!(respond(&handler, query, client, Protocol::Udp));
+                if let Ok(Some(response)) = catch_async(Unit::Request, client, response).await
                     && let Err(error) = socket.send_to(&response, client).await
                 {
                     tracing::debug!(%client, %error, "failed to send DNS response");
@@ -71,7 +74,8 @@ pub(crate) async fn tcp(listener: TcpListener, handler: Arc<Handler>, closed: Ca
         let handler = handler.clone();
         while connections.try_join_next().is_some() {}
         connections.spawn(async move {
-            if let Err(error) = connection(stream, client, &handler).await {
+            let serving = pin!(connection(stream, client, &handler));
+            if let Ok(Err(error)) = catch_async(Unit::Connection, client, serving).await {
                 tracing::debug!(%client, %error, "failed to serve DNS connection");
             }
         });

@@ -30,7 +30,6 @@ use std::sync::Arc;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
-use tokio::task::spawn_blocking;
 
 use archive::{Archive, Found, Packed};
 use digest::Digest;
@@ -359,9 +358,8 @@ impl Images {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    match spawn_blocking(work).await {
+    match containment::blocking(work).await {
         Ok(outcome) => outcome,
-        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
         Err(_) => Err(Error::Unusable("runtime is shutting down".to_owned())),
     }
 }

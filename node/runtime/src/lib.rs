@@ -26,6 +26,7 @@ mod message;
 mod mode;
 pub mod network;
 mod oci;
+mod panics;
 mod pause_program;
 mod plan;
 mod rootless;
@@ -160,6 +161,7 @@ pub async fn serve_with_handlers(
         Some((Ok::<_, io::Error>(connection), listener))
     });
     tonic::transport::Server::builder()
+        .layer(tower::layer::layer_fn(panics::contain))
         .add_service(RuntimeServiceServer::new(server::Service(
             runtime,
             stop.clone(),

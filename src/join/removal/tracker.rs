@@ -69,7 +69,7 @@ impl Controller for Tracker {
             },
         );
         let (client, failures, records, uids) = (&client, &failures, &records, &uids);
-        let working = queue.work(1, |node: String| async move {
+        let working = queue.run(1, |node: String| async move {
             tokio::join!(records.synced(), uids.synced());
             let key = |namespace: &str, name| Key {
                 namespace: namespace.to_owned(),

@@ -133,14 +133,18 @@ pub(super) async fn serve(
         tunnel: Mutex::default(),
         needs_goaway: AtomicBool::new(false),
     };
-    // A task of its own, so that the timeout's timer is not polled with every request.
-    let serving = tokio::spawn(async move {
+    let serving = async move {
         if !is_tls {
             return Box::pin(serve_http(Arc::new(connection), stream)).await;
         }
         let stream = Box::pin(connection.site.tls.accept(stream)).await?;
         connection.server_name = stream.get_ref().1.server_name().map(str::to_owned);
         Box::pin(serve_http(Arc::new(connection), stream)).await
+    };
+    // A task of its own, so that the timeout's timer is not polled with every request.
+    let serving = tokio::spawn(async move {
+        let serving = std::pin::pin!(serving);
+        containment::catch_async(containment::Unit::Connection, client, serving).await?
     });
     let abort = serving.abort_handle();
     tokio::select! {

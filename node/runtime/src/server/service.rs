@@ -382,7 +382,7 @@ impl RuntimeService for Service {
 async fn measure<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Status> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = containment::blocking(work).await;
     done.map_err(|error| Status::internal(error.to_string()))
 }
 
@@ -390,7 +390,12 @@ async fn measure<T: Send + 'static>(
 async fn finish<T: Send + 'static>(
     work: impl Future<Output = Result<T, Error>> + Send + 'static,
 ) -> Result<T, Status> {
-    let done = tokio::spawn(work).await;
-    let done = done.map_err(|error| Status::internal(error.to_string()))?;
-    Ok(done?)
+    let done = tokio::spawn(async {
+        let (object, work) = ("a change of a pod or container", std::pin::pin!(work));
+        containment::catch_async(containment::Unit::Request, object, work).await
+    });
+    let done = done
+        .await
+        .map_err(|error| Status::internal(error.to_string()))?;
+    Ok(done.map_err(|panic| Status::internal(panic.to_string()))??)
 }
