@@ -38,7 +38,10 @@ impl Enrollment {
         credentials::save(data_dir, Kind::Serving, &self.serving, url, ca)?;
         credentials::save(data_dir, Kind::Proxy, &self.proxy, url, ca)?;
         self.network.record(data_dir)?;
-        Known::reset(data_dir, url)?;
+        // A node that joins again through a known server keeps the others.
+        if !Known::read(data_dir).is_ok_and(|known| known.urls.contains(url)) {
+            Known::reset(data_dir, url)?;
+        }
         credentials::save(data_dir, Kind::Kubelet, &self.kubelet, url, ca)
     }
 }
@@ -73,7 +76,10 @@ pub(super) async fn if_needed(
                 "{rejected}: to join again, pass --token with a new token from `pintle token create`"
             );
         };
-        let enrollment = with_token(token, node, None).await;
+        // The servers that the token names may be gone.
+        let mut token = token.clone();
+        token.urls.extend(Known::read(data_dir)?.urls);
+        let enrollment = with_token(&token, node, None).await;
         return enrollment.map(Some).context(rejected);
     }
     let expired = Timestamp::try_from(info.not_after())?;

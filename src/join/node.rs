@@ -16,7 +16,7 @@ use super::csr::{Identity, Kind};
 use super::failover::{Connector, Failover};
 use super::rotation::{Rotation, opener};
 use super::servers::{self, Known};
-use super::{credentials, trust};
+use super::{credentials, own_node, trust};
 use crate::service::{notify, shutdown};
 use crate::up::address::{self, Exit};
 use crate::up::node::{self, KubeletTlsConfig};
@@ -66,6 +66,7 @@ async fn run_until_signal(
         Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
         () = address::changed(Some(node_config)) => Ok(Exit::Restart),
         rotated = rotated => rotated.map(|()| Exit::Restart).map_err(Into::into),
+        () = own_node::rejected_at_start(data_dir) => Ok(Exit::Restart),
         () = terminated => Ok(Exit::Stop),
         _ = interrupt.recv() => {
             crate::up::greeting::say_that_pods_go_on(data_dir);

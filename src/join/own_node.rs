@@ -12,6 +12,9 @@ use super::credentials;
 use super::csr::{Kind, NODE_PREFIX};
 use super::servers::Known;
 
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// What a server responds to a node that asks for its Node.
 pub(crate) enum OwnNode {
     Registered(Value),
@@ -44,4 +47,19 @@ pub(crate) async fn read(data_dir: &Path, timeout: Duration) -> anyhow::Result<(
         )
     })?;
     Ok((name.to_owned(), node))
+}
+
+/// Completes if the node is rejected before it has registered. Its start may have reached no server, or one that had
+/// not learned of the removal yet; the next start joins again, or says that it needs a token.
+pub(super) async fn rejected_at_start(data_dir: &Path) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match read(data_dir, POLL_TIMEOUT).await {
+            Ok((_, OwnNode::Registered(_))) => return std::future::pending().await,
+            Ok((_, OwnNode::Rejected)) => {
+                return tracing::warn!("the cluster rejects this node's certificate, restarting");
+            }
+            Ok((_, OwnNode::Missing)) | Err(_) => {}
+        }
+    }
 }
