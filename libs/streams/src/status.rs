@@ -62,10 +62,12 @@ impl End {
         }
     }
 
-    /// What was sent by somebody who speaks `v4`, or ended without a word.
+    /// Decodes the error stream of `v4`, which also reports success.
     pub(crate) fn read(bytes: &[u8]) -> Self {
         if bytes.is_empty() {
-            return Self::Exited(0);
+            return Self::Failed(
+                "the connection ended before the command's exit status".to_owned(),
+            );
         }
         let Ok(status) = serde_json::from_slice::<Status>(bytes) else {
             let text = String::from_utf8_lossy(bytes);
