@@ -78,8 +78,8 @@ pub(crate) fn apply(
         arguments.splice(at..at, added.collect::<Vec<_>>());
         return Ok((command, arguments));
     }
-    settings
-        .retain(|it| it.key == DATA_DIR || it.key == "snapshot-dir" || it.key.starts_with("s3-"));
+    let shared = [DATA_DIR, "snapshot-dir", "snapshot-recipient"];
+    settings.retain(|it| shared.contains(&it.key.as_str()) || it.key.starts_with("s3-"));
     Ok((with_defaults(command, &settings), arguments))
 }
 

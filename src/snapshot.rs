@@ -7,6 +7,7 @@
 //! ```
 
 mod directory;
+mod encryption;
 mod file;
 mod history;
 pub(crate) mod install;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::Context;
 use tempfile::NamedTempFile;
 
+use super::encryption;
 use super::file::{self, Manifest};
 use super::name::SUFFIX;
 
@@ -29,9 +30,22 @@ pub(super) fn paths(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
+/// The keys that a snapshot is encrypted to.
+pub(super) fn recipients(path: &Path) -> anyhow::Result<Vec<String>> {
+    let read = || encryption::header(File::open(path)?);
+    let header = read().with_context(|| format!("failed to read {}", path.display()))?;
+    Ok(header.map(|it| it.recipients).unwrap_or_default())
+}
+
 /// Reads the manifest of one file.
 pub(super) fn open(path: PathBuf) -> anyhow::Result<Local> {
-    let read = || file::manifest(File::open(&path)?);
+    let read = || {
+        let input = File::open(&path)?;
+        match encryption::header(&input)? {
+            Some(header) => Ok(header.manifest),
+            None => file::manifest(input),
+        }
+    };
     let manifest = read().with_context(|| format!("failed to read {}", path.display()))?;
     Ok(Local { path, manifest })
 }

@@ -11,7 +11,7 @@ use store::snapshot::{Digest, Import};
 use super::file::{self, Manifest};
 use super::install::Installer;
 use super::target::Target;
-use super::{directory, history, name};
+use super::{directory, encryption, history, name};
 use crate::admin::{self, Admin};
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::membership::Membership;
@@ -30,6 +30,9 @@ pub(super) struct Restore {
     /// Restore even if the data directory holds another cluster than the snapshot's, or its other servers are running
     #[arg(long)]
     force: bool,
+    /// File with the age private key of an encrypted snapshot
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
     #[command(flatten)]
     admin: Admin,
     #[command(flatten)]
@@ -108,7 +111,7 @@ impl Restore {
         let (data_dir, scratch) = (&self.admin.data_dir, installer.scratch());
         let path = locate(snapshot, target, data_dir, &scratch, progress).await?;
         let database = scratch.join("store.db");
-        let (manifest, files) = unpack(&path, &database, progress)
+        let (manifest, files) = unpack(&path, self.identity.as_deref(), &database, progress)
             .with_context(|| format!("cannot restore {}", snapshot.display()))?;
         if let Some(present) = name::cluster_of(data_dir)?
             && present != manifest.cluster
@@ -157,7 +160,7 @@ impl Restore {
             format!("cannot restore to {time:.3}: this server's history reaches {possible}")
         })?;
         let (base, database) = (scratch.join("base.db"), scratch.join("store.db"));
-        let (manifest, files) = unpack(&span.base, &base, progress)
+        let (manifest, files) = unpack(&span.base, self.identity.as_deref(), &base, progress)
             .with_context(|| format!("cannot restore from {}", span.base.display()))?;
         progress.step("replaying the archive");
         let rebuilt = span.rebuild(&base, time, &database);
@@ -208,13 +211,15 @@ async fn locate(
 
 fn unpack(
     path: &Path,
+    identity: Option<&Path>,
     database: &Path,
     progress: &Progress,
 ) -> anyhow::Result<(Manifest, ClusterFiles)> {
     ensure!(!path.is_dir(), "it is a directory");
     let input = File::open(path)?;
     let bar = progress.transfer("verifying", input.metadata()?.len());
-    file::read(bar.wrap_read(input), &mut File::create(database)?)
+    let input = encryption::read(bar.wrap_read(input), identity)?;
+    file::read(input, &mut File::create(database)?)
 }
 
 fn parse_time(text: &str) -> Result<Time, String> {

@@ -13,6 +13,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::directory::{self, Local};
+use super::encryption::{self, Header, Recipients};
 use super::file::{self, FORMAT, Manifest, Position};
 use super::name::{self, Kind, store_id};
 use super::target::Target;
@@ -29,6 +30,8 @@ pub(super) struct Save {
     /// Do not upload the snapshot to the server's S3 bucket
     #[arg(long, conflicts_with = "s3_bucket")]
     local: bool,
+    #[command(flatten)]
+    recipients: Recipients,
     #[command(flatten)]
     admin: Admin,
     #[command(flatten)]
@@ -57,8 +60,12 @@ impl Save {
                 Destination::File(path)
             }
         };
-        let progress = Progress::shown();
-        let saved = save(data_dir, store, Kind::Manual, destination, &progress).await?;
+        let recipients = match self.recipients.keys.is_empty() {
+            true => target.recipients,
+            false => self.recipients.keys.clone(),
+        };
+        let (kind, progress) = (Kind::Manual, Progress::shown());
+        let saved = save(data_dir, store, kind, destination, recipients, &progress).await?;
         drop(progress);
         writeln!(out, "saved {}", saved.path.display())?;
         if let Some(s3) = s3 {
@@ -87,6 +94,7 @@ pub(super) async fn save(
     store: Route,
     kind: Kind,
     destination: Destination,
+    recipients: Vec<String>,
     progress: &Progress,
 ) -> anyhow::Result<Local> {
     let files = ClusterFiles::read(data_dir)?;
@@ -101,7 +109,16 @@ pub(super) async fn save(
             dir.clone()
         }
     };
-    let database = directory::partial(&dir)?;
+    // The destination of an encrypted snapshot must never hold the store in plain text.
+    let database = match recipients.is_empty() {
+        true => directory::partial(&dir)?,
+        false => {
+            let own = Target::default().dir(data_dir);
+            osutil::fs::create_private_dir(&own)
+                .with_context(|| format!("failed to create {}", own.display()))?;
+            directory::partial(&own)?
+        }
+    };
     let created = download(store, database.path(), progress).await?;
     progress.step("compressing");
     let pack = move || {
@@ -126,9 +143,14 @@ pub(super) async fn save(
             Destination::Directory(dir) => dir.join(manifest.name().to_string()),
         };
         let partial = directory::partial(&dir)?;
+        let header = Header {
+            recipients,
+            manifest: manifest.clone(),
+        };
         let write = || {
-            let out = BufWriter::new(partial.as_file());
-            file::write(out, &mut manifest, &files, database.as_file())?;
+            encryption::write(BufWriter::new(partial.as_file()), &header, |out| {
+                file::write(out, &mut manifest, &files, database.as_file())
+            })?;
             partial.as_file().sync_all()?;
             partial.persist(&path)?;
             osutil::fs::sync_name(&path)

@@ -19,6 +19,7 @@ use reconcile::metrics::{self, NO_LABELS};
 use tokio::sync::watch;
 
 use super::directory::{self, Local};
+use super::encryption::Recipients;
 use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
 use super::s3::{S3, Unavailable};
@@ -63,6 +64,8 @@ pub(crate) struct ScheduleFlags {
     #[arg(long)]
     point_in_time_restore: bool,
     #[command(flatten)]
+    recipients: Recipients,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -105,7 +108,7 @@ impl ScheduleFlags {
 
     /// Records where snapshots are kept, for `pintle snapshot`.
     pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
-        self.target.record(data_dir)
+        self.target.record(data_dir, &self.recipients.keys)
     }
 
     /// The store's `--archive-dir`, if it is to have one.
@@ -182,10 +185,14 @@ impl Schedule<'_> {
         if let Some(current) = current {
             note_success("local", current.manifest.created);
         }
-        if self.remaining(current).is_zero() || self.archive_needs_snapshot(current).await? {
+        if self.remaining(current).is_zero()
+            || self.has_other_recipients(current)?
+            || self.archive_needs_snapshot(current).await?
+        {
             let (store, to) = (self.store.clone(), Destination::Directory(dir));
-            let hidden = Progress::hidden();
-            let saved = save::save(self.data_dir, store, Kind::Scheduled, to, &hidden).await?;
+            let (keys, hidden) = (self.flags.recipients.keys.clone(), Progress::hidden());
+            let saved =
+                save::save(self.data_dir, store, Kind::Scheduled, to, keys, &hidden).await?;
             tracing::info!(path = %saved.path.display(), "saved a snapshot");
             note_success("local", saved.manifest.created);
             ledger.add(saved.manifest.name(), self.flags.snapshot_retention.into());
@@ -232,6 +239,15 @@ impl Schedule<'_> {
         age.map_or(Duration::ZERO, |age| {
             self.flags.snapshot_interval.saturating_sub(age)
         })
+    }
+
+    /// Whether the newest snapshot is from before the recipients were set or changed, and so must not be uploaded.
+    fn has_other_recipients(&self, newest: Option<&Local>) -> anyhow::Result<bool> {
+        let keys = &self.flags.recipients.keys;
+        match newest {
+            Some(newest) if !keys.is_empty() => Ok(directory::recipients(&newest.path)? != *keys),
+            _ => Ok(false),
+        }
     }
 
     /// Whether the present cannot be rebuilt from the newest snapshot, or only with too much of the archive.

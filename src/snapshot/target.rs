@@ -21,6 +21,10 @@ pub(super) struct Target {
     snapshot_dir: Option<PathBuf>,
     #[command(flatten)]
     s3: S3Flags,
+    /// The age public keys that the server encrypts to.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) recipients: Vec<String>,
 }
 
 impl Target {
@@ -35,10 +39,11 @@ impl Target {
     }
 
     /// Records a server's flags, with absolute paths.
-    pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
+    pub(super) fn record(&self, data_dir: &Path, recipients: &[String]) -> anyhow::Result<()> {
         let path = data_dir.join(SNAPSHOT_TARGET);
         let write = || {
             let mut own = self.clone();
+            own.recipients = recipients.to_vec();
             let paths = own.s3.paths().into_iter().chain([&mut own.snapshot_dir]);
             for path in paths.flatten() {
                 *path = std::path::absolute(&*path)?;
@@ -57,6 +62,7 @@ impl Target {
         Ok(Self {
             snapshot_dir: self.snapshot_dir.clone().or(recorded.snapshot_dir),
             s3: self.s3.clone().or(recorded.s3),
+            recipients: recorded.recipients,
         })
     }
 

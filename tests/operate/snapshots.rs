@@ -9,7 +9,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use harness::eventually;
 use serde_json::Value;
 
-use crate::rig::{LIMIT, Machine, Network};
+use crate::rig::{LIMIT, Machine, Network, result};
 
 pub(crate) const FIXTURE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -204,4 +204,71 @@ fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
     new.pintle(&[&["snapshot", "restore", manual][..], &s3].concat());
     let key = |machine: &Machine| fs::read(machine.data_dir().join("pki/sa.key")).unwrap();
     assert!(key(&new) == key(&server));
+}
+
+#[test]
+fn encrypted_snapshots_need_their_key_and_open_with_age() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut server, (endpoint, bucket)) =
+        (network.machine("one", 0), mock::start_at("10.99.0.254"));
+    let shell = |script: &str| {
+        let mut command = std::process::Command::new("sh");
+        command.args(["-ec", script]);
+        result(command.current_dir(network.directory()).output().unwrap()).unwrap()
+    };
+    let path = |name: &str| network.directory().join(name).display().to_string();
+    let public = shell("age-keygen -o key; age-keygen -o other; age-keygen -y key");
+    fs::write(path("credentials"), mock::CREDENTIALS).unwrap();
+    refused(
+        &server,
+        &["snapshot", "restore", &path("key")],
+        "not a Pintle snapshot",
+    );
+
+    // The newest snapshot is not encrypted when the bucket and the key are added.
+    let up = ["up", "--no-node", "--point-in-time-restore"];
+    server.start(&up);
+    assert!(eventually(LIMIT, || listing(&server)["snapshots"][0].is_object()));
+    server.kubectl("create configmap kept");
+    server.stop();
+    let flags = format!(
+        "--s3-endpoint={endpoint} --s3-bucket=backups --s3-credentials-file={} --snapshot-recipient={}",
+        path("credentials"),
+        public.trim()
+    );
+    server.start(&[&up[..], &flags.split(' ').collect::<Vec<_>>()].concat());
+    assert!(eventually(LIMIT, || !bucket.lock().objects.is_empty()));
+    let file = path("manual");
+    server.pintle(&["snapshot", "save", &file]);
+    assert_eq!(listing(&server)["snapshots"].as_array().unwrap().len(), 4);
+    server.stop();
+    for object in bucket.lock().objects.values() {
+        assert!(object.starts_with(b"age-encryption.org/v1\n"));
+    }
+    let entries = shell("age --decrypt -i key -o plain manual; tar -tzf plain");
+    assert!(entries.contains("pki/ca.key\n"), "{entries}");
+
+    let (key, other) = (path("key"), path("other"));
+    let latest = ["snapshot", "restore", "--to=latest", "--identity", &key];
+    refused(&server, &latest[..3], "--identity");
+    server.pintle(&latest);
+
+    let mut new = network.machine("new", 1);
+    let restore = ["snapshot", "restore", &file];
+    refused(&new, &restore, "it is encrypted");
+    let wrong = [&restore[..], &["--identity", &other]].concat();
+    refused(&new, &wrong, "not encrypted to any key");
+    assert!(!new.data_dir().exists());
+    new.pintle(&[&restore[..], &["--identity", &key]].concat());
+    new.start(&UP);
+    assert_eq!(
+        new.kubectl("get configmap kept -o name").trim(),
+        "configmap/kept"
+    );
+    new.stop();
+
+    shell("age -e -i key -o by-age plain");
+    new.pintle(&["snapshot", "restore", &path("by-age"), "--identity", &key]);
 }

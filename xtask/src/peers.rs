@@ -49,7 +49,7 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 25] = [
+const PACKAGES: [(&str, &str); 26] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -64,6 +64,7 @@ const PACKAGES: [(&str, &str); 25] = [
     ("/usr/bin/strace", "strace"),
     ("/usr/bin/xz", "xz-utils"),
     ("/usr/bin/jq", "jq"),
+    ("/usr/bin/age", "age"),
     ("/usr/bin/shellcheck", "shellcheck"),
     ("/usr/bin/readelf", "binutils"),
     ("/usr/bin/slirp4netns", "slirp4netns"),
