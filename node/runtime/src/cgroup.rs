@@ -186,6 +186,17 @@ pub(crate) async fn kill(groups: &[Group]) {
     }
 }
 
+/// Waits up to a second for a process that is exiting to leave a group.
+pub(crate) async fn wait_until_left(groups: &[Group], pid: i32) {
+    let is_it = |other: &rustix::process::Pid| other.as_raw_pid() == pid;
+    for _ in 0..200 {
+        if !processes(groups).iter().any(is_it) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 /// The processes in a group. One that has been moved out of some hierarchies is found by the others.
 pub(crate) fn processes(groups: &[Group]) -> HashSet<rustix::process::Pid> {
     let read = |group: &Group| fs::read_to_string(group.directory.join("cgroup.procs"));

@@ -118,6 +118,9 @@ impl Runtime {
         }
         let _ = shim::call::<()>(&state, &message::Request::End).await;
         self.remove_sandbox(record).await;
+        let groups = self.tree.group(parent(&record.config));
+        crate::cgroup::wait_until_left(&groups, record.shim).await;
+        self.remove_pod_group(record);
         for directory in [state, self.paths.pod(&record.id)] {
             if let Err(error) = sys::fs::remove_tree(&directory) {
                 tracing::warn!(pod = record.id, %error, "failed to remove the files of a failed pod");

@@ -127,6 +127,16 @@ impl Runtime {
         }
         let (state, directory) = (self.paths.state(&record.id), self.paths.pod(&record.id));
         remove(vec![state, directory]).await?;
+        self.remove_pod_group(&record);
+        if self.pods.lock().remove(&record.id).is_some() {
+            let deleted = ContainerEventType::ContainerDeletedEvent;
+            self.emit_event(&record.id, &record.id, deleted);
+        }
+        Ok(())
+    }
+
+    /// Removes the cgroup of a pod, unless the kubelet has created it.
+    pub(super) fn remove_pod_group(&self, record: &store::Pod) {
         if record.is_external {
             self.tree.remove_unified(pod::parent(&record.config));
         }
@@ -136,11 +146,6 @@ impl Runtime {
                 let _ = fs::remove_dir(group.directory);
             }
         }
-        if self.pods.lock().remove(&record.id).is_some() {
-            let deleted = ContainerEventType::ContainerDeletedEvent;
-            self.emit_event(&record.id, &record.id, deleted);
-        }
-        Ok(())
     }
 }
 

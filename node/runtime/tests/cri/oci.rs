@@ -44,10 +44,14 @@ async fn run_pod(
     Ok(response.into_inner().pod_sandbox_id)
 }
 
-async fn start(handler: &str) -> (Node, String) {
+async fn start_node() -> Node {
     // Debian 12's runsc cannot start its own network stack on a recent kernel.
     let prelude = r#"set -- "$@" --runtime-handler="runsc=runsc --network=host""#;
-    let mut node = Node::start_with(prelude, |_| {}).await;
+    Node::start_with(prelude, |_| {}).await
+}
+
+async fn start(handler: &str) -> (Node, String) {
+    let mut node = start_node().await;
     let config = node.pod_config("pod");
     let pod = run_pod(&mut node, config, handler).await.unwrap();
     (node, pod)
@@ -279,7 +283,7 @@ async fn the_security_context_applies(handler: &str) {
 }
 
 async fn a_shared_pid_namespace_reaps(handler: &str) {
-    let mut node = Node::start().await;
+    let mut node = start_node().await;
     let mut config = node.pod_config("pod");
     let shared = Some(NamespaceOption::default());
     let context = config.linux.as_mut().unwrap().security_context.as_mut();
