@@ -86,12 +86,20 @@ impl Confinement<'_> {
             memory_limit_in_bytes: self.memory_bytes.cast_signed(),
             ..LinuxContainerResources::default()
         };
-        let groups = Tree::find()?.create(self.cgroup, &resources)?;
+        let tree = Tree::find()?;
+        let (groups, has_limit) = match tree.create(self.cgroup, &resources) {
+            // cgroup v2 without the memory controller.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let unlimited = LinuxContainerResources::default();
+                (tree.create(self.cgroup, &unlimited)?, false)
+            }
+            groups => (groups?, true),
+        };
         for group in &groups {
             fs::write(group.directory.join("cgroup.procs"), "0")?;
         }
         let mut hierarchies = groups.iter().map(|group| group.hierarchy.as_deref());
-        Ok(hierarchies.any(|name| name.is_none_or(|name| name.contains("memory"))))
+        Ok(has_limit && hierarchies.any(|name| name.is_none_or(|name| name.contains("memory"))))
     }
 
     fn drop_privileges(&self, has_user: bool) -> io::Result<()> {
