@@ -69,15 +69,12 @@ impl Drop for Cluster {
 async fn start() -> Cluster {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let port = || harness::free_port().unwrap().to_string();
     let up = Command::new(harness::binary("pintle").unwrap())
         .args([
             "up",
             "--no-node",
-            "--api-port",
-            &port(),
-            "--store-port",
-            &port(),
+            "--api-port=0",
+            "--store-port=0",
             "--data-dir",
         ])
         .arg(&data)
@@ -351,6 +348,16 @@ async fn pages_are_shown_to_those_who_may_see_them() {
     )
     .await
     .unwrap();
+    // RBAC changes take effect asynchronously, and the kubelet would cache a denial.
+    let review = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": {
+        "user": "system:serviceaccount:default:metrics",
+        "resourceAttributes": {"verb": "get", "resource": "nodes", "subresource": "metrics"}}});
+    let is_allowed = async || {
+        let reviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+        let reviewed = call::create(&cluster.client, reviews, &review).await;
+        reviewed.unwrap()["status"]["allowed"] == true
+    };
+    assert!(harness::eventually_async(LIMIT, is_allowed).await);
     let (metrics, other) = (token("metrics").await, token("other").await);
     let ask = async |path: &str, token: &str| {
         let settings = tls::Settings::default();
