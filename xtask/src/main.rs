@@ -11,6 +11,7 @@ mod conda;
 mod conformance;
 mod critest;
 mod failures;
+mod fuzz;
 mod guest;
 mod images;
 mod install;
@@ -46,6 +47,8 @@ enum Task {
     Conformance(conformance::Options),
     /// Run the node's tests in a qemu guest with systemd and cgroup v2 (as root)
     Guest(guest::Options),
+    /// Fuzz the parsers that outsiders reach, guided by coverage
+    Fuzz(fuzz::Options),
     /// Run the linters for Rust, Go, Python and shell
     Lint,
     /// Apply clippy's suggestions, and format
@@ -85,6 +88,7 @@ fn main() -> anyhow::Result<()> {
         Task::Test { suite } => suite::run(&workspace, suite),
         Task::Conformance(options) => conformance::run(&workspace, &options),
         Task::Guest(options) => guest::run(&workspace, &options),
+        Task::Fuzz(options) => fuzz::run(&workspace, &options),
         Task::Lint => {
             lint::format(&workspace)?;
             peers::install_packages()?;
