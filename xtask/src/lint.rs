@@ -29,7 +29,8 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     doc.args(["doc", "--workspace", "--no-deps"]);
     reuse_clippy_metadata(&mut doc)?;
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
-    run(cargo().args(["test", "--workspace", "--doc"]))?;
+    // `--doc` ignores `doctest = false`, and would build the fuzz targets.
+    run(cargo().args(["test", "--workspace", "--doc", "--exclude", "fuzz"]))?;
     scripts::run(workspace)
 }
 
