@@ -11,6 +11,7 @@ pub mod media;
 pub(crate) mod peek;
 pub mod query;
 pub(crate) mod reply;
+pub(crate) mod warnings;
 
 use api::status::{Details, Reason};
 use http::{HeaderMap, HeaderName};

@@ -146,7 +146,7 @@ impl RequestContext {
     /// Adds a `Warning` header to the response, ignoring duplicates.
     pub fn warn(&self, text: impl Into<String>) {
         let (text, mut all) = (text.into(), self.warnings.lock());
-        if !all.contains(&text) {
+        if all.len() < crate::chain::warnings::MAX_COUNT && !all.contains(&text) {
             all.push(text);
         }
     }

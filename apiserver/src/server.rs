@@ -185,7 +185,7 @@ impl Server {
         }
         let mut response = delivery.apply(response).await;
         let headers = response.headers_mut();
-        for warning in warnings {
+        for warning in chain::warnings::limited(warnings) {
             if let Ok(value) = HeaderValue::from_str(&chain::warning(&warning)) {
                 headers.append(http::header::WARNING, value);
             }

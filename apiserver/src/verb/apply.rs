@@ -44,6 +44,7 @@ impl Configuration {
                 false => format!("error encoding patch: {error}"),
             })
         })?;
+        decode::items::check(api::wire::items::in_tree(&read.value))?;
         let fields = match read.value {
             Value::Null => Value::Object(Map::new()),
             fields @ Value::Object(_) => fields,

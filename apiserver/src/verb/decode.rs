@@ -1,5 +1,6 @@
 //! Decodes the object in a request body, and applies `fieldValidation` to unknown and duplicate fields.
 
+pub(super) mod items;
 mod kind;
 
 use api::schema::{Gvk, Schema, TypeId, builtin};
@@ -88,6 +89,7 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
 /// `fieldValidation` selects.
 pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let encoding = encoding(ctx)?;
+    items::check_body(encoding, expected.schema, bytes)?;
     let declared = kind::declared(encoding, bytes);
     let declared = declared.map_err(|error| kind::unrecognized(&expected.kind, error, bytes))?;
     let is_custom = is_custom(ctx);
@@ -231,6 +233,7 @@ fn protobuf(schema: &Schema, id: TypeId, bytes: &[u8]) -> std::result::Result<Re
 pub fn options(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let (schema, id) = expected.schema;
     let encoding = encoding(ctx)?;
+    items::check_body(encoding, expected.schema, bytes)?;
     let declared = kind::declared(encoding, bytes);
     let declared = declared.map_err(|error| Status::bad_request(error.to_string()))?;
     kind::check_options(declared, &expected.kind)?;

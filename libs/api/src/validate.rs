@@ -9,6 +9,7 @@ pub mod admission;
 mod amounts;
 mod api_service;
 mod autoscaler;
+mod bound;
 mod budget;
 mod certificate;
 mod claim;
@@ -106,7 +107,7 @@ pub fn create_on(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error>
         errors = metadata::fallback(of, object);
     }
     declarative::extend(of.group, of.kind, object, &Value::Null, &mut errors);
-    once(errors)
+    bound::reported(errors)
 }
 
 /// Validates an update of `old` to `new`.
@@ -120,13 +121,15 @@ pub fn update_on(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> 
         "" => updated(host, of, new, old),
         _ => subresource_updated(host, of, new, old),
     });
+    let was_full = bound::is_full(&errors);
     declarative::extend(of.group, of.kind, new, old, &mut errors);
-    if !errors.is_empty() {
+    // A full list may lack the one error that is new.
+    if !errors.is_empty() && !was_full && !bound::is_full(&errors) {
         let stored = create_on(host, Subject { part: "", ..of }, old);
         let stored: HashSet<String> = stored.iter().map(Error::to_string).collect();
         errors.retain(|error| !stored.contains(&error.to_string()));
     }
-    once(errors)
+    bound::reported(errors)
 }
 
 /// Validates the cluster IPs and IP families of a Service, as its allocator needs them. `old` is null on create.
@@ -312,13 +315,6 @@ fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Er
         ("storagemigration.k8s.io", "StorageVersionMigration") => run(&migration::check),
         _ => Vec::new(),
     }
-}
-
-/// Removes duplicate errors.
-fn once(errors: Vec<Error>) -> Vec<Error> {
-    let mut seen = HashSet::new();
-    let is_new = |error: &Error| seen.insert(error.to_string());
-    errors.into_iter().filter(is_new).collect()
 }
 
 /// Some kinds ask once more for the version that a status is of.

@@ -19,6 +19,7 @@ mod bytes;
 mod canon;
 pub mod envelope;
 mod error;
+pub mod items;
 pub mod json;
 mod leaf;
 mod names;

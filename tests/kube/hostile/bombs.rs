@@ -32,13 +32,14 @@ fn bombs_do_not_go_off() {
     );
     assert_eq!(reply.value()["reason"], "RequestEntityTooLarge");
     // As much as it may hold, of nothing but depth.
-    for (open, close) in [("[", "]"), ("{\"a\":", "}")] {
+    // Nested lists are also too many items.
+    for (open, close, code) in [("[", "]", 413), ("{\"a\":", "}", 400)] {
         let depth = 1_000_000 / open.len();
         let deep = open.repeat(depth) + "1" + &close.repeat(depth);
-        refused(json, deep.as_bytes(), &[400]);
+        refused(json, deep.as_bytes(), &[code]);
         let inside =
             format!("{{\"data\":{{\"a\":\"b\"}},\"metadata\":{{\"annotations\":{deep}}}}}");
-        refused(json, inside.as_bytes(), &[400]);
+        refused(json, inside.as_bytes(), &[code]);
         refused("application/yaml", deep.as_bytes(), &[400]);
     }
     let indented: String = (0..1700).fold(String::new(), |text, depth| {
@@ -97,6 +98,41 @@ fn bombs_do_not_go_off() {
     nested.extend(vec![0x0a; 1_000_000]);
     refused("application/vnd.kubernetes.protobuf", &nested, &[400]);
     scene.ends("bombs");
+}
+
+#[test]
+fn list_items_and_warnings_are_limited() {
+    let scene = Scene::new();
+    let send = |method: &str, path: &str, media: &str, metadata: Value| {
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        let media = format!("Content-Type: application/{media}");
+        let body = object.to_string();
+        scene.admin.send(method, path, &[&media], body.as_bytes())
+    };
+    let one = format!("{MAPS}/before?fieldManager=me");
+    for (method, path, media) in [
+        ("POST", MAPS, "json"),
+        ("POST", MAPS, "yaml"),
+        ("PATCH", &*one, "merge-patch+json"),
+        ("PATCH", &*one, "apply-patch+yaml"),
+    ] {
+        let metadata = json!({"name": "before", "finalizers": vec![""; 100_001]});
+        let reply = send(method, path, media, metadata);
+        assert_eq!(reply.code, 413, "{media}");
+        assert!(reply.message().ends_with("100001 items, limit is 100000"));
+    }
+    // Each unknown field is a warning.
+    for (count, length) in [(100, 1), (2, 70_000)] {
+        let mut metadata = json!({"generateName": "a"});
+        for number in 0..count {
+            metadata[format!("{number}{}", "x".repeat(length))] = 1.into();
+        }
+        let reply = send("POST", MAPS, "json", metadata);
+        assert_eq!(reply.code, 201);
+        assert!((count.min(80)..100).contains(&reply.headers.len()));
+        assert!(format!("{:?}", reply.headers).len() < 10_000);
+    }
+    scene.ends("items");
 }
 
 #[test]

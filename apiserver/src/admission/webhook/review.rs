@@ -18,9 +18,6 @@ use crate::webhook::WireStatus;
 use crate::webhook_endpoint::Review;
 
 const KIND: &str = "AdmissionReview";
-/// Once a webhook's warnings have more characters than this, each is cut to `WARNING_MAX` and the last are dropped.
-const WARNINGS_MAX: usize = 4096;
-const WARNING_MAX: usize = 256;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -168,18 +165,5 @@ fn denial(hook: &str, mut sent: WireStatus) -> Status {
 /// Drops the warnings that are not valid in a header, and bounds the size of the rest.
 fn limited(mut warnings: Vec<String>) -> Vec<String> {
     warnings.retain(|warning| !warning.is_empty() && !warning.contains(char::is_control));
-    let length = |warning: &String| warning.chars().count();
-    if warnings.iter().map(length).sum::<usize>() <= WARNINGS_MAX {
-        return warnings;
-    }
-    let (mut kept, mut total) = (Vec::new(), 0);
-    for warning in warnings {
-        if total >= WARNINGS_MAX {
-            break;
-        }
-        let warning: String = warning.chars().take(WARNING_MAX).collect();
-        total += length(&warning);
-        kept.push(warning);
-    }
-    kept
+    crate::chain::warnings::limited(warnings)
 }

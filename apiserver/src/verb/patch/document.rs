@@ -25,6 +25,7 @@ pub(in crate::verb) struct Document<'a> {
 impl<'a> Document<'a> {
     /// Parses a patch that is not an apply configuration.
     pub(in crate::verb) fn parse(kind: PatchType, body: &'a [u8]) -> Result<Self> {
+        decode::items::check_json(body)?;
         let parsed = json::read_any(body).map_err(|error| match error.to_string() {
             too_deep if too_deep.contains("depth") || too_deep.contains("deep") => {
                 Status::bad_request(format!("error decoding patch: {too_deep}"))

@@ -30,7 +30,7 @@ pub fn validate(
         false => metadata::create(of, new),
     };
     check(of, new, old, compiler, &mut errors);
-    super::once(errors)
+    super::bound::reported(errors)
 }
 
 /// Validates everything but the metadata and the expressions.

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::bound::is_full;
 use super::meta::invalid_each;
 use super::name;
 use super::tree::{map, text};
@@ -15,6 +16,9 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     let mut size = 0;
     let (data, binary) = (Path::new("data"), Path::new("binaryData"));
     for (key, value) in map(&object["data"]) {
+        if is_full(&errors) {
+            break;
+        }
         let path = data.key(key);
         errors.extend(invalid_each(name::config_key(key), &path, key));
         if object["binaryData"].get(key).is_some() {
@@ -24,6 +28,9 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         size += text(value).len();
     }
     for (key, value) in map(&object["binaryData"]) {
+        if is_full(&errors) {
+            break;
+        }
         errors.extend(invalid_each(name::config_key(key), &binary.key(key), key));
         size += decoded(text(value));
     }

@@ -6,6 +6,7 @@ use std::hash::Hash;
 
 use serde_json::Value;
 
+use super::bound::is_full;
 use super::diff::same;
 use super::meta::{invalid_each, not_negative};
 use super::shown::shown;
@@ -86,14 +87,23 @@ impl<'a> Field<'a> {
         Self { old, ..*self }
     }
 
+    /// Whether the object has as many errors as are reported. The methods that visit items stop then.
+    fn is_full(&self) -> bool {
+        is_full(&self.errors.borrow())
+    }
+
     /// Visits the items of this list.
     pub(super) fn each(&self, mut visit: impl FnMut(&Field<'_>)) {
-        (0..self.items().len()).for_each(|index| visit(&self.item(index)));
+        (0..self.items().len())
+            .take_while(|_| !self.is_full())
+            .for_each(|index| visit(&self.item(index)));
     }
 
     /// Visits the keys and values of this map.
     pub(super) fn each_entry(&self, mut visit: impl FnMut(&str, &Field<'_>)) {
-        map(self.value).for_each(|(key, _)| visit(key, &self.entry(key)));
+        map(self.value)
+            .take_while(|_| !self.is_full())
+            .for_each(|(key, _)| visit(key, &self.entry(key)));
     }
 
     /// Visits the items of this list, with whether an earlier item has the same key.
@@ -103,7 +113,12 @@ impl<'a> Field<'a> {
         mut visit: impl FnMut(&Field<'_>, bool),
     ) {
         let mut seen = HashSet::new();
-        for (index, item) in self.items().iter().enumerate() {
+        for (index, item) in self
+            .items()
+            .iter()
+            .enumerate()
+            .take_while(|_| !self.is_full())
+        {
             visit(&self.item(index), !seen.insert(key(item)));
         }
     }

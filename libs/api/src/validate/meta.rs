@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::bound::is_full;
 use super::name::{self, Rule};
 use super::shown::shown;
 use super::tree::{int, items, map, text};
@@ -14,6 +15,10 @@ use crate::status::text::quote;
 
 /// The most that keys and values of annotations take together, in bytes.
 pub(super) const ANNOTATIONS: usize = 256 * 1024;
+/// The most errors that each show the whole list of owners.
+const MAX_REPEATS: usize = 10;
+/// A longer manager is not shown once for each of its invalid characters.
+const MAX_SHOWN_MANAGER: usize = 1024;
 const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
 
@@ -112,6 +117,9 @@ pub fn update(new: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> {
 pub fn labels(labels: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     for (key, value) in map(labels) {
+        if is_full(&errors) {
+            break;
+        }
         errors.extend(invalid_each(name::qualified(key), path, key));
         errors.extend(invalid_each(
             name::label_value(text(value)),
@@ -128,6 +136,9 @@ pub fn annotations(annotations: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     let mut size = 0;
     for (key, value) in map(annotations) {
+        if is_full(&errors) {
+            break;
+        }
         errors.extend(invalid_each(
             name::qualified(&key.to_lowercase()),
             path,
@@ -143,8 +154,11 @@ pub fn annotations(annotations: &Value, path: &Path<'_>) -> Vec<Error> {
 
 fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
-    let mut first = String::new();
+    let (mut first, mut repeats) = (String::new(), 0);
     for (at, owner) in items(owners).iter().enumerate() {
+        if is_full(&errors) {
+            break;
+        }
         let path_of = path.index(at);
         let version = text(&owner["apiVersion"]);
         let is_well = match version.split('/').collect::<Vec<_>>().as_slice() {
@@ -180,7 +194,8 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
             let own = format!("{}/{}", text(&owner["kind"]), text(&owner["name"]));
             if first.is_empty() {
                 first = own;
-            } else {
+            } else if repeats < MAX_REPEATS {
+                repeats += 1;
                 let detail = format!(
                     "Only one reference can have Controller set to true. Found \"true\" in references for {first} and {own}"
                 );
@@ -200,6 +215,9 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
 pub fn finalizers(finalizers: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     for finalizer in items(finalizers).iter().map(text) {
+        if is_full(&errors) {
+            break;
+        }
         errors.extend(invalid_each(name::qualified(finalizer), path, finalizer));
     }
     let has = |name: &str| items(finalizers).iter().any(|it| it == name);
@@ -258,6 +276,9 @@ pub fn manager(manager: &str, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     if manager.len() > 128 {
         errors.push(Error::too_long(path, 128));
+    }
+    if manager.len() > MAX_SHOWN_MANAGER {
+        return errors;
     }
     for (at, c) in manager.char_indices() {
         if !crate::status::text::printable(c) {

@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use super::bound::is_full;
 use super::config_map::{MAX, decoded, frozen};
 use super::embedded::{Root, decode};
 use super::meta::{immutable, invalid_each};
@@ -19,6 +20,9 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     let data = &object["data"];
     let mut size = 0;
     for (key, value) in map(data) {
+        if is_full(&errors) {
+            break;
+        }
         errors.extend(invalid_each(name::config_key(key), &path.key(key), key));
         size += decoded(text(value));
     }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::bound::is_full;
 use super::meta::{ANNOTATIONS, invalid_each};
 use super::name;
 use super::tree::{map, text};
@@ -82,6 +83,9 @@ pub(super) fn bundle_of(signer: &str, called: &str) -> Vec<String> {
 /// Validates the annotations that a pod passes to a signer, whose keys need a domain.
 pub(super) fn user_annotations(annotations: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for key in map(annotations).map(|(key, _)| key.to_lowercase()) {
+        if is_full(errors) {
+            break;
+        }
         let mut reasons = name::qualified(&key);
         if key.is_empty() {
             errors.push(Error::required(path, ""));

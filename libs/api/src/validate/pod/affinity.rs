@@ -1,5 +1,7 @@
 //! Validation of node affinity, pod affinity and pod anti-affinity.
 
+use std::collections::{HashMap, HashSet};
+
 use serde_json::Value;
 
 use super::{Pod, node_term};
@@ -124,21 +126,22 @@ pub(super) fn keys(
     }
     // The pod's own values are in the expressions already, behind those that were given.
     let labels = crate::validate::tree::map(&selector["matchLabels"]);
-    let mut known: Vec<&str> = labels.map(|(key, _)| &**key).collect();
+    let mut known: HashSet<&str> = labels.map(|(key, _)| &**key).collect();
+    let last: HashMap<&str, usize> = items(with).iter().map(text).zip(0..).collect();
     for key in items(&selector["matchExpressions"])
         .iter()
         .map(|one| text(&one["key"]))
     {
-        let at = items(with).iter().rposition(|it| text(it) == key);
-        if let Some(at) = at.filter(|_| known.contains(&key)) {
+        let is_repeated = !known.insert(key);
+        if let Some(&at) = last.get(key).filter(|_| is_repeated) {
             let detail = "exists in both matchLabelKeys and labelSelector";
             errors.push(Error::invalid(&path.index(at), key, detail));
         }
-        known.push(key);
     }
     let at = path.child("matchLabelKeys");
+    let without: HashSet<&Value> = items(without).iter().collect();
     for (index, key) in items(with).iter().enumerate() {
-        if items(without).contains(key) {
+        if without.contains(key) {
             let detail = "exists in both matchLabelKeys and mismatchLabelKeys";
             errors.push(Error::invalid(&at.index(index), text(key), detail));
         }

@@ -1,6 +1,8 @@
 //! Pod update validation. Only images, deadlines and added tolerations may change and, while the pod has scheduling
 //! gates, its node selector and node affinity.
 
+use std::collections::HashSet;
+
 use serde_json::{Value, json};
 
 use super::{SPEC, annotations, toleration, whole};
@@ -119,7 +121,7 @@ fn tolerations(spec: &Value, before: &Value, errors: &mut Vec<Error>) {
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect::<Vec<_>>()
     };
-    let now: Vec<_> = items(&spec["tolerations"])
+    let now: HashSet<_> = items(&spec["tolerations"])
         .iter()
         .map(without_time)
         .collect();

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::spec::one_of;
 use super::{Pod, env, handler, mount, ports, probe, resources, restart, security};
 use crate::status::field::{Error, Path};
+use crate::validate::bound::is_full;
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{is_set, items, text};
@@ -19,6 +20,9 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     let mut names = HashSet::new();
     for (at, container) in containers.iter().enumerate() {
+        if is_full(errors) {
+            break;
+        }
         let path = path.index(at);
         common(pod, container, &path, errors);
         let called = text(&container["name"]);

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{Pod, before, container, ports, probe, restart};
 use crate::status::field::{Error, Path};
+use crate::validate::bound::is_full;
 use crate::validate::tree::{is_set, items, text};
 
 /// Whether it runs beside the others.
@@ -18,6 +19,9 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut names: HashSet<&str> = others.map(|other| text(&other["name"])).collect();
     let list = path;
     for (at, container) in items(&pod.spec["initContainers"]).iter().enumerate() {
+        if is_full(errors) {
+            break;
+        }
         let path = list.index(at);
         container::common(pod, container, &path, errors);
         restart::of_init(container, &path, errors);

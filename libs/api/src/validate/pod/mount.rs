@@ -1,6 +1,6 @@
 //! Validation of `volumeMounts` and `volumeDevices`.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::validate::volume::path::{descending, no_backsteps};
 
 pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let list = path.child("volumeMounts");
-    let devices = items(&container["volumeDevices"]);
+    let (device_names, device_paths) = taken(&container["volumeDevices"], "devicePath");
     let mut points = HashSet::new();
     for (at, mount) in items(&container["volumeMounts"]).iter().enumerate() {
         let path = list.index(at);
@@ -30,11 +30,11 @@ pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mu
         if !points.insert(point) {
             errors.push(Error::invalid(&point_at, point, "must be unique"));
         }
-        if devices.iter().any(|device| text(&device["name"]) == called) {
+        if device_names.contains(called) {
             let detail = "must not already exist in volumeDevices";
             errors.push(Error::invalid(&at, called, detail));
         }
-        if has_path(devices, "devicePath", point) {
+        if device_paths.contains(point) {
             let detail = "must not already exist as a path in volumeDevices";
             errors.push(Error::invalid(&point_at, point, detail));
         }
@@ -55,14 +55,12 @@ pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mu
     }
 }
 
-/// Whether a list has this path; of items with the same name the last one counts.
-fn has_path(list: &[Value], field: &str, path: &str) -> bool {
-    list.iter().enumerate().any(|(at, item)| {
-        let is_last = list[at + 1..]
-            .iter()
-            .all(|later| later["name"] != item["name"]);
-        is_last && text(&item[field]) == path
-    })
+/// The names and the paths of a list; of items with the same name the last one counts.
+fn taken<'a>(list: &'a Value, field: &str) -> (HashSet<&'a str>, HashSet<&'a str>) {
+    let pairs = items(list)
+        .iter()
+        .map(|item| (text(&item["name"]), text(&item[field])));
+    pairs.collect::<HashMap<_, _>>().into_iter().unzip()
 }
 
 fn propagation(mount: &Value, container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -102,7 +100,7 @@ fn read_only(mount: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 pub(super) fn devices(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let list = path.child("volumeDevices");
-    let mounts = items(&container["volumeMounts"]);
+    let (mount_names, mount_paths) = taken(&container["volumeMounts"], "mountPath");
     let (mut names, mut paths) = (HashSet::new(), HashSet::new());
     for (at, device) in items(&container["volumeDevices"]).iter().enumerate() {
         let path = list.index(at);
@@ -138,11 +136,11 @@ pub(super) fn devices(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors:
             let detail = "can not contain backsteps ('..')";
             errors.push(Error::invalid(&target_at, target, detail));
         }
-        if mounts.iter().any(|mount| text(&mount["name"]) == called) {
+        if mount_names.contains(called) {
             let detail = "must not already exist in volumeMounts";
             errors.push(Error::invalid(&at, called, detail));
         }
-        if has_path(mounts, "mountPath", target) {
+        if mount_paths.contains(target) {
             let detail = "must not already exist as a path in volumeMounts";
             errors.push(Error::invalid(&target_at, target, detail));
         }

@@ -1,12 +1,13 @@
 //! Validation of the resource requests, limits and claims of containers and pods.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use serde_json::Value;
 
 use super::{Pod, annotations, before};
 use crate::pod_resources::{self, Field, JsonPod, Options};
 use crate::status::field::{Error, Path};
+use crate::validate::bound::is_full;
 use crate::validate::meta::invalid_each;
 use crate::validate::shown::shown;
 use crate::validate::tree::{is_set, items, map, text};
@@ -28,12 +29,18 @@ fn check(pod: &Pod<'_>, resources: &Value, rule: Rule, path: &Path<'_>, errors: 
     let (limits, requests) = (&resources["limits"], &resources["requests"]);
     let (limits_at, requests_at) = (path.child("limits"), path.child("requests"));
     for (resource, value) in map(limits) {
+        if is_full(errors) {
+            break;
+        }
         let at = limits_at.key(resource);
         errors.extend(rule(resource, &at));
         amounts::well(resource, value, &at, errors);
         pages(pod, resource, value, &at, errors);
     }
     for (resource, value) in map(requests) {
+        if is_full(errors) {
+            break;
+        }
         let at = requests_at.key(resource);
         errors.extend(rule(resource, &at));
         amounts::well(resource, value, &at, errors);
@@ -85,17 +92,23 @@ fn pages(pod: &Pod<'_>, resource: &str, value: &Value, path: &Path<'_>, errors: 
     }
 }
 
+/// The most claims that the error about an unknown one lists.
+const MAX_LISTED: usize = 100;
+
 /// The claims of a pod that a container uses.
 fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let mut used: Vec<String> = Vec::new();
+    let mut used = BTreeSet::<String>::new();
     for (at, claim) in items(claims).iter().enumerate() {
+        if is_full(errors) {
+            break;
+        }
         let path = path.index(at);
         let (called, request) = (text(&claim["name"]), text(&claim["request"]));
         if called.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;
         }
-        let has = |key: &str| used.iter().any(|it| it == key);
+        let has = |key: &str| used.contains(key);
         if has(called) {
             errors.push(Error::duplicate(&path, called));
         } else {
@@ -112,17 +125,16 @@ fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Erro
                 errors.push(Error::duplicate(&path, &*key));
             } else if request.is_empty() {
                 // All of it, and one of its requests before.
-                let parts = used.iter().filter_map(|it| it.split_once('/'));
+                let parts = used.range(format!("{called}/")..format!("{called}0"));
+                let parts = parts.filter_map(|it| it.split_once('/'));
                 let parts = parts.filter(|(of, _)| *of == called);
                 errors.extend(parts.map(|_| Error::duplicate(&path, called)));
             }
-            if !has(&key) {
-                used.push(key);
-            }
+            used.insert(key);
         }
         if !pod.claims.contains(called) {
             let mut unknown = Error::not_found(&path, called);
-            let known: Vec<&str> = pod.claims.iter().copied().collect();
+            let known: Vec<&str> = pod.claims.iter().copied().take(MAX_LISTED).collect();
             unknown.detail = "must be one of the names in pod.spec.resourceClaims".to_owned();
             unknown.detail += &match known.as_slice() {
                 [] => " which is empty".to_owned(),

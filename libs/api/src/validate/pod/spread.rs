@@ -1,5 +1,7 @@
 //! Validation of topology spread constraints.
 
+use std::collections::{HashMap, HashSet};
+
 use serde_json::Value;
 
 use super::{Pod, affinity, before};
@@ -12,10 +14,16 @@ const ACTIONS: [&str; 2] = ["DoNotSchedule", "ScheduleAnyway"];
 
 pub(super) fn check(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let all = items(&pod.spec["topologySpreadConstraints"]);
+    let last: HashMap<_, _> = all.iter().map(identity).zip(0..).collect();
+    let old = &pod.old["topologySpreadConstraints"];
+    let was_older = before::any(old, |old| !merged(old, &Path::EMPTY).is_empty());
+    let was_wrong = before::any(old, |old| {
+        !selector(&old["labelSelector"], &Path::EMPTY).is_empty()
+    });
     for (at, one) in all.iter().enumerate() {
         let path = path.index(at);
         positive(int(&one["maxSkew"]), &path.child("maxSkew"), errors);
-        let (topology, action) = (text(&one["topologyKey"]), text(&one["whenUnsatisfiable"]));
+        let (topology, action) = identity(one);
         if topology.is_empty() {
             errors.push(Error::required(
                 &path.child("topologyKey"),
@@ -29,10 +37,7 @@ pub(super) fn check(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
                 ACTIONS,
             ));
         }
-        let is_same = |other: &Value| {
-            text(&other["topologyKey"]) == topology && text(&other["whenUnsatisfiable"]) == action
-        };
-        if all[at + 1..].iter().any(is_same) {
+        if last[&(topology, action)] > at {
             let at = path.child("{topologyKey, whenUnsatisfiable}");
             errors.push(Error::duplicate(&at, format!("{{{topology}, {action}}}")));
         }
@@ -57,13 +62,23 @@ pub(super) fn check(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
                 ));
             }
         }
-        keys(pod, one, &path, errors);
-        let wrong = selector(&one["labelSelector"], &path.child("labelSelector"));
-        let is_wrong = |old: &Value| !selector(&old["labelSelector"], &Path::EMPTY).is_empty();
-        if !wrong.is_empty() && !before::any(&pod.old["topologySpreadConstraints"], is_wrong) {
-            errors.extend(wrong);
+        if was_older {
+            older_keys(one, &path, errors);
+        } else {
+            errors.extend(merged(one, &path));
+        }
+        if !was_wrong {
+            errors.extend(selector(
+                &one["labelSelector"],
+                &path.child("labelSelector"),
+            ));
         }
     }
+}
+
+/// What no two constraints may share.
+fn identity(one: &Value) -> (&str, &str) {
+    (text(&one["topologyKey"]), text(&one["whenUnsatisfiable"]))
 }
 
 fn positive(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -73,23 +88,20 @@ fn positive(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 /// Labels of the pod itself that narrow the selector. Since 1.34 the selector has their values in it.
-fn keys(pod: &Pod<'_>, one: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let merged = |one: &Value, path: &Path<'_>| {
-        let mut wrong = Vec::new();
-        affinity::keys(
-            &one["matchLabelKeys"],
-            &Value::Null,
-            &one["labelSelector"],
-            path,
-            &mut wrong,
-        );
-        wrong
-    };
-    let is_older = |old: &Value| !merged(old, &Path::EMPTY).is_empty();
-    if !before::any(&pod.old["topologySpreadConstraints"], is_older) {
-        errors.extend(merged(one, path));
-        return;
-    }
+fn merged(one: &Value, path: &Path<'_>) -> Vec<Error> {
+    let mut wrong = Vec::new();
+    affinity::keys(
+        &one["matchLabelKeys"],
+        &Value::Null,
+        &one["labelSelector"],
+        path,
+        &mut wrong,
+    );
+    wrong
+}
+
+/// The rule for these keys before 1.34.
+fn older_keys(one: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (keys, selector, path) = (
         items(&one["matchLabelKeys"]),
         &one["labelSelector"],
@@ -102,7 +114,7 @@ fn keys(pod: &Pod<'_>, one: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let expressions = items(&selector["matchExpressions"])
         .iter()
         .map(|one| text(&one["key"]));
-    let known: Vec<&str> = map(&selector["matchLabels"])
+    let known: HashSet<&str> = map(&selector["matchLabels"])
         .map(|(key, _)| &**key)
         .chain(expressions)
         .collect();

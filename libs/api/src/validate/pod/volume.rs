@@ -207,6 +207,9 @@ fn ephemeral(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 /// Variables that come from files: those lie in empty directories of the pod.
 pub(super) fn of_variables(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    // The last one of a name counts.
+    let volumes = items(&spec["volumes"]).iter();
+    let volumes: HashMap<_, _> = volumes.map(|it| (text(&it["name"]), it)).collect();
     containers(spec, path, |container, path| {
         let path = path.child("env");
         for (at, variable) in items(&container["env"]).iter().enumerate() {
@@ -219,11 +222,7 @@ pub(super) fn of_variables(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error
                 text(&source["volumeName"]),
                 path.child("valueFrom.fileKeyRef.volumeName"),
             );
-            // The last one of a name counts.
-            let volume = items(&spec["volumes"])
-                .iter()
-                .rfind(|volume| text(&volume["name"]) == called);
-            match volume {
+            match volumes.get(called) {
                 None => errors.push(Error::not_found(&at, called)),
                 Some(volume) if !is_set(&volume["emptyDir"]) => {
                     let detail = "referenced volume must be of type emptyDir";

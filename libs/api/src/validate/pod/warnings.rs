@@ -1,6 +1,6 @@
 //! API warnings for pods and pod templates (Kubernetes' `pkg/api/pod/warnings.go`).
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde_json::Value;
 
@@ -23,6 +23,11 @@ const ANNOTATIONS: [(&str, &str); 3] = [
     ("security.alpha.kubernetes.io/sysctls", SYSCTLS),
     ("security.alpha.kubernetes.io/unsafe-sysctls", SYSCTLS),
 ];
+/// No further pairs of ports or files are compared after this many warnings, which is more than a response has.
+const MAX_WARNINGS: usize = 100;
+/// Linux's limit for a path, and Kubernetes' for a name.
+const MAX_PATH: usize = 4096;
+const MAX_NAME: usize = 253;
 /// Volumes that nothing mounts any more: the field, its name in the warning, and since when.
 const VOLUMES: [(&str, &str, &str); 10] = [
     (
@@ -291,8 +296,11 @@ fn ports(spec: &Value, path: &Path<'_>, all: &mut Vec<String>) {
                     "{at}: hostIP set without hostPort: {{Name:{name} HostPort:{host} ContainerPort:{inner} Protocol:{protocol} HostIP:{ip}}}"
                 ));
             }
+            if all.len() >= MAX_WARNINGS {
+                return;
+            }
             let others = known.entry((inner, protocol)).or_default();
-            for (other, port) in others.iter() {
+            for (other, port) in others.iter().take(MAX_WARNINGS) {
                 let (other_host, other_ip) = of(port);
                 let what = if (host, &ip) == (other_host, &other_ip) {
                     "duplicate"
@@ -338,6 +346,34 @@ fn shown((path, source): &File) -> String {
     }
 }
 
+/// The files of a volume so far.
+#[derive(Default)]
+struct Files {
+    all: Vec<File>,
+    by_path: BTreeMap<String, Vec<usize>>,
+}
+
+impl Files {
+    fn add(&mut self, file: File) {
+        self.by_path
+            .entry(file.0.clone())
+            .or_default()
+            .push(self.all.len());
+        self.all.push(file);
+    }
+
+    /// The files at, above or below a path, in the order in which they were added.
+    fn overlapping(&self, path: &str) -> impl Iterator<Item = &File> {
+        let above = path.match_indices('/').map(|(end, _)| &path[..end]);
+        let above = above.chain([path]).filter_map(|it| self.by_path.get(it));
+        // `0` follows `/`.
+        let below = self.by_path.range(format!("{path}/")..format!("{path}0"));
+        let mut found = Vec::from_iter(above.chain(below.map(|(_, it)| it)).flatten());
+        found.sort_unstable();
+        found.into_iter().map(|index| &self.all[*index])
+    }
+}
+
 /// Files of a volume that lie in each other's place.
 fn overlaps(volume: &Value, all: &mut Vec<String>) {
     let name = quote(text(&volume["name"]));
@@ -347,27 +383,25 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
             .map(|file| (text(&file["path"]).to_owned(), from.to_owned()))
             .collect()
     };
-    let tell = |files: Vec<File>, known: &mut Vec<File>, what: &str, all: &mut Vec<String>| {
+    let tell = |files: Vec<File>, known: &mut Files, what: &str, all: &mut Vec<String>| {
         for (path, source) in files {
             let file = (path.trim_end_matches('/').to_owned(), source);
-            let below = |a: &str, b: &str| {
-                a.strip_prefix(b)
-                    .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-            };
-            for other in known.iter() {
-                let is_there = !file.0.is_empty() && !other.0.is_empty();
-                if is_there && (below(&other.0, &file.0) || below(&file.0, &other.0)) {
-                    let (file, other) = (shown(&file), shown(other));
-                    all.push(format!(
-                        "volume {name} ({what}): overlapping paths: {file} with {other}"
-                    ));
-                }
+            if file.0.is_empty() || file.0.len() > MAX_PATH || all.len() >= MAX_WARNINGS {
+                continue;
             }
-            known.push(file);
+            for other in known.overlapping(&file.0).take(MAX_WARNINGS) {
+                let (file, other) = (shown(&file), shown(other));
+                all.push(format!(
+                    "volume {name} ({what}): overlapping paths: {file} with {other}"
+                ));
+            }
+            known.add(file);
         }
     };
-    let called =
-        |kind: &str, of: &Value, field: &str| format!("{kind} {}", quote(text(&of[field])));
+    let called = |kind: &str, of: &Value, field: &str| {
+        let name: String = text(&of[field]).chars().take(MAX_NAME).collect();
+        format!("{kind} {}", quote(&name))
+    };
     for (field, source) in map(volume) {
         let what = match field.as_str() {
             "configMap" => called("ConfigMap", source, "name"),
@@ -375,9 +409,9 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
             "downwardAPI" => "DownwardAPI".to_owned(),
             _ => continue,
         };
-        tell(files(source, ""), &mut Vec::new(), &what, all);
+        tell(files(source, ""), &mut Files::default(), &what, all);
     }
-    let mut known = Vec::new();
+    let mut known = Files::default();
     for source in items(&volume["projected"]["sources"]) {
         if source.as_object().is_none_or(serde_json::Map::is_empty) {
             all.push(format!("volume {name} (Projected) has no sources provided"));

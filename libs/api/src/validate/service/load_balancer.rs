@@ -1,5 +1,7 @@
 //! Validation of the fields and the status of a Service of type `LoadBalancer`.
 
+use std::collections::HashSet;
+
 use gocompat::net::parse_ip_sloppy;
 use serde_json::Value;
 
@@ -95,11 +97,9 @@ fn source_ranges(service: &Field<'_>) {
     let check = |field: &Field<'_>, range: &str| {
         field.apply(|_, path, errors| ip::cidr(range.trim(), path, errors));
     };
+    let stored: HashSet<_> = items(ranges.old).iter().map(|it| text(it).trim()).collect();
     ranges.each(|range| {
-        if !items(ranges.old)
-            .iter()
-            .any(|old| text(old).trim() == range.text().trim())
-        {
+        if !stored.contains(range.text().trim()) {
             check(range, range.text());
         }
     });
