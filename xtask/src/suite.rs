@@ -37,6 +37,8 @@ pub(crate) enum Suite {
     Ha,
     /// Random commands and faults on three servers and a node: 20 seeds of 30 steps (as root)
     Operator,
+    /// Objects with each field inflated, on a node with 1 GiB of memory; builds the release binary (as root)
+    Inflate,
     /// The store's load generator, in its shortest form
     Benches,
     /// The README's commands with Pintle installed from a git URL and from the .deb (as root)
@@ -90,6 +92,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
         )),
         Suite::Ha => ha(workspace),
         Suite::Operator => operator(workspace),
+        Suite::Inflate => inflate(workspace),
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
     }
@@ -117,6 +120,18 @@ fn operator(workspace: &Path) -> anyhow::Result<()> {
         );
     }
     run_visibly(&mut operate)
+}
+
+fn inflate(workspace: &Path) -> anyhow::Result<()> {
+    const BINARY: &str = "PINTLE_TEST_PINTLE";
+    let mut inflate = cargo_test(workspace, "inflate")?;
+    if std::env::var_os(BINARY).is_none() {
+        let build = ["build", "--release", "--bin", "pintle"];
+        run_visibly(cargo().args(build).current_dir(workspace))?;
+        let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+        inflate.env(BINARY, workspace.join(target).join("release/pintle"));
+    }
+    run_visibly(inflate.args(["--", "--nocapture"]))
 }
 
 fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {

@@ -16,6 +16,7 @@ import (
 
 var scenarios = map[string]func(context.Context, *rest.Config) error{
 	"informers": informers,
+	"inflated":  inflated,
 	"dynamic":   dynamics,
 	"leader":    leader,
 	"metadata":  metadatas,
@@ -26,7 +27,7 @@ var scenarios = map[string]func(context.Context, *rest.Config) error{
 
 func main() {
 	if len(os.Args) != 2 || scenarios[os.Args[1]] == nil {
-		fail(fmt.Errorf("usage: client informers|dynamic|leader|metadata|restarts|storage|users"))
+		fail(fmt.Errorf("usage: client informers|inflated|dynamic|leader|metadata|restarts|storage|users"))
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", strings.Split(os.Getenv("KUBECONFIG"), ":")[0])
 	if err != nil {

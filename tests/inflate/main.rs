@@ -1,0 +1,32 @@
+//! Inflates each list, map, string and count of every kind that a namespace's editor may write, and sends the objects
+//! to a node with 1 GiB of memory. `cargo xtask test inflate` runs it, as root.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(clippy::print_stdout, reason = "figures and failed cases are printed")]
+
+mod api;
+mod case;
+mod cgroup;
+mod clients;
+mod kinds;
+mod node;
+mod object;
+#[path = "../operate/rig.rs"]
+mod rig;
+mod run;
+mod trial;
+
+use harness::netns;
+
+#[test]
+fn no_inflated_object_takes_the_node() {
+    if netns::is_alone() {
+        return run::run();
+    }
+    clients::build();
+    // `netns::alone` has a time limit, and holds back the output.
+    let test = std::thread::current().name().unwrap().to_owned();
+    let mut inside = netns::again().unwrap();
+    inside.args([&test, "--exact", "--nocapture"]);
+    assert!(inside.status().unwrap().success());
+}
