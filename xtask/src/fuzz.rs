@@ -84,6 +84,8 @@ fn build(workspace: &Path, directory: &Path) -> anyhow::Result<()> {
     let mut build = cargo();
     build.args(["build", "--package", "fuzz", "--features", "engine"]);
     build.arg("--target-dir").arg(directory);
+    // The dev profile would leave libFuzzer unoptimized, and it runs at every comparison.
+    build.env("CXXFLAGS", "-O2");
     build.env("RUSTC_WRAPPER", workspace.join("tests/fuzz/instrument.sh"));
     run_visibly(build.current_dir(workspace))
 }
