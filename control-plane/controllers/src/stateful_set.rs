@@ -106,6 +106,9 @@ impl Controller for StatefulSets {
     }
 }
 
+/// A pod's claims are created before it, so a quota on pods does not limit them.
+const MAX_CLAIM_TEMPLATES: usize = 256;
+
 struct Sync<'a> {
     client: Client,
     events: Recorder,
@@ -218,7 +221,16 @@ impl Sync<'_> {
 
     async fn apply(&self, set: &StatefulSet, steps: Vec<Step>) -> Result<(), Error> {
         let steps = &steps;
+        let templates = set.spec.volume_claim_templates.as_ref().map_or(0, Vec::len);
         pods::slow_start(steps.len(), async |at| match &steps[at] {
+            Step::Create(_) if templates > MAX_CLAIM_TEMPLATES => {
+                let message = format!(
+                    "failed to create a pod: {templates} volumeClaimTemplates exceed the limit of {MAX_CLAIM_TEMPLATES}"
+                );
+                self.events
+                    .record(set, EventType::Warning, "FailedCreate", message);
+                Ok(())
+            }
             Step::Create(pod) => {
                 if !self.prepare_claims(set, pod).await? {
                     return Ok(());

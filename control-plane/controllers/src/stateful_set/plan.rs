@@ -21,6 +21,8 @@ pub use crate::deprecated::in_stateful_set_plan::*;
 
 /// The most pods that one reconcile of a `Parallel` set creates.
 const BURST: usize = 500;
+/// The most claims that the pods of one reconcile have. Each is a volume of a pod, which is large in memory.
+const CLAIM_BURST: usize = 1000;
 
 /// One step of a StatefulSet reconcile.
 #[derive(Clone, Debug, PartialEq)]
@@ -140,7 +142,9 @@ impl<'a> StatefulSetState<'a> {
     fn burst(&self) -> usize {
         let burst = |template: &PodTemplateSpec| pods::burst(template, BURST);
         let current = history::stored(self.current).map_or(BURST, |it| burst(&it));
-        burst(&self.set.spec.template).min(current)
+        let claims = self.set.spec.volume_claim_templates.as_ref();
+        let by_claims = (CLAIM_BURST / claims.map_or(0, Vec::len).max(1)).max(1);
+        burst(&self.set.spec.template).min(current).min(by_claims)
     }
 
     /// Ends the pods that are too many, from the last one; tells whether the rest has to wait.

@@ -1,4 +1,4 @@
-//! Valid objects with extreme dates and durations work, and stop no controller.
+//! Valid objects with extreme dates, durations and sizes stop no controller.
 
 use reconcile::call;
 use serde_json::json;
@@ -56,4 +56,24 @@ pub(crate) async fn long_deadlines(cluster: &Cluster) {
         .await;
     cluster.delete(&format!("{all}/long")).await;
     cluster.pods("", <[_]>::is_empty).await;
+}
+
+pub(crate) async fn too_many_claim_templates(cluster: &Cluster) {
+    let all = "/apis/apps/v1/namespaces/default/statefulsets";
+    let spec =
+        json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}});
+    let claims = (0..257).map(|n| json!({"metadata": {"name": format!("c{n}")}, "spec": spec}));
+    let labels = json!({"app": "wide"});
+    let set = json!({"metadata": {"name": "wide"}, "spec": {
+        "selector": {"matchLabels": labels}, "volumeClaimTemplates": Vec::from_iter(claims),
+        "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}}}});
+    cluster.create(all, set).await;
+    let events = "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name=wide";
+    let expected = "failed to create a pod: 257 volumeClaimTemplates exceed the limit of 256";
+    cluster
+        .comes(events, |events| events["items"][0]["message"] == expected)
+        .await;
+    let claims = "/api/v1/namespaces/default/persistentvolumeclaims?labelSelector=app=wide";
+    assert_eq!(cluster.get(claims).await["items"], json!([]));
+    cluster.delete(&format!("{all}/wide")).await;
 }

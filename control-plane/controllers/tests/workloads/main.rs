@@ -31,9 +31,10 @@ async fn workloads_are_brought_to_what_is_wanted() {
     let cluster = Cluster::start().await;
     extremes::far_dates(&cluster).await;
     extremes::long_deadlines(&cluster).await;
+    extremes::too_many_claim_templates(&cluster).await;
     tokens::follow_their_accounts(&cluster).await;
     scenarios(&cluster).await;
-    // A debug build restarts a controller that panics; a release build aborts.
+    // A controller that panics is restarted, so only the log shows it.
     assert!(!cluster.processes.log("up").contains("panicked"));
 }
 

@@ -141,6 +141,9 @@ fn a_parallel_set_creates_a_bounded_number_of_pods_at_once() {
         steps(&set, &[]).split(' ').count()
     };
     assert_eq!(created(json!({"ordinals": {"start": 7}})), 500);
+    let claims = (0..200).map(|n| json!({"metadata": {"name": format!("c{n}")}}));
+    let claims = json!({"volumeClaimTemplates": Vec::from_iter(claims)});
+    assert_eq!(created(claims), 5);
     let large = json!({"name": "c", "args": ["x".repeat(1_000_000)]});
     assert_eq!(
         created(json!({"template": {"spec": {"containers": [large]}}})),
