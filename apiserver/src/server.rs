@@ -2,6 +2,7 @@
 
 mod auth;
 mod concurrency;
+mod decoding;
 mod filters;
 pub mod health;
 mod index;
@@ -50,6 +51,7 @@ use crate::verb::{
     watch as watching, write_options,
 };
 use crate::{audit, chain, connect, documents, extension_api, metrics, revocation};
+use decoding::DecodeLimit;
 pub(crate) use filters::Filters;
 use filters::{AUDIT_ID, read_body};
 pub(crate) use managed::Write;
@@ -76,6 +78,7 @@ pub struct Server {
     longest: Duration,
     /// The memory budget of request bodies.
     bodies: Budget,
+    decoding: DecodeLimit,
     pub(crate) filters: Filters,
     stop: watch::Receiver<bool>,
 }
@@ -95,6 +98,7 @@ impl Server {
             watch_min,
             longest: DEFAULT_REQUEST_TIMEOUT,
             bodies: Budget::default(),
+            decoding: DecodeLimit::default(),
             filters: Filters::default(),
             stop,
         }
@@ -380,28 +384,34 @@ impl Server {
         if !is_create {
             cache.has_resource(&ctx.endpoint.folder).await;
         }
-        // To the end of the request.
-        let mut held = self.bodies.held();
+        // Both are held to the end of the request.
+        let (mut held, mut _permit) = (self.bodies.held(), None);
+        let read = async {
+            let body = read_body(body, &mut held).await?;
+            let bytes = body.len() + stored_size(cache, ctx);
+            _permit = self.decoding.acquire(bytes).await;
+            Result::<Bytes>::Ok(body)
+        };
         match ctx.part.as_ref().map_or("", |part| &part.name) {
             "" if is_create && review::is_review(&ctx.info.group, &ctx.info.resource) => {
-                return review::evaluate(ctx, &read_body(body, &mut held).await?).await;
+                return review::evaluate(ctx, &read.await?).await;
             }
             "" if is_create && &*ctx.endpoint.plural == "bindings" => {
-                return bind::bind(cache, ctx, &read_body(body, &mut held).await?).await;
+                return bind::bind(cache, ctx, &read.await?).await;
             }
             // Written as the whole is; the rules tell them apart.
             "" | "status" | "finalize" | "approval" | "ephemeralcontainers" | "resize" => {}
             "token" if is_create => {
-                return review::token(cache, ctx, &read_body(body, &mut held).await?).await;
+                return review::token(cache, ctx, &read.await?).await;
             }
             "binding" if is_create => {
-                return bind::bind(cache, ctx, &read_body(body, &mut held).await?).await;
+                return bind::bind(cache, ctx, &read.await?).await;
             }
             "eviction" if is_create => {
-                return bind::evict(cache, ctx, &read_body(body, &mut held).await?).await;
+                return bind::evict(cache, ctx, &read.await?).await;
             }
             "scale" => {
-                return scale::answer(cache, ctx, &read_body(body, &mut held).await?).await;
+                return scale::answer(cache, ctx, &read.await?).await;
             }
             // Parts that others answer do not come here.
             _ => return Err(Status::no_such_resource()),
@@ -420,20 +430,12 @@ impl Server {
                 response::list(ctx, &listed)
             }
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
-            "create" if has(Verb::Create) => {
-                create::create(cache, ctx, &read_body(body, &mut held).await?).await
-            }
-            "update" if has(Verb::Update) => {
-                update::update(cache, ctx, &read_body(body, &mut held).await?).await
-            }
-            "patch" if has(Verb::Patch) => {
-                patch::patch(cache, ctx, &read_body(body, &mut held).await?).await
-            }
-            "delete" if has(Verb::Delete) => {
-                delete::delete(cache, ctx, &read_body(body, &mut held).await?).await
-            }
+            "create" if has(Verb::Create) => create::create(cache, ctx, &read.await?).await,
+            "update" if has(Verb::Update) => update::update(cache, ctx, &read.await?).await,
+            "patch" if has(Verb::Patch) => patch::patch(cache, ctx, &read.await?).await,
+            "delete" if has(Verb::Delete) => delete::delete(cache, ctx, &read.await?).await,
             "deletecollection" if has(Verb::DeleteCollection) => {
-                delete::delete_collection(cache, ctx, &read_body(body, &mut held).await?).await
+                delete::delete_collection(cache, ctx, &read.await?).await
             }
             "create" if ctx.endpoint.custom.is_some() => Err(Status::failure(
                 Reason::MethodNotAllowed,
@@ -475,6 +477,15 @@ impl Handler for Server {
         let (parts, body) = request.into_parts();
         self.handle(parts, body).await
     }
+}
+
+/// The size of the cached object that a request addresses.
+fn stored_size(cache: &Cache, ctx: &RequestContext) -> usize {
+    if ctx.info.name.is_empty() {
+        return 0;
+    }
+    let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
+    entry.map_or(0, |entry| entry.size())
 }
 
 fn request_context(
