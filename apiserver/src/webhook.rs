@@ -5,8 +5,10 @@
 
 mod connector;
 mod kubeconfig;
+mod proxy;
 
 use std::fmt;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -56,6 +58,10 @@ pub(crate) struct ClientConfig {
     pub(crate) password: String,
     /// Whether to avoid HTTP/2, whose single connection a load balancer cannot spread.
     pub(crate) is_http1: bool,
+    /// The proxy to use in place of the environment's.
+    pub(crate) proxy_url: String,
+    /// Whether the URL names a Service, which no proxy outside the cluster could reach.
+    pub(crate) is_service: bool,
 }
 
 /// A client for one URL.
@@ -110,7 +116,7 @@ impl Client {
         let uri: Uri = url
             .parse()
             .map_err(|error| format!("invalid URL {}: {error}", quote(url)))?;
-        let (Some("http" | "https"), Some(host)) = (uri.scheme_str(), uri.host()) else {
+        let (Some("http" | "https"), Some(_)) = (uri.scheme_str(), uri.host()) else {
             return Err(format!("invalid URL {}: not HTTP or HTTPS", quote(url)));
         };
         let http = legacy::Client::builder(TokioExecutor::new())
@@ -119,7 +125,7 @@ impl Client {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_max_idle_per_host(IDLE_CONNECTIONS)
             .http2_keep_alive_interval(PING_INTERVAL)
-            .build(Connector::new(host, config)?);
+            .build(Connector::new(&uri, config)?);
         let authorization = if !config.token.is_empty() {
             Some(format!("Bearer {}", config.token))
         } else if !config.username.is_empty() {
@@ -310,6 +316,11 @@ impl WireStatus {
         });
         status
     }
+}
+
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|it| it.is_loopback())
 }
 
 /// Returns the `Status` in an error response, or else the generic one of its code.

@@ -4,7 +4,6 @@
 
 mod metrics;
 
-use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -21,7 +20,7 @@ use serde_json::Value;
 pub(crate) use self::metrics::{AdmissionOutcome, Metrics};
 use crate::cache::Cache;
 use crate::service_resolver;
-use crate::webhook::{CallError, Client, ClientConfig, Kubeconfig, Reply};
+use crate::webhook::{CallError, Client, ClientConfig, Kubeconfig, Reply, is_loopback};
 
 const MIB: usize = 1024 * 1024;
 /// A response may have this many bytes, which is the largest object as a patch in base64, and twice those of its
@@ -145,6 +144,7 @@ impl Endpoint {
         let config = ClientConfig {
             ca: ca.map_err(|error| format!("invalid caBundle: {error}"))?,
             is_http1: !is_loopback(host),
+            is_service: self.service().is_some(),
             ..credentials
                 .map_or_else(|| Ok(ClientConfig::default()), |it| it.for_target(&target))?
         };
@@ -177,11 +177,6 @@ impl<T> Review<T> {
 pub(crate) fn review_version(accepted: &Value) -> Option<&'static str> {
     let mut accepted = accepted.as_array()?.iter();
     accepted.find_map(|version| ["v1", "v1beta1"].into_iter().find(|it| version == it))
-}
-
-fn is_loopback(host: &str) -> bool {
-    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
-    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|it| it.is_loopback())
 }
 
 fn decode<T: DeserializeOwned>(reply: &Reply) -> Result<Review<T>, String> {

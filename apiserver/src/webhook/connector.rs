@@ -18,6 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::ClientConfig;
+use super::proxy::Proxy;
 
 /// The pool may finish a connection that no call waits for any more, so connecting has its own timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,6 +28,7 @@ pub(super) struct Connector {
     tls: tls::Client,
     server_name: Arc<str>,
     is_http1: bool,
+    proxy: Option<Proxy>,
 }
 
 trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -39,7 +41,7 @@ pub(super) struct Stream {
 }
 
 impl Connector {
-    pub(super) fn new(host: &str, config: &ClientConfig) -> Result<Self, String> {
+    pub(super) fn new(uri: &Uri, config: &ClientConfig) -> Result<Self, String> {
         let trust = match (&*config.ca, config.is_insecure) {
             (_, true) => Trust::Anybody,
             ([], false) => Trust::Checked,
@@ -63,10 +65,11 @@ impl Connector {
         Ok(Self {
             tls: tls.map_err(|error| error.to_string())?,
             server_name: match &*config.server_name {
-                "" => host.into(),
+                "" => uri.host().unwrap_or_default().into(),
                 name => name.into(),
             },
             is_http1: config.is_http1,
+            proxy: Proxy::select(uri, config, |name| std::env::var(name).ok()),
         })
     }
 
@@ -74,9 +77,15 @@ impl Connector {
         let is_plain = uri.scheme_str() == Some("http");
         let port = uri.port_u16().unwrap_or(if is_plain { 80 } else { 443 });
         let address = format!("{}:{port}", uri.host().unwrap_or_default());
-        let socket = TcpStream::connect(&address).await;
-        let socket = socket
-            .map_err(|error| format!("dial tcp {address}: connect: {}", dial::os_error(&error)))?;
+        let socket = match (&self.proxy, address.parse()) {
+            (Some(proxy), Ok(address)) => {
+                let tunnel = proxy.connect(address).await;
+                tunnel.map_err(|error| error.to_string())?
+            }
+            _ => TcpStream::connect(&address).await.map_err(|error| {
+                format!("dial tcp {address}: connect: {}", dial::os_error(&error))
+            })?,
+        };
         // Only a hint.
         let _ = socket.set_nodelay(true);
         if is_plain {

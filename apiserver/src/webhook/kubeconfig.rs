@@ -50,6 +50,7 @@ impl Kubeconfig {
             ca: self.embedded_or_file(cluster, "certificate-authority")?,
             is_insecure: cluster["insecure-skip-tls-verify"] == true,
             server_name: text(&cluster["tls-server-name"]).to_owned(),
+            proxy_url: text(&cluster["proxy-url"]).to_owned(),
             ..self.credentials(self.named("user", text(&context["user"])))?
         };
         Ok((url.to_owned(), config))

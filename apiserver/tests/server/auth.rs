@@ -2,6 +2,7 @@
 
 mod authorizers;
 mod oidc;
+mod proxy;
 mod reviews;
 mod tokens;
 
