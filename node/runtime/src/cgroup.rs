@@ -17,6 +17,7 @@ use proto::cri::LinuxContainerResources;
 
 use crate::spec::Group;
 
+const TOP: &str = "/sys/fs/cgroup";
 /// The v2 controllers that every container of a kubelet has settings for.
 const REQUIRED: [&str; 2] = ["cpu", "memory"];
 
@@ -31,7 +32,7 @@ pub(crate) enum Tree {
 impl Tree {
     /// Detects this host's cgroup hierarchies. A user namespace that hides them has none.
     pub(crate) fn find() -> io::Result<Self> {
-        let is_hidden = || fs::read_dir("/sys/fs/cgroup").is_ok_and(|mut it| it.next().is_none());
+        let is_hidden = || fs::read_dir(TOP).is_ok_and(|mut it| it.next().is_none());
         if crate::rootless::in_user_namespace() && is_hidden() {
             return Ok(Self::One(Vec::new()));
         }
@@ -39,8 +40,13 @@ impl Tree {
             .ok_or_else(|| io::Error::other("no cgroup file system is mounted"))
     }
 
-    /// Controllers of version 1 win over a unified tree beside them, which then has none that matter.
+    /// A unified tree at the usual place wins, whatever is mounted elsewhere or covered by it. Otherwise controllers of
+    /// version 1 win over a unified tree beside them, which then has none that matter.
     fn read(mounts: Vec<sys::mount::Mount>) -> Option<Self> {
+        let top = mounts.iter().rfind(|it| it.point == Path::new(TOP));
+        if top.is_some_and(|it| it.fs_type == "cgroup2") {
+            return Some(Self::Two(TOP.into()));
+        }
         let mut seen = BTreeSet::new();
         let (mut one, mut two) = (Vec::new(), None);
         for mount in mounts {

@@ -87,14 +87,9 @@ impl Confinement<'_> {
             ..LinuxContainerResources::default()
         };
         let tree = Tree::find()?;
-        let (groups, has_limit) = match tree.create(self.cgroup, &resources) {
-            // cgroup v2 without the memory controller.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let unlimited = LinuxContainerResources::default();
-                (tree.create(self.cgroup, &unlimited)?, false)
-            }
-            groups => (groups?, true),
-        };
+        let groups = tree.create(self.cgroup, &LinuxContainerResources::default())?;
+        // cgroup v2 may lack the memory controller.
+        let has_limit = tree.update(self.cgroup, &resources).is_ok();
         for group in &groups {
             fs::write(group.directory.join("cgroup.procs"), "0")?;
         }

@@ -29,6 +29,18 @@ fn controllers_of_version_1_win() {
 }
 
 #[test]
+fn version_2_at_the_top_wins_over_other_hierarchies() {
+    let unified = "34 29 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n";
+    let elsewhere = "35 1 0:30 / /opt/vpn/net_cls rw - cgroup none rw,net_cls\n";
+    for table in [
+        format!("{HYBRID}{unified}"),
+        format!("{unified}{elsewhere}"),
+    ] {
+        assert_eq!(read(&table), Tree::Two("/sys/fs/cgroup".into()));
+    }
+}
+
+#[test]
 fn one_tree_is_version_2() {
     let tree = read("33 30 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n");
     assert_eq!(tree, Tree::Two("/sys/fs/cgroup".into()));
