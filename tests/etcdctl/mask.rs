@@ -101,6 +101,7 @@ impl Mask {
         for (at, lease) in self.leases.iter().enumerate() {
             let mut varint = Vec::new();
             prost::encoding::encode_varint(lease.cast_unsigned(), &mut varint);
+            shorten_key_values(&mut bytes, &varint);
             bytes = replace(&bytes, &varint, format!("<lease {at}>").as_bytes());
         }
         for (at, member) in self.members.iter().enumerate() {
@@ -310,4 +311,39 @@ fn members_of_different_ids_look_alike() {
         [added.encode_to_vec(), text.into()].map(|printed| mask.bytes(&printed, "/dir"))
     };
     assert_eq!(masked(0xfedc_ba98_7654_3210), masked(0x0123_4567_89ab_cdef));
+}
+
+/// Takes a lease's ID, whose length is random, out of the length of each protobuf `KeyValue` that ends with it.
+fn shorten_key_values(bytes: &mut [u8], lease: &[u8]) {
+    const KEY_FIELD: u8 = 0x0a;
+    for end in 0..=bytes.len() {
+        if !bytes[..end].ends_with(lease) {
+            continue;
+        }
+        let is_length =
+            |at: &usize| usize::from(bytes[*at]) == end - at - 1 && bytes[at + 1] == KEY_FIELD;
+        if let Some(at) = (0..end - lease.len()).rfind(is_length) {
+            bytes[at] -= lease.len() as u8;
+        }
+    }
+}
+
+#[test]
+fn leases_of_different_lengths_are_masked_alike() {
+    let masked = |lease: i64| {
+        let kvs = vec![proto::mvccpb::KeyValue {
+            key: "leased".into(),
+            lease,
+            ..Default::default()
+        }];
+        let response = proto::etcdserverpb::RangeResponse {
+            kvs,
+            count: 1,
+            ..Default::default()
+        };
+        let mut mask = Mask::new("127.0.0.1:1");
+        mask.leases.push(lease);
+        mask.bytes(&response.encode_to_vec(), "/none")
+    };
+    assert_eq!(masked(1 << 55), masked(1 << 62));
 }
