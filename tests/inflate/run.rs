@@ -130,6 +130,12 @@ impl Run<'_> {
         let mut singles = Case::singles(kind, &mut random);
         let all = singles.len();
         singles.shuffle(&mut random);
+        let (in_templates, mut seen) = (number("TEMPLATES", all), 0);
+        singles.retain(|case| {
+            let is_in_template = case.path().contains("template.spec.");
+            seen += usize::from(is_in_template);
+            !is_in_template || seen <= in_templates
+        });
         singles.truncate(number("SINGLES", all));
         let tried = singles.len();
         // Only what is stored reaches the controllers and the node.
