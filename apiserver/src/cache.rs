@@ -17,6 +17,7 @@ pub(crate) mod custom_shapes;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
+mod history;
 mod listing;
 mod own_writes;
 mod reflector;
@@ -65,6 +66,7 @@ pub struct Cache {
     /// Set once an object could not be decrypted. Never unset.
     has_corrupt: AtomicBool,
     own_writes: own_writes::OwnWrites,
+    history: history::Limit,
     pub(crate) trees: trees::Trees,
     /// True from [`Cache::with_deferred_events`] until the Events are cached.
     events_pending: watch::Sender<bool>,
@@ -86,6 +88,7 @@ impl Cache {
             shapes: shape::ShapeTable::default(),
             has_corrupt: AtomicBool::new(false),
             own_writes: own_writes::OwnWrites::default(),
+            history: history::Limit::default(),
             trees: trees::Trees::default(),
             events_pending: watch::Sender::new(false),
         }

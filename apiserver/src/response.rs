@@ -120,6 +120,14 @@ pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
         out.push(b'\n');
         return Ok(bytes(200, "application/json", out));
     }
+    if let (Encoding::Json, Form::Metadata(version)) = (ctx.accepted.encoding, ctx.accepted.form) {
+        check_metadata_kind(ctx, false)?;
+        let mut out = Vec::new();
+        if copy_metadata(&ctx.endpoint, entry, version, &mut out).is_some() {
+            out.push(b'\n');
+            return Ok(bytes(200, "application/json", out));
+        }
+    }
     match cached_protobuf(ctx, entry) {
         Some(sealed) => Ok(bytes(200, Encoding::Protobuf.media_type(), sealed)),
         None => object(ctx, 200, &tree(&ctx.endpoint, entry)?),

@@ -122,6 +122,10 @@ impl Event {
         }
     }
 
+    fn memory(&self) -> usize {
+        self.object.memory() + self.before.as_ref().map_or(0, |before| before.memory())
+    }
+
     /// Returns the previous object with the event's revision, which a watcher receives when the object stops matching
     /// its selector.
     #[must_use]
@@ -265,6 +269,23 @@ impl Bucket {
     pub(super) fn remove(&self, key: &str, revision: i64) {
         self.state.lock().remove(key, revision);
         self.notify_watchers();
+    }
+
+    /// The memory that the recent events hold.
+    pub(super) fn history_memory(&self) -> usize {
+        self.state.lock().ring.memory()
+    }
+
+    /// Drops the oldest events until the rest hold at most this much memory, or only the newest is left.
+    pub(super) fn shrink_history(&self, memory: usize) {
+        let state = &mut *self.state.lock();
+        while let Some(oldest) = state.ring.oldest()
+            && state.ring.len() > 1
+            && state.ring.memory() > memory
+        {
+            state.floor = state.floor.max(oldest.revision);
+            state.ring.pop();
+        }
     }
 
     fn notify_watchers(&self) {

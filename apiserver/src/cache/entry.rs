@@ -115,6 +115,15 @@ impl Entry {
         self.bare.as_ref().map_or(0, Bytes::len)
     }
 
+    /// About the memory that it holds. Labels are kept a second time, each in two allocations.
+    pub(super) fn memory(&self) -> usize {
+        const PER_LABEL: usize = 64;
+        let labels = self.labels.iter();
+        let labels = labels.map(|(key, value)| PER_LABEL + key.len() + value.len());
+        let fields = self.fields.iter().map(|field| field.len());
+        self.size() + labels.chain(fields).sum::<usize>()
+    }
+
     /// Returns a copy of the entry with another revision.
     #[must_use]
     pub fn as_of(&self, revision: i64) -> Self {

@@ -231,12 +231,17 @@ fn apply(cache: &Cache, changes: Vec<Change>) {
         match change {
             Change::Put(stored) => {
                 if let Some((folder, entry)) = event_entry(cache, &shapes, &stored) {
+                    let memory = entry.memory();
                     cache.bucket(&folder).put(entry);
+                    cache.limit_history(memory);
                 }
             }
             Change::Delete { key, revision } => {
                 if let Some((folder, rest)) = cache.split_key(&key) {
-                    cache.bucket(folder).remove(rest, revision);
+                    let bucket = cache.bucket(folder);
+                    let memory = bucket.get(rest).map_or(0, |entry| entry.memory());
+                    bucket.remove(rest, revision);
+                    cache.limit_history(memory);
                 }
             }
         }

@@ -209,7 +209,8 @@ impl State {
         // Counting objects needs only their metadata.
         if !matches!(evaluator, Evaluator::Count { .. }) {
             let api = informer::object_api(&self.client, &resource, "");
-            let extract = |object: kube::api::DynamicObject| {
+            let extract = |mut object: kube::api::DynamicObject| {
+                drop_uncharged(&mut object.data);
                 let metadata = object.metadata;
                 json!({
                     "metadata": {
@@ -221,10 +222,12 @@ impl State {
                     "status": object.data.get("status"),
                 })
             };
-            informer::follow(api, informer::config(), store.clone(), extract, tell).await;
+            let config = informer::config();
+            informer::follow_without_managed_fields(api, config, store.clone(), extract, tell)
+                .await;
         } else {
             let api = informer::metadata_api(&self.client, &resource, "");
-            informer::follow(
+            informer::follow_without_managed_fields(
                 api,
                 informer::config(),
                 store.clone(),
@@ -240,6 +243,24 @@ impl State {
             if quota::evaluators(&quota).contains(evaluator) {
                 self.queue.add_after(key, delay);
             }
+        }
+    }
+}
+
+/// Removes the bulk of a pod, which no quota looks at: its volumes, and all of a container but its resources.
+fn drop_uncharged(object: &mut Value) {
+    let Some(Value::Object(spec)) = object.get_mut("spec") else {
+        return;
+    };
+    spec.remove("volumes");
+    for list in ["containers", "initContainers"] {
+        let containers = spec.get_mut(list).and_then(Value::as_array_mut);
+        for container in containers
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_object_mut)
+        {
+            container.retain(|field, _| matches!(&**field, "name" | "resources" | "restartPolicy"));
         }
     }
 }

@@ -40,7 +40,7 @@ impl Controller for TtlAfterFinished {
             group: "batch".to_owned(),
             ..Resource::core("jobs", "Job", true)
         };
-        let following = informer::follow(
+        let following = informer::follow_without_managed_fields(
             informer::object_api(&client, &resource, ""),
             informer::config(),
             Store::default(),

@@ -336,7 +336,14 @@ async fn follow_device_plugins(shared: &Shared) {
 async fn follow_services(shared: &Shared) {
     let api: Api<Service> = Api::all(shared.client.clone());
     let store = shared.services.clone();
-    informer::follow(api, informer::config(), store, |service| service, |_| {}).await;
+    informer::follow_without_managed_fields(
+        api,
+        informer::config(),
+        store,
+        |service| service,
+        |_| {},
+    )
+    .await;
 }
 
 async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, mirrors: &Notify) {
@@ -368,5 +375,5 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
         }
     };
     let config = informer::config().fields(&field);
-    informer::follow(api, config, store, |pod| pod, tell).await;
+    informer::follow_without_managed_fields(api, config, store, |pod| pod, tell).await;
 }

@@ -80,6 +80,14 @@ impl Block {
         }
     }
 
+    /// The memory that it holds, at most.
+    pub(super) fn memory(&self) -> usize {
+        match self {
+            Self::Plain(events) => events.iter().map(|event| event.memory()).sum(),
+            Self::Compressed(compressed) => compressed.objects.len(),
+        }
+    }
+
     #[cfg(test)]
     pub(super) fn compressed_bytes(&self) -> usize {
         match self {

@@ -29,6 +29,8 @@ pub(super) struct Ring {
     /// The size of the objects of all events, and of those in the tail, before compression.
     bytes: usize,
     tail_bytes: usize,
+    /// The memory of the blocks and the tail.
+    memory: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +72,11 @@ impl Ring {
         self.bytes
     }
 
+    /// The memory that the events hold, at most: some share their objects.
+    pub(super) fn memory(&self) -> usize {
+        self.memory
+    }
+
     pub(super) fn oldest(&self) -> Option<Header> {
         self.headers.front().copied()
     }
@@ -93,13 +100,17 @@ impl Ring {
         self.headers.push_back(Header { revision, at, size });
         self.bytes += size;
         self.tail_bytes += size;
+        self.memory += event.memory();
         self.tail.push_back(event);
         if self.tail_bytes <= TAIL_BYTES || self.tail.len() < 2 * BLOCK_EVENTS {
             return;
         }
         let events: Events = self.tail.drain(..BLOCK_EVENTS).collect();
         self.tail_bytes -= events.iter().map(|it| it.object.size()).sum::<usize>();
-        self.blocks.push_back(Block::new(events, is_current));
+        self.memory -= events.iter().map(|it| it.memory()).sum::<usize>();
+        let block = Block::new(events, is_current);
+        self.memory += block.memory();
+        self.blocks.push_back(block);
     }
 
     /// Drops the oldest event.
@@ -110,10 +121,10 @@ impl Ring {
         self.first += 1;
         self.bytes -= header.size;
         if self.blocks.is_empty() {
-            self.tail.pop_front();
+            self.memory -= self.tail.pop_front().map_or(0, |it| it.memory());
             self.tail_bytes -= header.size;
         } else if self.first - self.blocks_start() == BLOCK_EVENTS as u64 {
-            self.blocks.pop_front();
+            self.memory -= self.blocks.pop_front().map_or(0, |it| it.memory());
         }
     }
 
