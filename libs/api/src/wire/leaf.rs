@@ -177,6 +177,7 @@ fn moment(token: &Token<'_>, micro: bool) -> Result<Value, LeafError> {
 
 /// A moment's text; `Null` for Go's zero time.
 pub(super) fn print_moment(moment: time::Moment, micro: bool) -> Value {
+    let moment = moment.clamped();
     match (moment.is_zero(), micro) {
         (true, _) => Value::Null,
         (false, true) => Value::String(moment.print_micro()),

@@ -9,6 +9,9 @@ use std::fmt::Write;
 /// Seconds of the year 1, Go's zero time, from 1970.
 const ZERO: i64 = -62_135_596_800;
 const DAY: i64 = 86_400;
+/// The first second of the year 0 and the last of 9999, which bound what RFC 3339 can express.
+const EARLIEST: i64 = ZERO - 366 * DAY;
+const LATEST: i64 = 253_402_300_799;
 
 /// A moment in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +26,12 @@ impl Moment {
     /// Whether this is Go's zero time, which JSON shows as `null`.
     pub(super) fn is_zero(self) -> bool {
         self.seconds == ZERO && self.nanos == 0
+    }
+
+    /// The nearest moment whose text can be parsed again.
+    pub(super) fn clamped(self) -> Self {
+        let seconds = self.seconds.clamp(EARLIEST, LATEST);
+        Self { seconds, ..self }
     }
 
     /// Formats as `2006-01-02T15:04:05Z`.

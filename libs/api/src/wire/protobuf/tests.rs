@@ -24,6 +24,21 @@ fn a_config_map_is_these_bytes() {
 }
 
 #[test]
+fn a_time_outside_rfc_3339_is_read_as_the_nearest_within() {
+    // `metadata.creationTimestamp.seconds` is 2^42, and -2^42.
+    let late = b"\x0a\x0a\x42\x08\x08\x80\x80\x80\x80\x80\x80\x01";
+    let early = b"\x0a\x0d\x42\x0b\x08\x80\x80\x80\x80\x80\x80\xff\xff\xff\x01";
+    for (bytes, time) in [
+        (&late[..], "9999-12-31T23:59:59Z"),
+        (&early[..], "0000-01-01T00:00:00Z"),
+    ] {
+        let value = read(builtin(), id("ConfigMap"), bytes).unwrap();
+        assert_eq!(value["metadata"]["creationTimestamp"], time);
+        write(builtin(), id("ConfigMap"), &value).unwrap();
+    }
+}
+
+#[test]
 fn unknown_numbers_are_skipped() {
     let bytes = b"\xf8\x06\x05\xfa\x06\x02ab\xf9\x06\0\0\0\0\0\0\0\0\xfd\x06\0\0\0\0";
     let value = read(builtin(), id("ConfigMap"), bytes).unwrap();
