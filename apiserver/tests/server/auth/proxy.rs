@@ -10,11 +10,11 @@ use super::{kubeconfig, whoami};
 use crate::support::{Environment, Mock};
 
 /// Reports the head of one CONNECT request, and tunnels it to a port on loopback.
-async fn tunnel(listener: TcpListener, port: u16, heads: mpsc::UnboundedSender<String>) {
+async fn tunnel(listener: TcpListener, port: u16, heads: mpsc::Sender<String>) {
     let mut client = BufReader::new(listener.accept().await.unwrap().0);
     let mut head = String::new();
     while client.read_line(&mut head).await.unwrap() > "\r\n".len() {}
-    heads.send(head).unwrap();
+    heads.try_send(head).unwrap();
     let mut server = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
     // Either side may reset the connection at the end of the test.
@@ -32,7 +32,7 @@ async fn a_webhook_is_called_through_its_proxy_url() {
     .await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://user:secret@{}", listener.local_addr().unwrap());
-    let (sender, mut heads) = mpsc::unbounded_channel();
+    let (sender, mut heads) = mpsc::channel(1);
     tokio::spawn(tunnel(listener, mock.port, sender));
 
     let environment = Environment::new();
