@@ -1,7 +1,5 @@
 //! Node helpers for controllers: reading conditions, and reading and updating taints.
 
-pub(crate) mod affinity;
-
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Taint};
 use kube::{Client, ResourceExt};
 use reconcile::Error;

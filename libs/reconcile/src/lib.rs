@@ -25,6 +25,7 @@ pub mod list_watch;
 pub mod metrics;
 #[cfg(test)]
 mod mock;
+pub mod node_affinity;
 pub mod pod_resources;
 pub mod process;
 pub mod queue;

@@ -9,10 +9,11 @@ use k8s_openapi::api::core::v1::{
     Toleration,
 };
 use kube::ResourceExt;
+use reconcile::node_affinity;
 use reconcile::taints::is_tolerated;
 
 use crate::history;
-use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE, affinity};
+use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE};
 
 /// The node condition taints that daemon pods tolerate, since a daemon may be what fixes the condition.
 const TOLERATED_TAINTS: [(&str, &str); 6] = [
@@ -41,7 +42,7 @@ pub enum Fit {
 #[must_use]
 pub fn fit(spec: &PodSpec, node: &Node) -> Fit {
     let only = spec.node_name.as_deref().filter(|name| !name.is_empty());
-    if only.is_some_and(|name| name != node.name_any()) || !affinity::allows(spec, node) {
+    if only.is_some_and(|name| name != node.name_any()) || !node_affinity::allows(spec, node) {
         return Fit::Not;
     }
     let tolerations = tolerations(spec);

@@ -13,7 +13,8 @@ use k8s_openapi::api::core::v1::{
 use kube::ResourceExt;
 
 /// Whether a pod may be on a node.
-pub(crate) fn allows(spec: &PodSpec, node: &Node) -> bool {
+#[must_use]
+pub fn allows(spec: &PodSpec, node: &Node) -> bool {
     let labels = node.labels();
     let mut chosen = spec.node_selector.iter().flatten();
     let affinity = spec
@@ -29,7 +30,8 @@ pub(crate) fn allows(spec: &PodSpec, node: &Node) -> bool {
 }
 
 /// Whether one of the terms chooses a node; an empty term chooses none.
-pub(crate) fn selects(selector: &NodeSelector, node: &Node) -> bool {
+#[must_use]
+pub fn selects(selector: &NodeSelector, node: &Node) -> bool {
     let fields = BTreeMap::from([("metadata.name".to_owned(), node.name_any())]);
     let holds = |term: &NodeSelectorTerm| {
         let (labels, names) = (term.match_expressions.iter(), term.match_fields.iter());
