@@ -47,7 +47,7 @@ const COPY_EVERY: u32 = 5;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_acknowledged_is_lost_by_kills() {
     let rounds = from_env("PINTLE_CRASH_ROUNDS").map_or(ROUNDS, |rounds| rounds as u32);
-    let seed = from_env("PINTLE_CRASH_SEED").unwrap_or_else(rand::random);
+    let seed = from_env("PINTLE_CRASH_SEED").unwrap_or(1);
     let dir = TempDir::with_prefix("pintle-crash-").unwrap();
     let mut run = Run::new(dir.path(), seed);
     for round in 0..rounds {

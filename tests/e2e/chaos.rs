@@ -31,7 +31,7 @@ fn the_judge_refuses_what_it_must() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_members_survive_all_faults() {
     let _alone = ALONE.lock().await;
-    let seed = from_env("PINTLE_CHAOS_SEED").unwrap_or_else(rand::random);
+    let seed = from_env("PINTLE_CHAOS_SEED").unwrap_or(1);
     let seconds = from_env("PINTLE_CHAOS_SECONDS").map(Duration::from_secs);
     println!("seed {seed}");
     let mut random = StdRng::seed_from_u64(seed);

@@ -203,9 +203,12 @@ fn selectors_are_read_or_refused() {
             let _ = selector.matches(|key| (key == "a").then_some("b"));
         }
         if let Ok(selector) = FieldSelector::parse(text, &pods) {
-            let printed = selector.to_string();
-            let again = FieldSelector::parse(&printed, &pods).unwrap();
-            assert_eq!(again.to_string(), printed);
+            // Terms are ordered by their text, which changes when `==` is printed as `=`.
+            let [mut read, mut again] =
+                [text, &selector.to_string()].map(|it| requirements(it).unwrap());
+            read.sort();
+            again.sort();
+            assert_eq!(again, read);
         }
         let _ = requirements(text);
     });

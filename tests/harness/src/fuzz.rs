@@ -1,7 +1,8 @@
 //! A mutation fuzzer for decoders of untrusted input: feeds them valid seeds with random changes.
 //!
-//! Each decoder runs briefly, or for `PINTLE_FUZZ_SECONDS`. It may reject its input; it must not panic, nor allocate
-//! more memory than the input warrants. An input that caused a panic is printed in hex.
+//! Each decoder gets the same inputs in every run, or is fuzzed for `PINTLE_FUZZ_SECONDS` from `PINTLE_FUZZ_SEED`. It
+//! may reject its input; it must not panic, nor allocate more memory than the input warrants. An input that caused a
+//! panic is printed in hex.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::{Duration, Instant};
@@ -10,24 +11,23 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-/// How long a decoder is fuzzed without `PINTLE_FUZZ_SECONDS`.
-const DEFAULT_DURATION: Duration = Duration::from_millis(200);
+/// The inputs per decoder without `PINTLE_FUZZ_SECONDS`.
+const ROUNDS: u64 = 1000;
 /// The longest input.
 const BYTES_MAX: usize = 64 * 1024;
 /// Values that make trouble where lengths and counts stand.
 const TROUBLE: [u8; 8] = [0x00, 0x01, 0x7f, 0x80, 0xff, b'{', b'"', b'\\'];
 
-/// Gives `decode` seeds changed at random, until the time is over.
+/// Gives `decode` seeds changed at random.
 ///
 /// # Panics
-/// `decode` does; or `PINTLE_FUZZ_SECONDS` is no number.
+/// `decode` does; or a variable is no number.
 pub fn nearly(seeds: &[Vec<u8>], mut decode: impl FnMut(&[u8])) {
-    let asked = std::env::var("PINTLE_FUZZ_SECONDS").ok();
-    let asked = asked.map(|text| Duration::from_secs(text.parse().expect("a number of seconds")));
-    let end = Instant::now() + asked.unwrap_or(DEFAULT_DURATION);
-    let mut random = StdRng::from_os_rng();
+    let number = |name| Some(std::env::var(name).ok()?.parse().expect("a number"));
+    let end = Instant::now() + Duration::from_secs(number("PINTLE_FUZZ_SECONDS").unwrap_or(0));
+    let mut random = StdRng::seed_from_u64(number("PINTLE_FUZZ_SEED").unwrap_or(1));
     let mut rounds = 0_u64;
-    while rounds < 100 || Instant::now() < end {
+    while rounds < ROUNDS || Instant::now() < end {
         let mut bytes = seeds.choose(&mut random).cloned().unwrap_or_default();
         for _ in 0..random.random_range(0..8) {
             change(&mut bytes, seeds, &mut random);

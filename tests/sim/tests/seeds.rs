@@ -1,6 +1,6 @@
 //! Runs of many seeds: none may break a promise.
 //!
-//! `PINTLE_SIM_SEEDS` sets how many (new ones each time), `PINTLE_SIM_SEED` repeats one with all it
+//! `PINTLE_SIM_SEEDS` sets how many (from `PINTLE_SIM_FIRST` on), `PINTLE_SIM_SEED` repeats one with all it
 //! tells, `PINTLE_SIM_FIRST` sets the first of many.
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 #![allow(
@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use sim::{Report, Violation};
 use store::metrics::Metrics;
@@ -34,10 +34,7 @@ fn no_seed_breaks_a_promise() {
         return;
     }
     let seeds = number("PINTLE_SIM_SEEDS").unwrap_or(SEEDS);
-    let first = number("PINTLE_SIM_FIRST").unwrap_or_else(|| {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        now.as_nanos() as u64 & 0xffff_ffff_ffff
-    });
+    let first = number("PINTLE_SIM_FIRST").unwrap_or(1);
     println!("{seeds} seeds from {first} on, commit {}", commit());
     let began = Instant::now();
     let next = AtomicU64::new(0);

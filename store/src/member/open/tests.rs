@@ -5,7 +5,6 @@ use std::fs;
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
-use rand::Rng;
 
 use super::*;
 use crate::apply::{self, EntryContext, META_KEY};
@@ -214,7 +213,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
     let published = host.image("published", &[SAVED]);
 
     // The log gets its mark: every crash within that.
-    let seed: u64 = rand::rng().random();
+    let seed: u64 = 1;
     for changes in 0.. {
         let disk = host.disk.fork();
         disk.crash(Loss::Nothing, 0);

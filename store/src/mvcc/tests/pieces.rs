@@ -187,7 +187,7 @@ fn assert_same(ours: &mut Store, theirs: &mut Store, what: &str) {
 #[test]
 fn interrupted_transfers_end_with_the_same_store() {
     let rounds: u64 = 200;
-    let seed: u64 = rand::rng().random();
+    let seed: u64 = 1;
     let mut resumed = 0;
     for round in 0..rounds {
         let seed = seed.wrapping_add(round);

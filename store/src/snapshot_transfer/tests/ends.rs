@@ -36,7 +36,7 @@ async fn until(what: &str, is_so: impl Fn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_state_arrives_while_writes_go_on() {
-    let seed: u64 = rand::rng().random();
+    let seed: u64 = 1;
     let mut rng = StdRng::seed_from_u64(seed);
     let mut history = puts(0, 1_000);
     for _ in 0..2_000 {

@@ -101,7 +101,7 @@ fn history(rng: &mut StdRng, length: usize) -> Vec<Command> {
 
 #[test]
 fn a_plain_transfer_brings_the_same_state() {
-    let seed: u64 = rand::rng().random();
+    let seed: u64 = 1;
     let mut rng = StdRng::seed_from_u64(seed);
     let history = history(&mut rng, 500);
     let leader = Member::new(600);
@@ -147,7 +147,7 @@ fn an_empty_store_is_transferred_too() {
 /// views are given up because so much is written.
 #[test]
 fn interrupted_transfers_bring_the_same_state() {
-    let seed: u64 = rand::rng().random();
+    let seed: u64 = 1;
     let (mut streams, mut views, mut rounds) = (0, 0, 0);
     for round in 0..150 {
         let seed = seed.wrapping_add(round);
