@@ -99,6 +99,26 @@ pub async fn blocking<T: Send + 'static>(
     })
 }
 
+/// As [`blocking`], for work that may never return, such as a system call on a hung file system. It gets a thread of
+/// its own, which neither uses up the async runtime's pool nor delays its shutdown.
+///
+/// # Errors
+/// No thread could be started.
+pub async fn detached<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<T> {
+    let is_contained = IS_CONTAINED.get();
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let work: Box<dyn FnOnce() + Send> = Box::new(move || {
+        let _scope = Scope::enter(is_contained);
+        // The caller may have been cancelled.
+        _ = sender.send(catch_unwind(AssertUnwindSafe(work)));
+    });
+    std::thread::Builder::new().spawn(work)?;
+    let outcome = receiver.await.map_err(std::io::Error::other)?;
+    Ok(outcome.unwrap_or_else(|payload| resume_unwind(payload)))
+}
+
 /// Runs `work`, whose panic aborts the process even if a caller would catch it.
 pub fn fatal<T>(work: impl FnOnce() -> T) -> T {
     let _scope = Scope::enter(false);

@@ -104,7 +104,7 @@ impl Runtime {
     }
 
     /// Starts a container, and returns once its program runs.
-    pub(super) async fn start_container(&self, id: &str) -> Result<(), Error> {
+    pub(super) async fn start_container(self: &Arc<Self>, id: &str) -> Result<(), Error> {
         let container = self.container(id)?;
         let _busy = container.busy.lock().await;
         if !matches!(*container.state.borrow(), State::Created) {
@@ -144,12 +144,18 @@ impl Runtime {
     }
 
     async fn launch(
-        &self,
-        container: &Container,
+        self: &Arc<Self>,
+        container: &Arc<Container>,
         record: &store::Container,
         pod: &store::Pod,
     ) -> Result<Running, Error> {
-        let spec = self.spec(container, record, pod)?;
+        // The source of a mount can be on a file system that does not respond.
+        let spec = containment::detached({
+            let (runtime, container) = (self.clone(), container.clone());
+            let (record, pod) = (record.clone(), pod.clone());
+            move || runtime.spec(&container, &record, &pod)
+        });
+        let spec = spec.await??;
         if pod.protocol == 0 {
             let volumes = record
                 .config

@@ -17,6 +17,9 @@ const OUTPUT_MAX: usize = 16 << 20;
 /// How long the output of a command is waited for that has ended, if others still hold it.
 pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);
 
+/// The same for probes and hooks. It does not count towards their timeout.
+const SYNC_DRAIN_MAX: Duration = Duration::from_secs(1);
+
 impl Runtime {
     /// Runs a command and returns what it has written.
     pub(super) async fn exec_sync(
@@ -44,39 +47,47 @@ impl Runtime {
                 }
                 None => return Err(Error::failed("shim closed the connection")),
             }
-            let ended = async { channel.receive::<Ended>().await };
-            let drained = async { tokio::join!(read(&output), read(&errors)) };
-            tokio::pin!(drained);
-            tokio::pin!(ended);
-            let (code, (stdout, stderr)) = tokio::select! {
-                read = &mut drained => (ended.await?, read),
-                code = &mut ended => {
-                    let rest = tokio::time::timeout(DRAIN_MAX, drained).await;
-                    (code?, rest.unwrap_or_default())
-                }
-            };
-            let Some((Ended(exit_code), _)) = code else {
-                return Err(Error::failed("shim closed the connection"));
-            };
-            Ok(ExecSyncResponse {
-                stdout: stdout.into(),
-                stderr: stderr.into(),
-                exit_code,
-            })
-        };
-        let Ok(seconds @ 1..) = u64::try_from(request.timeout) else {
-            return run.await;
-        };
-        match tokio::time::timeout(Duration::from_secs(seconds), run).await {
-            Ok(result) => result,
-            Err(_) => {
-                channel.send(&Kill, &[]).await?;
-                let text = format!(
-                    "failed to exec in container: timeout {seconds}s exceeded: context deadline exceeded"
-                );
-                Err(Error::late(text))
+            match channel.receive::<Ended>().await? {
+                Some((Ended(code), _)) => Ok(code),
+                None => Err(Error::failed("shim closed the connection")),
             }
-        }
+        };
+        let exited = async {
+            let Ok(seconds @ 1..) = u64::try_from(request.timeout) else {
+                return run.await;
+            };
+            if let Ok(result) = tokio::time::timeout(Duration::from_secs(seconds), run).await {
+                return result;
+            }
+            // The shim has closed the connection if the command has exited just now.
+            _ = channel.send(&Kill, &[]).await;
+            Err(Error::late(format!(
+                "failed to exec in container: timeout {seconds}s exceeded: context deadline exceeded"
+            )))
+        };
+        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+        let exit_code = {
+            let drained =
+                async { tokio::join!(read(&output, &mut stdout), read(&errors, &mut stderr)) };
+            tokio::pin!(drained, exited);
+            tokio::select! {
+                _ = &mut drained => exited.await?,
+                code = &mut exited => {
+                    let code = code?;
+                    _ = tokio::time::timeout(SYNC_DRAIN_MAX, drained).await;
+                    code
+                }
+            }
+        };
+        // A program that a hook has left in the background dies of SIGPIPE if it writes to a closed pipe.
+        tokio::spawn(tokio::time::timeout(DRAIN_MAX, async move {
+            tokio::join!(discard(output), discard(errors))
+        }));
+        Ok(ExecSyncResponse {
+            stdout: stdout.into(),
+            stderr: stderr.into(),
+            exit_code,
+        })
     }
 
     /// The full ids of a container that runs, and of its pod.
@@ -97,11 +108,14 @@ fn pipe() -> Result<(Stream, OwnedFd), Error> {
     Ok((Stream::new(read)?, write))
 }
 
-async fn read(stream: &Stream) -> Vec<u8> {
-    let (mut all, mut buffer) = (Vec::new(), vec![0; 16 << 10]);
+async fn read(stream: &Stream, all: &mut Vec<u8>) {
+    let mut buffer = vec![0; 16 << 10];
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
         let room = OUTPUT_MAX - all.len();
         all.extend_from_slice(&buffer[..length.min(room)]);
     }
-    all
+}
+
+async fn discard(stream: Stream) {
+    while let Ok(1..) = stream.read(&mut [0; 4 << 10]).await {}
 }

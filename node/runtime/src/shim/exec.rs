@@ -65,7 +65,7 @@ pub(super) async fn exec(
                 match shim.gvisor() {
                     // It fails if the process has just exited.
                     Some(gvisor) => drop(gvisor.signal(shim, &live.id, selector.as_deref(), libc::SIGKILL).await),
-                    None => super::signal(child.pid, rustix::process::Signal::KILL),
+                    None => kill_with_children(child.pid),
                 }
             }
             // A server that is gone leaves the process to its fate.
@@ -73,6 +73,14 @@ pub(super) async fn exec(
         }
     };
     connection.send(&Ended(code.unwrap_or(255)), &[]).await
+}
+
+/// The process leads a session, so its children are in its process group unless they have left it.
+fn kill_with_children(pid: i32) {
+    if let Some(group) = rustix::process::Pid::from_raw(pid) {
+        _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
+    }
+    super::signal(pid, rustix::process::Signal::KILL);
 }
 
 /// Starts a process with the built-in runtime.

@@ -107,6 +107,26 @@ async fn stopping_asks_first_and_kills_then() {
 }
 
 #[tokio::test]
+async fn the_children_of_an_exec_end_with_its_timeout_and_do_not_delay_its_result() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("probes");
+    let pod = node.pod(config).await;
+    let id = node.run(&pod, shell("exec sleep 1000")).await;
+    let request = ExecSyncRequest {
+        container_id: id.clone(),
+        cmd: strings(&["sh", "-c", "sleep 4321; true"]),
+        timeout: 1,
+    };
+    let error = node.cri.exec_sync(request).await.unwrap_err();
+    assert_eq!(error.code(), tonic::Code::DeadlineExceeded);
+    let is_gone = "while ps | grep -q 'sleep 432[1]'; do sleep 0.1; done";
+    assert_eq!(node.exec(&id, is_gone).await.0, 0);
+    let result = node.exec(&id, "sleep 1000 & echo started").await;
+    assert_eq!(result, (0, "started\n".to_owned()));
+    node.end().await;
+}
+
+#[tokio::test]
 async fn events_tell_of_every_step() {
     let mut node = Node::start().await;
     let events = node.cri.get_container_events(GetEventsRequest {}).await;

@@ -257,6 +257,10 @@ impl Unpacking {
         }
         let path = place.through_proc(name);
         for (key, value) in &entry.xattrs {
+            // Linux has these only on files and directories, but archives from macOS have them on links too.
+            if key.starts_with(b"user.") && entry.kind != Kind::Directory {
+                continue;
+            }
             attribute(key, |key| {
                 sys::lsetxattr(&path, key, value, XattrFlags::empty())
             })?;

@@ -209,6 +209,20 @@ fn attributes_for_the_kernel_alone_do_not_come_from_images() {
     assert_eq!(&value[..length], b"a\nb\n=\0c");
 }
 
+#[test]
+fn a_user_attribute_of_a_symlink_is_skipped() {
+    let mut builder = Builder::new(Vec::new());
+    let attribute = ("SCHILY.xattr.user.origin", &b"laptop"[..]);
+    builder.append_pax_extensions([attribute]).unwrap();
+    let mut header = Header::new_ustar();
+    header.set_entry_type(SYMLINK);
+    header.set_size(0);
+    builder.append_link(&mut header, "link", "target").unwrap();
+    let (root, _) = try_unpack(&builder.into_inner().unwrap()).unwrap();
+    let target = fs::read_link(root.path().join("fs/link")).unwrap();
+    assert_eq!(target, Path::new("target"));
+}
+
 /// A tree of all that archives can hold.
 fn random_tree(root: &Path, random: &mut StdRng) {
     let mut directories = vec![root.to_owned()];
