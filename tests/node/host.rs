@@ -67,6 +67,12 @@ fn the_command_line_leads_to_the_running_cluster() {
 }
 
 #[test]
+fn a_hung_mount_stalls_only_the_pods_that_wait_for_it() {
+    let text = include_str!("host/hung-mount.txt");
+    run("a_hung_mount_stalls_only_the_pods_that_wait_for_it", text);
+}
+
+#[test]
 fn pods_work_behind_a_default_deny_firewall() {
     let text = include_str!("host/firewall.txt");
     run("pods_work_behind_a_default_deny_firewall", text);

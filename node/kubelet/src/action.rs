@@ -16,7 +16,7 @@ use crate::pod::Member;
 
 pub use grpc::check as grpc;
 pub use http::get as http;
-pub(crate) use http::probe as http_probe;
+pub(crate) use http::{hook as http_hook, probe as http_probe};
 
 /// The result of a probe or hook: success or failure, with its output.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,18 @@ const LONGEST: usize = 10 << 10;
 /// Runs a command in a container.
 pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, limit: Duration) -> Outcome {
     let command = action.command.as_deref().unwrap_or_default();
-    match cri.exec_sync(id, command, limit).await {
+    let outcome = try_exec(cri, id, command, limit).await;
+    outcome.unwrap_or_else(|error| Outcome::bad(error.message()))
+}
+
+/// As [`exec`], but a command that could not be run is an error.
+pub(crate) async fn try_exec(
+    cri: &Cri,
+    id: &str,
+    command: &[String],
+    limit: Duration,
+) -> Result<Outcome, tonic::Status> {
+    Ok(match cri.exec_sync(id, command, limit).await {
         Ok(answer) => {
             let mut output = answer.stdout.to_vec();
             output.extend_from_slice(&answer.stderr);
@@ -67,8 +78,8 @@ pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, limit: Duration) -> 
             "command timed out: {:?} timed out after {limit:?}",
             command.join(" ")
         )),
-        Err(error) => Outcome::bad(error.message().to_owned()),
-    }
+        Err(error) => return Err(error),
+    })
 }
 
 /// The TCP socket probe: succeeds if the connection is accepted.

@@ -9,6 +9,7 @@ use proto::cri;
 use tonic::Status;
 
 use crate::cri::Cri;
+use crate::retry::Backoff;
 use crate::sandbox::UID;
 use crate::shared::Shared;
 use crate::{cgroup, container, csi, volume};
@@ -19,10 +20,15 @@ const GRACE: i64 = 30;
 /// Removes all that belongs to no known pod; pods that come meanwhile are known before anything is made for
 /// them.
 pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
-    let settings = &shared.settings;
-    let stopped = containers(&shared.cri, &is_known).await;
-    if let Err(error) = &stopped {
-        tracing::warn!(%error, "failed to remove containers of orphaned pods");
+    let (settings, mut backoff) = (&shared.settings, Backoff::default());
+    // Their volumes stay for as long as they may be running.
+    while let Err(error) = containers(&shared.cri, &is_known).await {
+        shared.failures.warn(
+            "remove the containers of orphaned pods",
+            &settings.node_name,
+            error,
+        );
+        tokio::time::sleep(backoff.next_delay()).await;
     }
     let pods = settings.root_dir.join("pods");
     for uid in names(&pods) {
@@ -30,12 +36,11 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
             continue;
         }
         if csi::has_volumes(&pods.join(&uid)) {
-            if stopped.is_ok() {
-                shared.csi.add_orphan(uid);
-            }
+            shared.csi.add_orphan(uid);
             continue;
         }
-        if let Err(error) = volume::remove(&pods.join(&uid)) {
+        let folder = pods.join(&uid);
+        if let Err(error) = shared.cleanups.run(move || volume::remove(&folder)).await {
             tracing::warn!(uid, %error, "failed to remove volumes of orphaned pod");
             continue;
         }
@@ -47,7 +52,11 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
         let is_pod = name.matches('_').count() == 2;
         if is_pod && !is_known(uid) {
             let folder = settings.pod_logs_dir.join(&name);
-            if let Err(error) = sys::fs::remove_tree(&folder) {
+            if let Err(error) = shared
+                .cleanups
+                .run(move || sys::fs::remove_tree(&folder))
+                .await
+            {
                 tracing::warn!(uid, %error, "failed to remove the logs of a deleted pod");
             }
         }
@@ -59,13 +68,15 @@ async fn containers(cri: &Cri, is_known: &impl Fn(&str) -> bool) -> Result<(), S
     let is_orphan =
         |labels: &HashMap<String, String>| labels.get(UID).is_some_and(|uid| !is_known(uid));
     let all = runtime.list_containers(cri::ListContainersRequest::default());
+    let mut stops = Vec::new();
     for one in all.await?.into_inner().containers {
         if one.state() == cri::ContainerState::ContainerRunning && is_orphan(&one.labels) {
             let grace = one.annotations.get(container::GRACE);
             let grace = grace.and_then(|grace| grace.parse().ok()).unwrap_or(GRACE);
-            cri.stop_container(&one.id, grace).await?;
+            stops.push(async move { cri.stop_container(&one.id, grace).await });
         }
     }
+    futures::future::try_join_all(stops).await?;
     let all = runtime.list_pod_sandbox(cri::ListPodSandboxRequest::default());
     for one in all.await?.into_inner().items {
         if is_orphan(&one.labels) {

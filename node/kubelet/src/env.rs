@@ -3,6 +3,7 @@
 //! Service variables come first, then `envFrom` (whole ConfigMaps and Secrets), then `env` entries, which may reference
 //! any earlier variable. Source of the rules: Kubernetes, `pkg/kubelet/kubelet_pods.go`.
 
+mod files;
 mod services;
 #[cfg(test)]
 mod tests;
@@ -19,7 +20,9 @@ use crate::expand::expand;
 use crate::pod::{Member, PodExt};
 use crate::references::Values;
 use crate::resources::List;
+use crate::volume::VolumeLocations;
 use crate::worker_state::Failure;
+use files::EnvFiles;
 
 /// What a variable takes beside its name and value: a pointer, `=` and a null byte.
 const OVERHEAD: usize = 10;
@@ -52,6 +55,17 @@ pub fn variables(
     member: &Member<'_>,
     sources: &Sources<'_>,
 ) -> Result<Variables, Failure> {
+    variables_with_files(pod, member, sources, &VolumeLocations::new())
+}
+
+/// As [`variables`], with the volumes that `fileKeyRef` reads from.
+pub(crate) fn variables_with_files(
+    pod: &Pod,
+    member: &Member<'_>,
+    sources: &Sources<'_>,
+    volumes: &VolumeLocations,
+) -> Result<Variables, Failure> {
+    let mut files = EnvFiles::new(volumes);
     let links = pod.spec().enable_service_links != Some(false);
     let mut all = of_services(sources.services, pod.namespace(), links);
     let mut budget = Budget::for_variables();
@@ -77,7 +91,7 @@ pub fn variables(
     }
     for variable in member.container.env.iter().flatten() {
         let value = match (&variable.value, &variable.value_from) {
-            (_, Some(source)) => match one(pod, member, source, sources)? {
+            (_, Some(source)) => match one(pod, member, source, sources, &mut files)? {
                 Some(value) => {
                     budget.spend(value.len()).map_err(exceeded)?;
                     value
@@ -105,7 +119,19 @@ fn one(
     member: &Member<'_>,
     source: &EnvVarSource,
     sources: &Sources<'_>,
+    files: &mut EnvFiles<'_>,
 ) -> Result<Option<String>, Failure> {
+    if let Some(from) = &source.file_key_ref {
+        let value = files
+            .get(from)
+            .map_err(|error| fail(format!("failed to read env file {:?}: {error}", from.path)))?;
+        return key(value, from.optional, || {
+            format!(
+                "environment variable key {:?} not found in file {:?}",
+                from.key, from.path
+            )
+        });
+    }
     if let Some(field) = &source.field_ref {
         let value = downward_api::field(pod, &field.field_path, sources.ips, sources.host_ips);
         return value

@@ -29,8 +29,10 @@ pub(crate) async fn run(
         return outcome;
     }
     if let Some(get) = &handler.http_get {
-        let port = action::port(&get.port, member).unwrap_or(80);
-        return action::http(get, action::host(get, ip), port, limit).await;
+        let Some(port) = action::port(&get.port, member) else {
+            return Outcome::bad("the container has no port of that name");
+        };
+        return action::http_hook(get, action::host(get, ip), port, limit).await;
     }
     if let Some(sleep) = &handler.sleep {
         let time = Duration::from_secs(u64::try_from(sleep.seconds).unwrap_or(0));

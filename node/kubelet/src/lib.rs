@@ -53,6 +53,7 @@ pub mod references;
 mod resize;
 pub mod resources;
 pub mod restart;
+mod retry;
 mod rotate;
 pub mod run;
 pub mod sandbox;

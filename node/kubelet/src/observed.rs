@@ -48,12 +48,13 @@ impl RuntimePodStatus {
             .filter(move |found| found.name() == name)
     }
 
-    /// The newest container of a name in the newest sandbox.
+    /// The newest container of a name in the newest sandbox, since the last `RestartAllContainers`.
     #[must_use]
     pub fn active(&self, name: &str) -> Option<&RuntimeContainer> {
         let sandbox = &self.sandboxes.first()?.id;
         let mut all = self.containers.iter();
         all.find(|found| found.name() == name && found.sandbox == *sandbox)
+            .filter(|found| !found.is_superseded())
     }
 
     /// The addresses of the pod; none if its newest sandbox is dead.
@@ -103,7 +104,7 @@ impl RuntimeContainer {
     /// Whether it has ended well.
     #[must_use]
     pub fn has_succeeded(&self) -> bool {
-        self.has_exited() && self.status.exit_code == 0
+        self.has_exited() && self.status.exit_code == 0 && !self.must_restart()
     }
 
     /// The container's exit time.

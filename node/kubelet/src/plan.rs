@@ -175,6 +175,19 @@ impl Draft<'_> {
     }
 
     fn go_on(&mut self) {
+        for found in &self.observed.containers {
+            if found.is_running() && found.is_superseded() {
+                self.plan.steps.push(Step::Kill {
+                    id: found.status.id.clone(),
+                    name: found.name().to_owned(),
+                    message: "Restarting all containers".to_owned(),
+                    cause: Cause::Other,
+                });
+            }
+        }
+        if !self.plan.steps.is_empty() {
+            return;
+        }
         for member in self.pod.ephemerals() {
             if self.observed.latest(&member.container.name).is_none() {
                 self.start(&member);
@@ -303,9 +316,16 @@ impl Draft<'_> {
                 cause: Cause::Other,
             });
         }
-        let ended = self.observed.all(name).find(|found| found.has_exited());
-        let after = ended.map(RuntimeContainer::finished_at);
+        let exits = self.observed.all(name).filter(|found| found.has_exited());
+        let mut exits = exits.map(RuntimeContainer::finished_at);
+        let (mut after, before) = (exits.next(), exits.next());
         let key = back_off_key(member);
+        // The time that a killed container has run counts towards its backoff.
+        if let Some(killed) = after.filter(|_| latest.is_some_and(RuntimeContainer::was_killed))
+            && before.is_none_or(|it| self.memory.back_offs.waits(&key, it, killed).is_none())
+        {
+            after = before;
+        }
         let waits = after.and_then(|after| self.memory.back_offs.waits(&key, after, self.now));
         if let Some((pause, until)) = waits {
             let name = name.clone();

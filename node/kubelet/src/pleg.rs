@@ -62,6 +62,11 @@ async fn watch_events(cri: &Cri, wake: &impl Fn(&str)) -> Status {
         Ok(answer) => answer.into_inner(),
         Err(error) => return error,
     };
+    // Containers may have exited while there was no stream.
+    match relist(cri).await {
+        Ok(all) => all.values().for_each(|(_, uid)| wake(uid)),
+        Err(error) => return error,
+    }
     loop {
         match events.message().await {
             Ok(Some(event)) => {

@@ -41,18 +41,19 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 type SourceId = (String, usize);
 
 /// A private key and its certificate chain, both PEM.
+#[derive(Clone)]
 pub(crate) struct Credentials {
     pub(crate) key: String,
     pub(crate) chain: String,
 }
 
 /// The certificates of one pod.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct PodCertificates {
     slots: BTreeMap<SourceId, Slot>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Slot {
     issued: Option<Credentials>,
     pending: Option<Pending>,
@@ -62,6 +63,7 @@ struct Slot {
     cause: String,
 }
 
+#[derive(Clone)]
 struct Pending {
     name: String,
     key: String,
@@ -75,8 +77,11 @@ impl fmt::Debug for PodCertificates {
 }
 
 impl PodCertificates {
-    pub(crate) fn get(&self, volume: &str, index: usize) -> Option<&Credentials> {
-        self.slots.get(&(volume.to_owned(), index))?.issued.as_ref()
+    /// The certificate of a source, or why there is none.
+    pub(crate) fn get(&self, volume: &str, index: usize) -> Result<&Credentials, &str> {
+        let slot = self.slots.get(&(volume.to_owned(), index));
+        let slot = slot.ok_or("the pod certificate is not issued yet")?;
+        slot.issued.as_ref().ok_or(&slot.cause)
     }
 
     /// When [`Self::sync`] has something to do.
@@ -85,15 +90,7 @@ impl PodCertificates {
     }
 
     /// Takes the steps that are due. A certificate is kept until its successor is issued.
-    ///
-    /// # Errors
-    /// Why the pod still lacks a certificate.
-    pub(crate) async fn sync(
-        &mut self,
-        shared: &Shared,
-        pod: &Pod,
-        now: Timestamp,
-    ) -> Result<(), String> {
+    pub(crate) async fn sync(&mut self, shared: &Shared, pod: &Pod, now: Timestamp) {
         for (volume, index, source) in Vec::from_iter(references::projections(pod)) {
             let Some(source) = &source.pod_certificate else {
                 continue;
@@ -121,13 +118,6 @@ impl PodCertificates {
                 slot.cause = cause;
             }
         }
-        let mut missing = self.slots.iter().filter(|(_, slot)| slot.issued.is_none());
-        missing.next().map_or(Ok(()), |((volume, _), slot)| {
-            Err(format!(
-                "MountVolume.SetUp failed for volume {volume:?} : {}",
-                slot.cause
-            ))
-        })
     }
 }
 

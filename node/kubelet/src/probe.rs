@@ -10,16 +10,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod, Probe};
-use parking_lot::Mutex;
+use k8s_openapi::api::core::v1::{ContainerStatus, ExecAction, Pod, Probe};
 use reconcile::events::EventType;
 use tally::ResultCounter;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
+use tokio_util::sync::CancellationToken;
 
 use crate::action::{self, Outcome};
+use crate::budget::{Budget, Exceeded};
 use crate::cri::Cri;
 use crate::events::Recorder;
+use crate::expand::expand;
 use crate::observed::{RuntimeContainer, RuntimePodStatus, time};
 use crate::pod::{Kind, Member, PodExt};
 use crate::worker_state::Verdicts;
@@ -32,12 +34,29 @@ enum ProbeKind {
     Readiness,
 }
 
+/// Why a probe could not be run. That says nothing about the container, so it is neither a success nor a failure.
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error("{}", .0.message())]
+    Runtime(#[from] tonic::Status),
+    #[error(transparent)]
+    Command(#[from] Exceeded),
+    #[error("the container has no port of that name")]
+    Port,
+    #[error("missing probe handler")]
+    Handler,
+}
+
+/// Probe results by container ID.
+type Results = BTreeMap<String, Verdicts>;
+
 /// The probes of a pod.
 #[derive(Debug)]
 pub(crate) struct Probes {
     cri: Cri,
     events: Recorder,
-    verdicts: Arc<Mutex<BTreeMap<String, Verdicts>>>,
+    verdicts: watch::Sender<Results>,
+    terminating: CancellationToken,
     tasks: HashMap<String, AbortHandle>,
     /// Woken by every verdict that changes.
     wake: Arc<Notify>,
@@ -56,7 +75,8 @@ impl Probes {
         Self {
             cri,
             events,
-            verdicts: Arc::default(),
+            verdicts: watch::Sender::default(),
+            terminating: CancellationToken::new(),
             tasks: HashMap::new(),
             wake,
         }
@@ -64,8 +84,18 @@ impl Probes {
 
     /// What they have found.
     #[must_use]
-    pub(crate) fn verdicts(&self) -> BTreeMap<String, Verdicts> {
-        self.verdicts.lock().clone()
+    pub(crate) fn verdicts(&self) -> Results {
+        self.verdicts.borrow().clone()
+    }
+
+    /// The results, and their changes from now on.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Results> {
+        self.verdicts.subscribe()
+    }
+
+    /// Ends the startup and liveness probes of a terminating pod. Its readiness probes go on.
+    pub(crate) fn terminate(&self) {
+        self.terminating.cancel();
     }
 
     /// Starts the probes of containers that run, and ends those of others.
@@ -79,9 +109,10 @@ impl Probes {
             }
             stays
         });
-        self.verdicts
-            .lock()
-            .retain(|id, _| ids.contains(id.as_str()));
+        self.verdicts.send_if_modified(|all| {
+            all.retain(|id, _| ids.contains(id.as_str()));
+            false
+        });
         for found in running {
             let id = &found.status.id;
             let Some(member) = pod.member(found.name()) else {
@@ -95,11 +126,13 @@ impl Probes {
                 continue;
             }
             let before = earlier(pod, id);
-            self.verdicts.lock().insert(id.clone(), before);
+            self.verdicts
+                .send_modify(|all| _ = all.insert(id.clone(), before));
             let round = Round {
                 cri: self.cri.clone(),
                 events: self.events.clone(),
                 verdicts: self.verdicts.clone(),
+                terminating: self.terminating.clone(),
                 wake: self.wake.clone(),
                 pod: pod.clone(),
                 name: found.name().to_owned(),
@@ -140,7 +173,8 @@ fn earlier(pod: &Pod, id: &str) -> Verdicts {
 struct Round {
     cri: Cri,
     events: Recorder,
-    verdicts: Arc<Mutex<BTreeMap<String, Verdicts>>>,
+    verdicts: watch::Sender<Results>,
+    terminating: CancellationToken,
     wake: Arc<Notify>,
     pod: Arc<Pod>,
     name: String,
@@ -189,17 +223,29 @@ impl Round {
         let mut tally = ResultCounter::default();
         loop {
             ticks.tick().await;
-            let outcome = self.run_probe(member, probe, probe_kind).await;
-            if !outcome.good {
-                let text = format!("{probe_kind:?} probe failed: {}", outcome.text);
-                let events = &self.events;
-                events.pod(
+            if probe_kind != ProbeKind::Readiness && self.terminating.is_cancelled() {
+                return false;
+            }
+            let warn = |text: String| {
+                self.events.pod(
                     &self.pod,
                     Some(member),
                     EventType::Warning,
                     "Unhealthy",
                     text,
-                );
+                )
+            };
+            let outcome = match self.run_probe(member, probe, probe_kind).await {
+                Ok(outcome) => outcome,
+                Err(error) => {
+                    warn(format!(
+                        "{probe_kind:?} probe errored and resulted in unknown state: {error}"
+                    ));
+                    continue;
+                }
+            };
+            if !outcome.good {
+                warn(format!("{probe_kind:?} probe failed: {}", outcome.text));
             }
             let Some(verdict) = tally.count(outcome.good, probe) else {
                 continue;
@@ -214,31 +260,36 @@ impl Round {
     }
 
     fn settle(&self, probe_kind: ProbeKind, verdict: bool) {
-        let mut all = self.verdicts.lock();
-        let Some(verdicts) = all.get_mut(&self.id) else {
-            return;
-        };
-        let place = match probe_kind {
-            ProbeKind::Startup => &mut verdicts.startup,
-            ProbeKind::Liveness => &mut verdicts.liveness,
-            ProbeKind::Readiness => &mut verdicts.readiness,
-        };
-        if *place != Some(verdict) {
-            *place = Some(verdict);
+        let has_changed = self.verdicts.send_if_modified(|all| {
+            let Some(verdicts) = all.get_mut(&self.id) else {
+                return false;
+            };
+            let place = match probe_kind {
+                ProbeKind::Startup => &mut verdicts.startup,
+                ProbeKind::Liveness => &mut verdicts.liveness,
+                ProbeKind::Readiness => &mut verdicts.readiness,
+            };
+            place.replace(verdict) != Some(verdict)
+        });
+        if has_changed {
             self.wake.notify_one();
         }
     }
 
-    async fn run_probe(&self, member: &Member<'_>, probe: &Probe, kind: ProbeKind) -> Outcome {
+    async fn run_probe(
+        &self,
+        member: &Member<'_>,
+        probe: &Probe,
+        kind: ProbeKind,
+    ) -> Result<Outcome, ProbeError> {
         let limit = probe.timeout_seconds.and_then(|it| u64::try_from(it).ok());
         let limit = Duration::from_secs(limit.unwrap_or(1).max(1));
         if let Some(exec) = &probe.exec {
-            return action::exec(&self.cri, &self.id, exec, limit).await;
+            let command = command(member, exec)?;
+            return Ok(action::try_exec(&self.cri, &self.id, &command, limit).await?);
         }
         if let Some(get) = &probe.http_get {
-            let Some(port) = action::port(&get.port, member) else {
-                return Outcome::bad("couldn't find port");
-            };
+            let port = action::port(&get.port, member).ok_or(ProbeError::Port)?;
             let host = action::host(get, &self.ip);
             let (outcome, warning) = action::http_probe(get, host, port, limit).await;
             if let Some(warning) = warning {
@@ -247,20 +298,30 @@ impl Round {
                 self.events
                     .pod(pod, Some(member), level, "ProbeWarning", text);
             }
-            return outcome;
+            return Ok(outcome);
         }
         if let Some(tcp) = &probe.tcp_socket {
             let host = tcp.host.as_deref().filter(|host| !host.is_empty());
-            return match action::port(&tcp.port, member) {
-                Some(port) => action::tcp(host.unwrap_or(&self.ip), port, limit).await,
-                None => Outcome::bad("couldn't find port"),
-            };
+            let port = action::port(&tcp.port, member).ok_or(ProbeError::Port)?;
+            return Ok(action::tcp(host.unwrap_or(&self.ip), port, limit).await);
         }
         if let Some(grpc) = &probe.grpc {
             let service = grpc.service.as_deref().unwrap_or_default();
             let port = u16::try_from(grpc.port).unwrap_or(0);
-            return action::grpc(&self.ip, port, service, limit).await;
+            return Ok(action::grpc(&self.ip, port, service, limit).await);
         }
-        Outcome::bad("missing probe handler")
+        Err(ProbeError::Handler)
     }
+}
+
+/// The command of an exec probe. `$(NAME)` expands to the `value` that is written in the container's `env`.
+fn command(member: &Member<'_>, exec: &ExecAction) -> Result<Vec<String>, Exceeded> {
+    let variables = member.container.env.iter().flatten();
+    let values: HashMap<&str, &str> = variables
+        .map(|it| (it.name.as_str(), it.value.as_deref().unwrap_or_default()))
+        .collect();
+    let (words, mut budget) = (exec.command.iter().flatten(), Budget::for_arguments());
+    words
+        .map(|word| expand(word, &mut budget, |name| values.get(name).copied()))
+        .collect()
 }

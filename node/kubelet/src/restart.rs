@@ -2,6 +2,8 @@
 //!
 //! A container's `restartPolicyRules` take precedence over its `restartPolicy`, and that over the pod's.
 
+pub(crate) mod forced;
+
 use k8s_openapi::api::core::v1::{Container, Pod};
 
 use crate::observed::{RuntimeContainer, RuntimePodStatus};
@@ -11,7 +13,7 @@ use crate::pod::{Kind, Member, PodExt};
 #[must_use]
 pub fn after_exit(container: &Container, pod_policy: &str, code: i32) -> bool {
     let own = container.restart_policy.as_deref();
-    if own.is_some() && follows_rules(container, code) {
+    if own.is_some() && action(container, code).is_some() {
         return true;
     }
     match own.unwrap_or(pod_policy) {
@@ -47,6 +49,7 @@ pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &RuntimePodStatus) -> bo
 fn exited(pod: &Pod, member: &Member<'_>, found: &RuntimeContainer) -> bool {
     let code = found.status.exit_code;
     match member.kind {
+        _ if found.must_restart() => true,
         Kind::Init if code == 0 => false,
         _ => after_exit(&member.container, policy(pod), code),
     }
@@ -58,7 +61,8 @@ pub fn policy(pod: &Pod) -> &str {
     pod.spec().restart_policy.as_deref().unwrap_or("Always")
 }
 
-fn follows_rules(container: &Container, code: i32) -> bool {
+/// The action of the first rule that matches an exit code.
+fn action(container: &Container, code: i32) -> Option<&str> {
     let rules = container.restart_policy_rules.as_deref();
     let matching = rules.unwrap_or_default().iter().find(|rule| {
         rule.exit_codes.as_ref().is_some_and(|codes| {
@@ -70,5 +74,5 @@ fn follows_rules(container: &Container, code: i32) -> bool {
             }
         })
     });
-    matching.is_some_and(|rule| rule.action == "Restart")
+    matching.map(|rule| rule.action.as_str())
 }

@@ -9,11 +9,12 @@ mod phase;
 mod tests;
 
 pub use conditions::OWN;
+pub(crate) use conditions::update_readiness;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{HostIP, Pod, PodIP, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::observed::RuntimePodStatus;
+use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::{Kind, PodExt, is_terminal_phase};
 use crate::resources;
 use crate::worker_state::{Failure, PodWorkerState};
@@ -85,6 +86,7 @@ pub fn status(facts: &StatusInputs<'_>) -> PodStatus {
         ..previous.clone()
     };
     status.conditions = Some(conditions::conditions(facts, &status));
+    containers::normalize(&mut status);
     status
 }
 
@@ -118,9 +120,17 @@ fn settled(facts: &StatusInputs<'_>, phase: &'static str) -> &'static str {
         .into_iter()
         .flatten()
         .find(|phase| is_terminal_phase(Some(phase)));
+    let is_running = facts
+        .observed
+        .containers
+        .iter()
+        .any(RuntimeContainer::is_running)
+        && !has_started(facts);
     match last.map(String::as_str) {
         Some("Succeeded") => "Succeeded",
         Some(_) => "Failed",
+        // The sidecars of a pod whose init container has failed still hold its resources.
+        None if phase == "Failed" && is_running && !facts.is_over => "Pending",
         None => phase,
     }
 }
@@ -146,7 +156,9 @@ fn some_ips<T>(ips: &[String], make: impl Fn(String) -> T) -> Option<Vec<T>> {
 fn has_started(facts: &StatusInputs<'_>) -> bool {
     facts.pod.regulars().any(|member| {
         let active = facts.observed.active(&member.container.name);
+        let latest = facts.observed.latest(&member.container.name);
         active.is_some_and(|found| found.is_running() || found.has_exited())
+            || latest.is_some_and(RuntimeContainer::is_superseded)
     })
 }
 

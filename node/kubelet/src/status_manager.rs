@@ -15,6 +15,7 @@ use serde_json::{Map, Value, json};
 use crate::evict::DISRUPTION_REASON;
 use crate::pod::PodExt;
 use crate::resize;
+use crate::restart::forced;
 use crate::static_pods::is_static;
 use crate::status::OWN;
 use crate::table::Table;
@@ -142,6 +143,7 @@ fn patch(status: &PodStatus) -> Value {
         conditions.retain(|condition| {
             let kind = condition.get("type").and_then(Value::as_str);
             kind.is_some_and(|kind| OWN.contains(&kind) || resize::CONDITIONS.contains(&kind))
+                || kind == Some(forced::CONDITION)
                 || condition["reason"] == DISRUPTION_REASON
         });
         for condition in conditions.iter_mut().filter_map(Value::as_object_mut) {

@@ -1,6 +1,10 @@
 //! Projected service account tokens: requested (TokenRequest) when a pod starts, and refreshed before they expire.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Pod, ServiceAccountTokenProjection};
@@ -11,11 +15,14 @@ use serde_json::json;
 
 use crate::pod::PodExt;
 use crate::references;
+use crate::retry::Backoff;
 
 /// The default token lifetime, in seconds.
 const SECONDS: i64 = 3600;
 /// No token is kept longer.
 const LONGEST: SignedDuration = SignedDuration::from_hours(24);
+/// A running pod waits no longer for an API server that does not respond.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The cache key of a token: its audience and its lifetime in seconds.
 type Key = (String, i64);
@@ -24,6 +31,8 @@ type Key = (String, i64);
 #[derive(Clone, Debug, Default)]
 pub struct Tokens {
     known: BTreeMap<Key, Token>,
+    /// Why a token is missing.
+    failure: String,
 }
 
 #[derive(Clone, Debug)]
@@ -31,14 +40,14 @@ struct Token {
     text: String,
     expiry: Option<Timestamp>,
     renew: Timestamp,
+    backoff: Backoff,
 }
 
 impl Tokens {
-    /// The token of a projection, if it has been fetched.
-    #[must_use]
-    pub(crate) fn get(&self, source: &ServiceAccountTokenProjection) -> Option<&str> {
-        let token = self.known.get(&key(source))?;
-        Some(&token.text)
+    /// The token of a projection, or why there is none.
+    pub(crate) fn get(&self, source: &ServiceAccountTokenProjection) -> Result<&str, &str> {
+        let token = self.known.get(&key(source));
+        token.map(|it| it.text.as_str()).ok_or(&self.failure)
     }
 
     /// When the first one has to be renewed.
@@ -47,24 +56,18 @@ impl Tokens {
         self.known.values().map(|token| token.renew).min()
     }
 
-    /// Fetches what a pod needs and does not have, or not for long any more. An old token is kept if there is
-    /// no new one.
-    ///
-    /// # Errors
-    ///
-    /// If there is none at all.
-    pub(crate) async fn fetch(
-        &mut self,
-        client: &Client,
-        pod: &Pod,
-        now: Timestamp,
-    ) -> Result<(), reconcile::Error> {
+    /// Fetches the tokens that a pod lacks, and refreshes those that are due. A token is kept if that fails.
+    pub(crate) async fn fetch(&mut self, client: &Client, pod: &Pod, now: Timestamp) {
         let wanted = references::projections(pod)
             .filter_map(|(.., source)| source.service_account_token.as_ref());
-        for key in wanted.map(key).collect::<Vec<_>>() {
-            self.refresh(client, pod, &key, now).await?;
+        // The known ones come first, so that none stays overdue behind a failure.
+        let keys: Vec<Key> = self.known.keys().cloned().chain(wanted.map(key)).collect();
+        for key in keys {
+            if let Err(error) = self.refresh(client, pod, &key, now).await {
+                self.failure = error.to_string();
+                return;
+            }
         }
-        Ok(())
     }
 
     /// As [`Tokens::fetch`], for one audience and lifetime. Returns the token and when it expires.
@@ -88,17 +91,30 @@ impl Tokens {
         key: &Key,
         now: Timestamp,
     ) -> Result<(), reconcile::Error> {
-        let known = self.known.get(key);
-        if known.is_some_and(|token| now < token.renew) {
+        let request = request_token(client, pod, key, now);
+        let Some(token) = self.known.get_mut(key) else {
+            self.known.insert(key.clone(), request.await?);
+            return Ok(());
+        };
+        if now < token.renew {
             return Ok(());
         }
-        match request_token(client, pod, key, now).await {
-            Ok(token) => drop(self.known.insert(key.clone(), token)),
-            Err(error) if known.is_some() => {
-                tracing::warn!(pod = pod.full_name(), %error, "failed to refresh service account token, keeping the current one");
+        let error = match tokio::time::timeout(REFRESH_TIMEOUT, request).await {
+            Ok(Ok(fresh)) => {
+                *token = fresh;
+                return Ok(());
             }
-            Err(error) => return Err(error),
+            Ok(Err(error)) => error.to_string(),
+            Err(error) => error.to_string(),
+        };
+        if !token.backoff.has_failed() {
+            tracing::warn!(
+                pod = pod.full_name(),
+                error,
+                "failed to refresh service account token, keeping the current one"
+            );
         }
+        token.renew = token.backoff.next_attempt();
         Ok(())
     }
 }
@@ -147,5 +163,6 @@ async fn request_token(
         text: call::text(&answer, "/status/token").to_owned(),
         expiry: end,
         renew,
+        backoff: Backoff::default(),
     })
 }

@@ -8,11 +8,13 @@
 //! <root>/pods/<uid>/etc-hosts, containers/<name>/<random>    what [mounts] adds
 //! ```
 //!
-//! The volumes in the pod's directory are brought up to date on every pod sync. [External](external) ones are set up
-//! once per mount.
+//! The [manager] keeps the state of each volume. Those in the pod's directory are refreshed on every pod sync, and
+//! [external] ones are set up once per mount.
 
-pub(crate) mod external;
+mod external;
+mod host_path;
 mod local;
+pub(crate) mod manager;
 mod mount;
 pub mod mounts;
 pub(crate) mod owner;
@@ -22,11 +24,11 @@ pub mod writer;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Volume};
+use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Volume};
 pub use local::is_mounted_by_a_pod;
 #[cfg(test)]
 pub(crate) use mount::tests::in_mount_namespace;
@@ -93,23 +95,12 @@ pub fn prepare(
         applied.map_err(|error| unmounted(name, &text(error)))?;
         places.insert(name.clone(), VolumeLocation::Path(path));
     }
-    prepare_with(folder, sources, none, places, now)
-}
-
-/// Like [`prepare`], for a pod that may project certificates, and whose volumes in `places` are ready.
-pub(crate) fn prepare_with(
-    folder: &Path,
-    sources: &Sources<'_>,
-    certificates: Certificates<'_>,
-    mut places: VolumeLocations,
-    now: Timestamp,
-) -> Result<VolumeLocations, Unmounted> {
     let budget = &mut Budget::for_files();
     for volume in sources.pod.spec().volumes.iter().flatten() {
         if places.contains_key(&volume.name) {
             continue;
         }
-        let place = one(folder, volume, sources, certificates, budget, now)
+        let place = one(folder, volume, sources, none, budget, now)
             .map_err(|cause| unmounted(&volume.name, &cause))?;
         places.insert(volume.name.clone(), place);
     }
@@ -135,7 +126,7 @@ fn one(
     let group = context.and_then(|context| context.fs_group);
     let group = group.and_then(|group| u32::try_from(group).ok());
     if let Some(source) = &volume.host_path {
-        host_path(source)?;
+        host_path::check(source)?;
         return Ok(VolumeLocation::Path(source.path.clone().into()));
     }
     if let Some(source) = &volume.image {
@@ -163,6 +154,15 @@ fn one(
     fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).map_err(text)?;
     writer::write(&path, &files, group, now).map_err(text)?;
     Ok(VolumeLocation::Path(path))
+}
+
+/// The directory of a volume whose files have been written before.
+fn written(folder: &Path, volume: &Volume) -> Option<VolumeLocation> {
+    let path = folder
+        .join("volumes")
+        .join(kind(volume)?)
+        .join(&volume.name);
+    (volume.empty_dir.is_none() && writer::is_written(&path)).then_some(VolumeLocation::Path(path))
 }
 
 const CONFIG_MAP: &str = "kubernetes.io~configmap";
@@ -225,39 +225,4 @@ fn empty_dir(
         fs::set_permissions(path, mode).map_err(text)?;
     }
     Ok(())
-}
-
-/// Checks a `hostPath` against its `type`, or creates it.
-fn host_path(source: &HostPathVolumeSource) -> Result<(), String> {
-    let path = Path::new(&source.path);
-    let kind = source.type_.as_deref().unwrap_or_default();
-    match kind {
-        "DirectoryOrCreate" if !path.exists() => {
-            fs::create_dir_all(path).map_err(text)?;
-            return fs::set_permissions(path, fs::Permissions::from_mode(0o755)).map_err(text);
-        }
-        "FileOrCreate" if !path.exists() => {
-            fs::File::create(path).map_err(text)?;
-            return fs::set_permissions(path, fs::Permissions::from_mode(0o644)).map_err(text);
-        }
-        _ => {}
-    }
-    let found = fs::metadata(path).ok().map(|metadata| metadata.file_type());
-    let fits = |check: fn(&fs::FileType) -> bool| found.as_ref().is_some_and(check);
-    let (fits, what) = match kind {
-        "" => (true, ""),
-        "Directory" | "DirectoryOrCreate" => (fits(fs::FileType::is_dir), "directory"),
-        "File" | "FileOrCreate" => (fits(fs::FileType::is_file), "file"),
-        "Socket" => (fits(|it| it.is_socket()), "socket"),
-        "CharDevice" => (fits(|it| it.is_char_device()), "character device"),
-        "BlockDevice" => (fits(|it| it.is_block_device()), "block device"),
-        other => return Err(format!("{other} is an invalid volume type")),
-    };
-    if fits {
-        return Ok(());
-    }
-    Err(format!(
-        "hostPath type check failed: {} is not a {what}",
-        source.path
-    ))
 }

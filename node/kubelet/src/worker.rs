@@ -9,12 +9,14 @@
 
 mod devices;
 mod end;
+mod garbage;
 mod observe;
 mod resize;
 mod setup;
 mod start;
+mod stop;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,15 +36,18 @@ use crate::plan::{Cause, Plan, Step, plan};
 use crate::pod::PodExt;
 use crate::pod_certificates::PodCertificates;
 use crate::probe::Probes;
+use crate::retry::Backoff;
 use crate::shared::Shared;
 use crate::status::{self, StatusInputs};
 use crate::tokens::Tokens;
-use crate::volume::external::ExternalVolumes;
+use crate::volume::manager::VolumeManager;
 use crate::worker_state::{Failure, PodWorkerState};
 use crate::{evict, metrics};
 
 /// The retry delay after a failure that no event will wake the worker for.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// The seconds after which an active pod is synced without an event.
+const RESYNC_SECONDS: std::ops::Range<u64> = 60..90;
 
 /// How a pod should be.
 #[derive(Clone, Debug)]
@@ -69,8 +74,14 @@ pub(crate) struct Worker {
     trust_bundles: Option<Arc<Followed<ClusterTrustBundle>>>,
     config_maps: BTreeMap<String, Arc<Followed<ConfigMap>>>,
     secrets: BTreeMap<String, Arc<Followed<Secret>>>,
-    /// PVCs and CSI volumes.
-    volumes: ExternalVolumes,
+    volumes: VolumeManager,
+    setup_backoff: Backoff,
+    /// When a token or certificate is due, or a volume that has failed.
+    next_refresh: Option<Timestamp>,
+    /// The IDs of containers that were stopped in order to be restarted.
+    killed: BTreeSet<String>,
+    /// No container of the pod will start again.
+    is_terminating: bool,
     /// Containers that have exited, which do not change any more.
     exits: HashMap<String, ContainerStatus>,
     /// Why the kubelet has ended the pod.
@@ -117,7 +128,11 @@ impl Worker {
             trust_bundles: None,
             config_maps: BTreeMap::new(),
             secrets: BTreeMap::new(),
-            volumes: ExternalVolumes::default(),
+            volumes: VolumeManager::default(),
+            setup_backoff: Backoff::default(),
+            next_refresh: None,
+            killed: BTreeSet::new(),
+            is_terminating: false,
             exits: HashMap::new(),
             ended: rejected,
             resize_error: None,
@@ -160,7 +175,13 @@ impl Worker {
     async fn contained_round(&mut self) -> Next {
         let pod = self.desired.borrow().pod.clone();
         let synced = {
-            let round = pin!(self.round());
+            let readiness = self.report_readiness();
+            let round = pin!(async {
+                tokio::select! {
+                    next = self.round() => next,
+                    () = readiness => Next::Again,
+                }
+            });
             containment::catch_async(Unit::PodSync, pod.full_name(), round).await
         };
         synced.unwrap_or_else(|_| {
@@ -169,6 +190,28 @@ impl Worker {
             events.pod(&pod, None, EventType::Warning, "FailedSync", message);
             Next::Wait(Some(after(RETRY_INTERVAL)))
         })
+    }
+
+    /// Reports probe results while a sync waits for a pull, a hook, a volume or a container's grace period.
+    fn report_readiness(&self) -> impl Future<Output = ()> + use<> {
+        let (shared, desired) = (self.shared.clone(), self.desired.clone());
+        let mut results = self.probes.subscribe();
+        async move {
+            while results.changed().await.is_ok() {
+                let pod = desired.borrow().pod.clone();
+                if let Some((known, _)) = shared.table.newest(pod.uid()) {
+                    let status = status::update_readiness(
+                        &pod,
+                        known.status(),
+                        &results.borrow(),
+                        Timestamp::now(),
+                    );
+                    if status != *known.status() {
+                        shared.update_status(pod.uid(), status);
+                    }
+                }
+            }
+        }
     }
 
     async fn round(&mut self) -> Next {
@@ -182,7 +225,7 @@ impl Worker {
         if is_gone || pod.is_deleting() {
             return self.end(&pod, is_gone).await;
         }
-        if pod.is_terminal() || self.ended.is_some() || self.is_closed {
+        if pod.is_terminal() || self.ended.is_some() || self.is_terminating {
             return self.finish(&pod).await;
         }
         // The end of a pod does not wait for a pull.
@@ -235,9 +278,12 @@ impl Worker {
             )
         };
         self.is_replacing = steps.iter().any(replaces);
-        if finished {
-            return self.finish(pod).await;
+        // A pod also fails if the runtime has lost a container that may not run twice.
+        if finished || self.is_reported_terminal(pod) {
+            self.is_terminating = true;
+            return Next::Again;
         }
+        self.collect_garbage(pod, &observed).await;
         let steps: Vec<Step> = steps
             .into_iter()
             .filter(|step| !matches!(step, Step::Wait { .. }))
@@ -247,9 +293,15 @@ impl Worker {
             Ok(()) => return Next::Again,
             Err(retry) => Some(retry),
         };
-        // If setup has failed before it came to the certificates, they are overdue until its retry.
-        let refresh = self.certificates.due().filter(|_| retry.is_none());
-        let times = [wake, deadline, self.tokens.renew(), refresh, retry];
+        let resync = after(Duration::from_secs(rand::random_range(RESYNC_SECONDS)));
+        // The first sync has set the start time only now.
+        let times = [
+            wake,
+            self.deadline(pod),
+            self.next_refresh.take(),
+            retry,
+            Some(resync),
+        ];
         Next::Wait(times.into_iter().flatten().min())
     }
 
@@ -268,16 +320,20 @@ impl Worker {
                 cause,
             } = step
             {
-                self.kill(pod, id, name, message, *cause).await?;
+                self.kill_planned(pod, &observed, id, name, message, *cause)
+                    .await?;
             }
         }
         let is_kill = |step: &Step| matches!(step, Step::Kill { .. });
         let volumes = pod.spec().volumes.as_deref().unwrap_or_default();
-        if volumes.is_empty() && steps.iter().all(is_kill) {
+        if steps.iter().all(is_kill) && (volumes.is_empty() || !steps.is_empty()) {
             return Ok(());
         }
         // Volumes are brought up to date even if nothing starts.
-        let setup = self.set_up(pod, &observed).await?;
+        let starts = steps
+            .iter()
+            .any(|it| matches!(it, Step::Renew { .. } | Step::Start { .. }));
+        let setup = self.set_up(pod, &observed, starts).await?;
         let mut retry: Option<Timestamp> = None;
         for step in steps {
             let done = match step {
@@ -378,6 +434,11 @@ impl Worker {
         self.shared.devices.add_health(pod.uid(), &mut status);
         evict::mark_disruption(pod, &mut status, Timestamp::now());
         self.shared.update_status(pod.uid(), status);
+    }
+
+    fn is_reported_terminal(&self, pod: &Pod) -> bool {
+        let known = self.shared.table.newest(pod.uid());
+        known.is_some_and(|(known, _)| known.is_terminal())
     }
 
     /// Handles a failed call to the runtime.

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Container;
+
 use crate::back_off::BackOffs;
 
 /// The state that a pod worker keeps between syncs.
@@ -67,4 +69,13 @@ pub struct Verdicts {
     pub liveness: Option<bool>,
     /// Whether it can serve.
     pub readiness: Option<bool>,
+}
+
+impl Verdicts {
+    /// `started` and `ready` in the status of a running container.
+    pub(crate) fn started_and_ready(self, container: &Container) -> (bool, bool) {
+        let started = container.startup_probe.is_none() || self.startup == Some(true);
+        let ready = container.readiness_probe.is_none() || self.readiness == Some(true);
+        (started, started && ready)
+    }
 }

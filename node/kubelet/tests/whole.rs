@@ -16,12 +16,16 @@ mod csi_driver;
 mod devices;
 #[path = "whole/eviction.rs"]
 mod eviction;
+#[path = "whole/lifecycle.rs"]
+mod lifecycle;
 #[path = "whole/plugin.rs"]
 mod plugin;
 #[path = "whole/resize.rs"]
 mod resize;
 #[path = "whole/runtime.rs"]
 mod runtime;
+#[path = "whole/volumes.rs"]
+mod volumes;
 
 use cluster::Cluster;
 use serde_json::json;

@@ -32,14 +32,7 @@ pub(crate) async fn probe(
     port: u16,
     limit: Duration,
 ) -> (Outcome, Option<String>) {
-    let scheme = action.scheme.as_deref().unwrap_or("HTTP").to_lowercase();
-    let path = action.path.as_deref().unwrap_or("/");
-    let path = if path.starts_with('/') {
-        path.to_owned()
-    } else {
-        format!("/{path}")
-    };
-    let url = format!("{scheme}://{}{path}", address(host, port));
+    let url = url(action, host, port);
     let outcome = match tokio::time::timeout(limit, follow(action, &url)).await {
         Ok(Ok((status, body))) if status.is_redirection() => {
             let warning = format!("Probe terminated redirects, Response body: {body}");
@@ -52,6 +45,28 @@ pub(crate) async fn probe(
         )),
     };
     (outcome, None)
+}
+
+/// Sends the request of a lifecycle hook, for which every response is a success.
+pub(crate) async fn hook(
+    action: &HTTPGetAction,
+    host: &str,
+    port: u16,
+    limit: Duration,
+) -> Outcome {
+    let url = url(action, host, port);
+    match tokio::time::timeout(limit, follow(action, &url)).await {
+        Ok(Ok(_)) => Outcome::good(""),
+        Ok(Err(error)) => Outcome::bad(format!("Get {url:?}: {error}")),
+        Err(_) => Outcome::bad(format!("Get {url:?}: context deadline exceeded")),
+    }
+}
+
+fn url(action: &HTTPGetAction, host: &str, port: u16) -> String {
+    let scheme = action.scheme.as_deref().unwrap_or("HTTP").to_lowercase();
+    let path = action.path.as_deref().unwrap_or_default();
+    let path = path.strip_prefix('/').unwrap_or(path);
+    format!("{scheme}://{}/{path}", address(host, port))
 }
 
 fn judge(status: StatusCode, body: String) -> Outcome {

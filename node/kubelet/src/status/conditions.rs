@@ -1,11 +1,16 @@
 //! The pod conditions that the kubelet owns, such as `Initialized`, `ContainersReady` and `Ready`.
 
-use k8s_openapi::api::core::v1::{ContainerStatus, PodCondition, PodStatus};
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Pod, PodCondition, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{StatusInputs, has_started, seconds};
 use crate::plan::needs_sandbox;
 use crate::pod::{Kind, PodExt};
+use crate::restart::forced;
+use crate::worker_state::Verdicts;
 
 /// The condition types that the kubelet owns; all others are left alone.
 pub const OWN: [&str; 5] = [
@@ -47,6 +52,7 @@ pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<Po
     let current = facts.pod.status().conditions.iter().flatten();
     let others: Vec<PodCondition> = current
         .filter(|condition| !OWN.contains(&condition.type_.as_str()))
+        .filter(|condition| condition.type_ != forced::CONDITION)
         .cloned()
         .collect();
     let sandbox = if needs_sandbox(facts.pod, facts.observed).is_none() {
@@ -54,8 +60,8 @@ pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<Po
     } else {
         ConditionValue::no("", "")
     };
-    let containers = containers_ready(facts, status);
-    let ready = ready(facts, &containers, &others);
+    let containers = containers_ready(facts.pod, status);
+    let ready = ready(facts.pod, &containers, &others);
     let own = [
         sandbox,
         initialized(facts, status),
@@ -63,20 +69,83 @@ pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<Po
         containers,
         ConditionValue::yes(""),
     ];
+    let restarting =
+        forced::is_restarting_all(facts.pod, facts.observed).map(|holds| match holds {
+            true => ConditionValue::yes("RestartAllContainersStarted"),
+            false => ConditionValue::no("", ""),
+        });
     let own = OWN
-        .iter()
+        .into_iter()
         .zip(own)
-        .map(|(kind, said)| condition(facts, kind, said));
+        .chain(restarting.map(|value| (forced::CONDITION, value)))
+        .map(|(kind, said)| condition(facts.pod, facts.previous, kind, said, facts.now));
     others.iter().cloned().chain(own).collect()
 }
 
-fn condition(facts: &StatusInputs<'_>, kind: &str, said: ConditionValue) -> PodCondition {
+/// Applies probe results, by container ID, to a reported status. Nothing else in it changes.
+pub(crate) fn update_readiness(
+    pod: &Pod,
+    previous: &PodStatus,
+    results: &BTreeMap<String, Verdicts>,
+    now: Timestamp,
+) -> PodStatus {
+    let mut status = previous.clone();
+    let lists = [
+        &mut status.init_container_statuses,
+        &mut status.container_statuses,
+    ];
+    for container in lists.into_iter().flatten().flatten() {
+        let id = container
+            .container_id
+            .as_deref()
+            .and_then(|it| it.split_once("://"));
+        if let Some(results) = id.and_then(|(_, id)| results.get(id))
+            && let Some(member) = pod.member(&container.name)
+            && container
+                .state
+                .as_ref()
+                .is_some_and(|it| it.running.is_some())
+        {
+            let (started, ready) = results.started_and_ready(&member.container);
+            (container.started, container.ready) = (Some(started), ready);
+        }
+    }
+    if status == *previous {
+        return status;
+    }
+    let containers = containers_ready(pod, &status);
+    let ready = ready(
+        pod,
+        &containers,
+        pod.status().conditions.as_deref().unwrap_or_default(),
+    );
+    for (kind, value) in [("ContainersReady", containers), ("Ready", ready)] {
+        if let Some(found) = status
+            .conditions
+            .iter_mut()
+            .flatten()
+            .find(|it| it.type_ == kind)
+        {
+            *found = condition(pod, previous, kind, value, now);
+        }
+    }
+    status
+}
+
+fn condition(
+    pod: &Pod,
+    previous: &PodStatus,
+    kind: &str,
+    said: ConditionValue,
+    now: Timestamp,
+) -> PodCondition {
     let value = if said.holds { "True" } else { "False" };
-    let told = [&facts.previous.conditions, &facts.pod.status().conditions];
-    let before = told.into_iter().flatten().flatten();
+    let told = [&previous.conditions, &pod.status().conditions];
+    let mut before = told.into_iter().flatten().flatten();
     let same = before
-        .filter(|condition| condition.type_ == kind && condition.status == value)
-        .find_map(|condition| condition.last_transition_time.clone());
+        .find(|condition| condition.type_ == kind)
+        .filter(|condition| condition.status == value)
+        .and_then(|condition| condition.last_transition_time.clone());
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     PodCondition {
         type_: kind.to_owned(),
@@ -84,8 +153,8 @@ fn condition(facts: &StatusInputs<'_>, kind: &str, said: ConditionValue) -> PodC
         reason: some(said.reason),
         message: some(&said.message),
         last_probe_time: None,
-        last_transition_time: Some(same.unwrap_or_else(|| Time(seconds(facts.now)))),
-        observed_generation: facts.pod.generation(),
+        last_transition_time: Some(same.unwrap_or_else(|| Time(seconds(now)))),
+        observed_generation: pod.generation(),
     }
 }
 
@@ -111,25 +180,19 @@ fn initialized(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
     ConditionValue::no("ContainersNotInitialized", message)
 }
 
-fn containers_ready(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
+fn containers_ready(pod: &Pod, status: &PodStatus) -> ConditionValue {
     match status.phase.as_deref() {
         Some("Succeeded") => return ConditionValue::no("PodCompleted", ""),
         Some("Failed") => return ConditionValue::no("PodFailed", ""),
         _ => {}
     }
-    let inits = status
-        .init_container_statuses
-        .as_deref()
-        .unwrap_or_default();
-    let regulars = status.container_statuses.as_deref().unwrap_or_default();
-    let sidecars = (facts.pod.inits().zip(inits))
-        .filter(|(member, _)| member.kind == Kind::Sidecar)
-        .map(|(_, status)| status);
-    let unready: Vec<&str> = sidecars
-        .chain(regulars)
-        .filter(|status: &&ContainerStatus| !status.ready)
-        .map(|status| status.name.as_str())
-        .collect();
+    let lists = [&status.init_container_statuses, &status.container_statuses];
+    let ready = lists.into_iter().flatten().flatten().filter(|it| it.ready);
+    let ready: BTreeSet<&str> = ready.map(|it| it.name.as_str()).collect();
+    let sidecars = pod.inits().filter(|member| member.kind == Kind::Sidecar);
+    let members: Vec<_> = sidecars.chain(pod.regulars()).collect();
+    let names = members.iter().map(|member| member.container.name.as_str());
+    let unready: Vec<&str> = names.filter(|name| !ready.contains(name)).collect();
     if unready.is_empty() {
         return ConditionValue::yes("");
     }
@@ -137,15 +200,11 @@ fn containers_ready(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionVa
     ConditionValue::no("ContainersNotReady", message)
 }
 
-fn ready(
-    facts: &StatusInputs<'_>,
-    containers: &ConditionValue,
-    others: &[PodCondition],
-) -> ConditionValue {
+fn ready(pod: &Pod, containers: &ConditionValue, others: &[PodCondition]) -> ConditionValue {
     if !containers.holds {
         return containers.clone();
     }
-    let gates = facts.pod.spec().readiness_gates.as_deref();
+    let gates = pod.spec().readiness_gates.as_deref();
     let closed = gates.unwrap_or_default().iter().filter_map(|gate| {
         let kind = &gate.condition_type;
         match others.iter().find(|condition| condition.type_ == *kind) {

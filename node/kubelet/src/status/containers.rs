@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
-    ContainerStatus, ContainerUser, LinuxContainerUser, VolumeMountStatus,
+    ContainerStatus, ContainerUser, LinuxContainerUser, PodStatus, VolumeMountStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use proto::cri;
@@ -15,6 +15,8 @@ use crate::restart;
 
 /// The exit code reported when the real one is unknown.
 const UNKNOWN: i32 = 137;
+/// The bytes that the termination messages of a pod's containers share.
+const POD_MESSAGES: usize = 12 << 10;
 
 /// The statuses of some containers of a pod, in the order of the specification.
 pub(super) fn statuses<'a>(
@@ -22,6 +24,27 @@ pub(super) fn statuses<'a>(
     members: impl Iterator<Item = Member<'a>>,
 ) -> Vec<ContainerStatus> {
     members.map(|member| one(facts, &member)).collect()
+}
+
+/// Sorts all but the init containers by name, and cuts each termination message to its share.
+pub(super) fn normalize(status: &mut PodStatus) {
+    let mut lists = [
+        &mut status.init_container_statuses,
+        &mut status.container_statuses,
+        &mut status.ephemeral_container_statuses,
+    ]
+    .map(|list| list.as_deref_mut().unwrap_or_default());
+    for list in &mut lists[1..] {
+        list.sort_by(|a, b| a.name.cmp(&b.name));
+    }
+    let share = POD_MESSAGES / lists.iter().map(|it| it.len()).sum::<usize>().max(1);
+    let containers = lists.into_iter().flatten();
+    let states = containers.flat_map(|it| [&mut it.state, &mut it.last_state]);
+    for message in states.filter_map(|it| it.as_mut()?.terminated.as_mut()?.message.as_mut()) {
+        while message.len() > share {
+            message.pop();
+        }
+    }
 }
 
 fn one(facts: &StatusInputs<'_>, member: &Member<'_>) -> ContainerStatus {
@@ -167,8 +190,12 @@ fn waiting(
     {
         return;
     }
-    let Some(failure) = facts.memory.failures.get(&member.container.name) else {
-        return;
+    let state = match (facts.memory.failures.get(&member.container.name), latest) {
+        (Some(failure), _) => wait(&failure.reason, &failure.message),
+        (None, Some(found)) if found.is_superseded() => wait("RestartingAllContainers", ""),
+        // The API server may not let a container that is reported as terminated run again.
+        (None, Some(found)) if found.was_killed() => wait("ContainerCreating", ""),
+        _ => return,
     };
     let ended = status
         .state
@@ -177,7 +204,7 @@ fn waiting(
     if ended {
         status.last_state = status.state.take();
     }
-    status.state = Some(wait(&failure.reason, &failure.message));
+    status.state = Some(state);
 }
 
 fn readiness(
@@ -193,15 +220,12 @@ fn readiness(
     let verdicts = latest
         .map(|found| facts.memory.verdicts(&found.status.id))
         .unwrap_or_default();
-    let container = &member.container;
-    let started = running && (container.startup_probe.is_none() || verdicts.startup == Some(true));
-    status.started = Some(started);
+    let (started, ready) = verdicts.started_and_ready(&member.container);
+    status.started = Some(running && started);
     status.ready = match member.kind {
         Kind::Init => latest.is_some_and(RuntimeContainer::has_succeeded) || ended_well(status),
         Kind::Ephemeral => false,
-        Kind::Regular | Kind::Sidecar => {
-            started && (container.readiness_probe.is_none() || verdicts.readiness == Some(true))
-        }
+        Kind::Regular | Kind::Sidecar => running && ready,
     };
 }
 

@@ -3,6 +3,7 @@
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus};
 
 use super::{StatusInputs, has_started, is_once};
+use crate::observed::RuntimeContainer;
 use crate::pod::{Kind, PodExt};
 use crate::restart;
 
@@ -29,6 +30,7 @@ pub(super) fn phase(
         let state = status.state.clone().unwrap_or_default();
         if is_once(member.kind) {
             match last_exit(status) {
+                _ if must_restart(facts, status) => pending = true,
                 Some(0) => {}
                 Some(code) if !restart::after_exit(&member.container, policy, code) => {
                     return "Failed";
@@ -55,14 +57,14 @@ pub(super) fn phase(
                 count.ended += 1;
                 count.succeeded += usize::from(code == 0);
                 let again = restart::after_exit(&member.container, policy, code);
-                count.restarting += usize::from(again);
+                count.restarting += usize::from(again || must_restart(facts, status));
             }
             None => count.waiting += 1,
         }
     }
     decide(
         facts.is_over,
-        pending || (starting && !has_started(facts)),
+        (pending || starting) && !has_started(facts),
         &count,
     )
 }
@@ -75,6 +77,11 @@ pub(super) fn is_initialized(facts: &StatusInputs<'_>, inits: &[ContainerStatus]
         .zip(inits)
         .filter(|(member, _)| is_once(member.kind));
     has_started(facts) || once.all(|(_, status)| last_exit(status) == Some(0))
+}
+
+fn must_restart(facts: &StatusInputs<'_>, status: &ContainerStatus) -> bool {
+    let latest = facts.observed.latest(&status.name);
+    latest.is_some_and(RuntimeContainer::must_restart)
 }
 
 fn decide(is_over: bool, pending: bool, count: &Count) -> &'static str {

@@ -10,9 +10,9 @@ use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 use tokio::sync::Notify;
 
+use super::host_path;
 use super::local::{self, LocalVolume};
 use super::owner::FsGroup;
-use super::{VolumeLocation, VolumeLocations};
 use crate::csi::{self, Mounter, Spec};
 use crate::pod::PodExt;
 use crate::pods::MountedClaim;
@@ -20,12 +20,11 @@ use crate::shared::Shared;
 
 /// The state of a pod's external volumes, by the names of its volumes.
 #[derive(Default)]
-pub(crate) struct ExternalVolumes {
+pub(super) struct ExternalVolumes {
     /// A binding does not change, so these are kept in case the API server is down later.
     resolved: BTreeMap<String, Source>,
     /// By [`Spec::name`]: several volumes of a pod may use one PVC.
     mounters: BTreeMap<String, Mounter>,
-    is_root_checked: bool,
 }
 
 #[derive(Clone)]
@@ -45,68 +44,48 @@ impl Source {
 }
 
 impl ExternalVolumes {
-    /// Resolves claims and starts mounting. Returns `None` while a driver is at work; `wake` is notified then.
-    ///
-    /// A pod that `is_running` got its `fsGroup` before it started, perhaps from an earlier kubelet process.
+    /// Resolves a volume's claim and starts mounting. Returns `None` while a driver is at work; `wake` is notified then.
     ///
     /// # Errors
     ///
-    /// The message of a `FailedMount` Event.
-    pub(crate) async fn sync(
+    /// The cause for a `FailedMount` Event.
+    pub(super) async fn sync(
         &mut self,
         shared: &Arc<Shared>,
         pod: &Arc<Pod>,
-        is_running: bool,
+        volume: &Volume,
+        fs_group: Option<FsGroup>,
         wake: &Arc<Notify>,
-    ) -> Result<Option<VolumeLocations>, String> {
-        if !std::mem::replace(&mut self.is_root_checked, true) {
-            warn_of_other_root(shared, pod);
+    ) -> Result<Option<PathBuf>, String> {
+        let name = &volume.name;
+        let source = match (
+            self.resolved.get(name).filter(|it| !it.is_lost()),
+            &volume.csi,
+        ) {
+            (Some(source), _) => source.clone(),
+            (None, Some(inline)) => Source::Csi(Box::new(Spec::inline(pod, name, inline))),
+            (None, None) => {
+                let claim = claim_name(pod, volume).unwrap_or_default();
+                resolve(shared, pod, volume, &claim, fs_group).await?
+            }
+        };
+        self.resolved.insert(name.clone(), source.clone());
+        let spec = match source {
+            Source::Mounted(path) | Source::Plain(path) => return Ok(Some(path)),
+            Source::Csi(spec) => spec,
+        };
+        let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
+        let mounter = self.mounters.entry(spec.name.clone()).or_insert_with(start);
+        if mounter.spec != *spec {
+            return Err(
+                "an inline volume has the name of a PersistentVolume of this pod".to_owned(),
+            );
         }
-        let (mut locations, mut is_complete) = (VolumeLocations::new(), true);
-        let fs_group = FsGroup::of(pod).filter(|_| !is_running);
-        let mut claims = Vec::new();
-        for volume in pod.spec().volumes.as_deref().unwrap_or_default() {
-            let name = volume.name.clone();
-            let fail =
-                |cause: &str| format!("MountVolume.SetUp failed for volume {name:?} : {cause}");
-            let source = match (
-                self.resolved.get(&name).filter(|it| !it.is_lost()),
-                &volume.csi,
-                claim_name(pod, volume),
-            ) {
-                (Some(source), ..) => source.clone(),
-                (_, Some(inline), _) => Source::Csi(Box::new(Spec::inline(pod, &name, inline))),
-                (.., Some(claim)) => {
-                    let resolved = resolve(shared, pod, volume, &claim, fs_group).await;
-                    resolved.map_err(|cause| fail(&cause))?
-                }
-                _ => continue,
-            };
-            self.resolved.insert(name.clone(), source.clone());
-            let path = match source {
-                Source::Mounted(path) | Source::Plain(path) => Some(path),
-                Source::Csi(spec) => {
-                    let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
-                    let mounter = self.mounters.entry(spec.name.clone()).or_insert_with(start);
-                    if mounter.spec != *spec {
-                        return Err(fail(
-                            "an inline volume has the name of a PersistentVolume of this pod",
-                        ));
-                    }
-                    mounter.sync()
-                }
-            };
-            claims.extend(path.iter().filter_map(|it| mounted_claim(pod, volume, it)));
-            is_complete &= path.is_some();
-            let location = path.map(|path| (name, VolumeLocation::Path(path)));
-            locations.extend(location);
-        }
-        shared.table.set_claims(pod.uid(), claims);
-        Ok(is_complete.then_some(locations))
+        Ok(mounter.sync())
     }
 
     /// Releases the CSI volumes of a pod whose containers have stopped. A failure is recorded as an Event.
-    pub(crate) async fn tear_down(&mut self, shared: &Shared, pod: &Pod) -> std::io::Result<()> {
+    pub(super) async fn tear_down(&mut self, shared: &Shared, pod: &Pod) -> std::io::Result<()> {
         shared.table.set_claims(pod.uid(), Vec::new());
         let mounters = std::mem::take(&mut self.mounters);
         futures::future::join_all(mounters.into_values().map(Mounter::stop)).await;
@@ -116,6 +95,10 @@ impl ExternalVolumes {
             std::io::Error::other(message)
         })
     }
+}
+
+pub(super) fn is_external(volume: &Volume) -> bool {
+    volume.csi.is_some() || volume.persistent_volume_claim.is_some() || volume.ephemeral.is_some()
 }
 
 /// Whether a pod's volume is read-only for all its containers.
@@ -134,7 +117,7 @@ fn claim_name(pod: &Pod, volume: &Volume) -> Option<String> {
     }
 }
 
-fn mounted_claim(pod: &Pod, volume: &Volume, path: &Path) -> Option<MountedClaim> {
+pub(super) fn mounted_claim(pod: &Pod, volume: &Volume, path: &Path) -> Option<MountedClaim> {
     Some(MountedClaim {
         name: claim_name(pod, volume)?,
         namespace: pod.namespace().to_owned(),
@@ -187,7 +170,7 @@ async fn resolve(
         let unsupported =
             "PersistentVolume type is not supported: only csi, local and hostPath are";
         let host = spec.host_path.ok_or(unsupported)?;
-        return super::host_path(&host).map(|()| Source::Plain(host.path.into()));
+        return host_path::set_up(host).await.map(Source::Plain);
     };
     let root = &shared.settings.root_dir;
     let target = local::target(root, pod.uid(), &bound);
@@ -196,10 +179,10 @@ async fn resolve(
         _ = std::fs::remove_dir(&target);
         let path = shared.hooks.prepare_volume(pod, &found.0).await?;
         let path = path.unwrap_or(local.path.into());
-        if !path.exists() {
+        let Ok(metadata) = host_path::metadata(path.clone()).await else {
             return Err(format!("path {path:?} does not exist"));
-        }
-        if is_block || path.is_file() {
+        };
+        if is_block || metadata.is_file() {
             return Ok(Source::Plain(path));
         }
         let volume = LocalVolume {
@@ -213,11 +196,11 @@ async fn resolve(
     if let Some(group) = fs_group.filter(|_| !is_read_only) {
         let is_shared = local::mounts(root, &bound).any(|it| it != target);
         let path = target.clone();
-        let applying = containment::blocking(move || match is_shared {
+        let applying = containment::detached(move || match is_shared {
             true => group.apply_shared(&path),
             false => group.apply(&path),
         });
-        let applied = applying.await.unwrap_or_else(|error| Err(error.into()));
+        let applied = applying.await.flatten();
         applied.map_err(|error| format!("failed to apply fsGroup: {error}"))?;
     }
     Ok(Source::Mounted(target))
@@ -241,7 +224,7 @@ fn check_mode(pod: &Pod, name: &str, is_block: bool) -> Result<(), String> {
 }
 
 /// Manifests of drivers and plugins assume the default root directory, and would wait for ever in another.
-fn warn_of_other_root(shared: &Shared, pod: &Pod) {
+pub(super) fn warn_of_other_root(shared: &Shared, pod: &Pod) {
     let (default, root) = (Path::new(csi::DEFAULT_ROOT), &shared.settings.root_dir);
     let volumes = pod.spec().volumes.iter().flatten();
     let mut paths = volumes.filter_map(|volume| volume.host_path.as_ref());

@@ -132,9 +132,7 @@ impl Certificates<'_> {
                 files.insert(source.path.clone(), file(&anchors));
             }
             if let Some(source) = &source.pod_certificate {
-                let issued = self.issued.get(&volume.name, index);
-                let Credentials { key, chain } =
-                    issued.ok_or("the pod certificate is not issued yet")?;
+                let Credentials { key, chain } = self.issued.get(&volume.name, index)?;
                 for (path, text) in [
                     (&source.credential_bundle_path, &format!("{key}{chain}")),
                     (&source.key_path, key),
@@ -238,7 +236,7 @@ impl Sources<'_> {
                 }
             } else if let Some(source) = &source.service_account_token {
                 let token = self.tokens.get(source);
-                let token = token.ok_or("failed to fetch token")?;
+                let token = token.map_err(|cause| format!("failed to fetch token: {cause}"))?;
                 charge(budget, token.len())?;
                 files.insert(source.path.clone(), self.credential(token, mode));
             }

@@ -75,6 +75,11 @@ pub fn write(
     Ok(true)
 }
 
+/// Whether a set of files has been published in `folder`.
+pub(super) fn is_written(folder: &Path) -> bool {
+    folder.join(DATA).is_symlink()
+}
+
 /// Writes the files into an empty directory. No mode depends on the umask.
 fn fill(directory: &Path, payload: &Payload, group: Option<u32>) -> io::Result<()> {
     let open_to_all = |path: &Path| fs::set_permissions(path, fs::Permissions::from_mode(0o755));

@@ -1,34 +1,26 @@
-//! Pod termination: stops containers gracefully, cleans up, and deletes the Pod object.
+//! Pod termination: stops the pod, cleans up, and deletes the Pod object.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use futures::future::join_all;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use reconcile::call;
 use reconcile::discovery::Resource;
-use reconcile::events::EventType;
 use serde_json::json;
 use tonic::Status;
 
+use super::stop::grace;
 use super::{Desired, Next, RETRY_INTERVAL, Worker, after};
-use crate::observed::{RuntimeContainer, RuntimePodStatus};
-use crate::plan::Cause;
-use crate::pod::{Kind as Part, PodExt};
-use crate::{cgroup, evict, hook, sandbox, volume};
-
-/// The least time that a container has to end, in seconds.
-const LEAST: i64 = 2;
-/// The default termination grace period, in seconds.
-const GRACE: i64 = 30;
+use crate::observed::RuntimePodStatus;
+use crate::pod::PodExt;
+use crate::{cgroup, evict, sandbox, volume};
 
 impl Worker {
-    /// The pod has ended and is not deleted: what is left of it is stopped, its logs stay.
+    /// The pod has ended and is not deleted: what is left of it is stopped. Its logs stay unless it was evicted.
     pub(super) async fn finish(&mut self, pod: &Arc<Pod>) -> Next {
         if self.is_closed {
             return Next::Wait(None);
         }
+        self.is_terminating = true;
         let observed = match self.observe(pod).await {
             Ok(observed) => observed,
             Err(error) => return self.trouble(pod, &error),
@@ -36,17 +28,20 @@ impl Worker {
         if observed.is_alive() {
             let is_evicted = (self.ended.as_ref()).is_some_and(|it| it.reason == evict::REASON);
             let grace = is_evicted.then_some(evict::GRACE);
-            if let Err(error) = self.stop_all(pod, &observed, grace).await {
-                return self.trouble(pod, &error);
-            }
-            return Next::Again;
+            return self
+                .stop_pod(pod, &observed, grace.unwrap_or(self::grace(pod)))
+                .await;
         }
         self.release_resources(pod);
-        let known = self.shared.table.newest(pod.uid());
-        let is_told = known.is_some_and(|(known, _)| known.is_terminal());
         // Of a pod that was not let in there is nothing to add.
-        if !is_told || !observed.containers.is_empty() {
+        if !self.is_reported_terminal(pod) || !observed.containers.is_empty() {
             self.update_status(pod, &observed, true);
+        }
+        let known = self.shared.table.newest(pod.uid());
+        if known.is_some_and(|(it, _)| it.status().reason.as_deref() == Some(evict::REASON))
+            && let Err(error) = self.remove_sandboxes(pod, &observed).await
+        {
+            return self.trouble(pod, &error);
         }
         if let Err(error) = self.clear(pod, false).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
@@ -58,23 +53,13 @@ impl Worker {
 
     /// Handles pod deletion: removes everything from the node, then finishes the deletion on the API server.
     pub(super) async fn end(&mut self, pod: &Arc<Pod>, is_gone: bool) -> Next {
+        self.is_terminating = true;
         let observed = match self.observe(pod).await {
             Ok(observed) => observed,
             Err(error) => return self.trouble(pod, &error),
         };
         if observed.is_alive() {
-            let grace = grace(pod);
-            let mut desired = self.desired.clone();
-            // Whoever deletes a second time may give less time.
-            let shorter = desired.wait_for(|now| self::grace(&now.pod) < grace);
-            let stopped = tokio::select! {
-                Ok(_) = shorter => return Next::Again,
-                stopped = self.stop_all(pod, &observed, Some(grace)) => stopped,
-            };
-            return match stopped {
-                Ok(()) => Next::Again,
-                Err(error) => self.trouble(pod, &error),
-            };
+            return self.stop_pod(pod, &observed, grace(pod)).await;
         }
         self.release_resources(pod);
         if !is_gone && !self.is_closed {
@@ -87,14 +72,25 @@ impl Worker {
         if !is_gone && !self.delete_pod_object(pod).await {
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
-        for sandbox in &observed.sandboxes {
-            if let Err(error) = self.shared.cri.remove_sandbox(&sandbox.id).await {
-                return self.trouble(pod, &error);
-            }
+        if let Err(error) = self.remove_sandboxes(pod, &observed).await {
+            return self.trouble(pod, &error);
         }
-        self.remove_files(pod).await;
         self.shared.table.remove(pod.uid());
         Next::Gone
+    }
+
+    /// Stops the pod within `seconds`, or sooner if it is deleted with a shorter grace period meanwhile.
+    async fn stop_pod(&self, pod: &Pod, observed: &RuntimePodStatus, seconds: i64) -> Next {
+        let mut desired = self.desired.clone();
+        let shorter = desired.wait_for(|now| grace(&now.pod) < seconds.min(grace(pod)));
+        let stopped = tokio::select! {
+            Ok(_) = shorter => return Next::Again,
+            stopped = self.stop_all(pod, observed, Some(seconds)) => stopped,
+        };
+        match stopped {
+            Ok(()) => Next::Again,
+            Err(error) => self.trouble(pod, &error),
+        }
     }
 
     /// Flushes the final status and deletes the Pod object. Returns false if it must be retried.
@@ -153,7 +149,11 @@ impl Worker {
             .await
     }
 
-    async fn remove_files(&self, pod: &Pod) {
+    /// Removes the sandboxes with their containers, and the logs.
+    async fn remove_sandboxes(&self, pod: &Pod, observed: &RuntimePodStatus) -> Result<(), Status> {
+        for sandbox in &observed.sandboxes {
+            self.shared.cri.remove_sandbox(&sandbox.id).await?;
+        }
         let logs = sandbox::log_directory(&self.shared.settings.pod_logs_dir, pod);
         let (shared, uid) = (self.shared.clone(), pod.uid().to_owned());
         let removed = self.shared.cleanups.run(move || {
@@ -164,134 +164,6 @@ impl Worker {
         if let Err(error) = removed.await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to remove a pod's logs");
         }
-    }
-
-    /// Stops the pod with its own grace period, or `limit` if that is shorter.
-    pub(crate) async fn stop_within(
-        mut self,
-        pod: &Arc<Pod>,
-        limit: Duration,
-    ) -> Result<(), Status> {
-        let observed = self.observe(pod).await?;
-        let limit = i64::try_from(limit.as_secs()).unwrap_or(i64::MAX);
-        self.stop_all(pod, &observed, Some(grace(pod).min(limit)))
-            .await
-    }
-
-    /// Ends all containers of a pod, sidecars last and in the reverse of their order, then its sandboxes.
-    pub(super) async fn stop_all(
-        &self,
-        pod: &Pod,
-        observed: &RuntimePodStatus,
-        grace: Option<i64>,
-    ) -> Result<(), Status> {
-        let began = Instant::now();
-        let whole = grace.unwrap_or_else(|| self::grace(pod));
-        let left = || whole - i64::try_from(began.elapsed().as_secs()).unwrap_or(0);
-        let running = observed
-            .containers
-            .iter()
-            .filter(|found| found.is_running());
-        let is_sidecar = |found: &&RuntimeContainer| {
-            pod.member(found.name())
-                .is_some_and(|member| member.kind == Part::Sidecar)
-        };
-        let (sidecars, others): (Vec<&RuntimeContainer>, Vec<&RuntimeContainer>) =
-            running.partition(is_sidecar);
-        let stops = others
-            .into_iter()
-            .map(|found| self.stop(pod, found, left()));
-        join_all(stops)
-            .await
-            .into_iter()
-            .collect::<Result<(), _>>()?;
-        for member in pod.inits().rev() {
-            let name = &member.container.name;
-            for found in sidecars.iter().filter(|found| found.name() == name) {
-                self.stop(pod, found, left()).await?;
-            }
-        }
-        for sandbox in &observed.sandboxes {
-            self.shared.cri.stop_sandbox(&sandbox.id).await?;
-        }
         Ok(())
     }
-
-    async fn stop(&self, pod: &Pod, found: &RuntimeContainer, grace: i64) -> Result<(), Status> {
-        let name = found.name();
-        let message = format!("Stopping container {name}");
-        self.stop_one(pod, &found.status.id, name, &message, grace)
-            .await
-    }
-
-    /// Stops one container while its pod keeps running. The error is the time to retry.
-    pub(super) async fn kill(
-        &self,
-        pod: &Pod,
-        id: &str,
-        name: &str,
-        message: &str,
-        cause: Cause,
-    ) -> Result<(), Timestamp> {
-        let member = pod.member(name);
-        let container = member.as_ref().map(|member| &member.container);
-        let probe = container.and_then(|container| match cause {
-            Cause::Startup => container.startup_probe.as_ref(),
-            Cause::Liveness => container.liveness_probe.as_ref(),
-            Cause::Other => None,
-        });
-        let own = probe.and_then(|probe| probe.termination_grace_period_seconds);
-        let grace = own.unwrap_or_else(|| grace(pod));
-        let stopped = self.stop_one(pod, id, name, message, grace).await;
-        stopped.map_err(|error| {
-            tracing::warn!(pod = pod.full_name(), name, %error, "failed to stop container");
-            after(RETRY_INTERVAL)
-        })
-    }
-
-    async fn stop_one(
-        &self,
-        pod: &Pod,
-        id: &str,
-        name: &str,
-        message: &str,
-        grace: i64,
-    ) -> Result<(), Status> {
-        let began = Instant::now();
-        if let Some(member) = pod.member(name) {
-            self.container_event(pod, &member, EventType::Normal, "Killing", message);
-            let lifecycle = member.container.lifecycle.as_ref();
-            let handler = lifecycle.and_then(|lifecycle| lifecycle.pre_stop.as_ref());
-            if let Some(handler) = handler.filter(|_| grace > 0) {
-                let limit = Duration::from_secs(u64::try_from(grace).unwrap_or(0));
-                let known = self.shared.table.newest(pod.uid());
-                let ip = known.and_then(|(pod, _)| pod.status().pod_ip.clone());
-                let ip = ip.unwrap_or_default();
-                let run = hook::run(&self.shared.cri, id, &ip, &member, handler, limit);
-                let outcome = tokio::time::timeout(limit, run).await;
-                if outcome.is_ok_and(|outcome| !outcome.good) {
-                    let text = "PreStopHook failed";
-                    self.container_event(
-                        pod,
-                        &member,
-                        EventType::Warning,
-                        "FailedPreStopHook",
-                        text,
-                    );
-                }
-            }
-        }
-        let spent = i64::try_from(began.elapsed().as_secs()).unwrap_or(0);
-        self.shared
-            .cri
-            .stop_container(id, grace.saturating_sub(spent).max(LEAST))
-            .await
-    }
-}
-
-/// The seconds that a pod has to end.
-fn grace(pod: &Pod) -> i64 {
-    let own = pod.spec().termination_grace_period_seconds.unwrap_or(GRACE);
-    let asked = pod.metadata.deletion_grace_period_seconds;
-    asked.unwrap_or(own)
 }

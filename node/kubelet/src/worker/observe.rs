@@ -16,6 +16,7 @@ use super::Worker;
 use crate::container::{MESSAGE_PATH, MESSAGE_POLICY};
 use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::PodExt;
+use crate::restart::forced;
 use crate::sandbox::UID;
 
 /// The longest message in bytes.
@@ -72,6 +73,12 @@ impl Worker {
             }
         }
         observed.sort();
+        self.killed.retain(|id| ids.contains(id));
+        if self.is_terminating {
+            self.probes.terminate();
+        } else {
+            forced::mark(pod, &mut observed, &self.killed);
+        }
         self.follow(pod, &observed);
         Ok(observed)
     }
@@ -124,16 +131,12 @@ impl Worker {
 
 /// A container's termination message or, with `FallbackToLogsOnError`, the end of its log.
 fn message(status: &cri::ContainerStatus) -> String {
-    let annotation = |key: &str| status.annotations.get(key).map_or("", String::as_str);
-    let place = annotation(MESSAGE_PATH);
-    let mounts = status.mounts.iter();
-    let mut files = mounts.filter(|mount| !place.is_empty() && mount.container_path == place);
-    // The kubelet's own file is the last, and covers a volume that is mounted at the same path.
-    let left = files
-        .next_back()
-        .and_then(|mount| read(&mount.host_path, MESSAGE, false));
+    let left = message_file(status).and_then(|path| tail(path, MESSAGE));
     let left = left.unwrap_or_default();
-    let may_fall_back = annotation(MESSAGE_POLICY) == "FallbackToLogsOnError"
+    let may_fall_back = status
+        .annotations
+        .get(MESSAGE_POLICY)
+        .is_some_and(|it| it == "FallbackToLogsOnError")
         && status.exit_code != 0
         && status.reason != "ContainerCannotRun";
     if left.is_empty() && may_fall_back {
@@ -142,11 +145,25 @@ fn message(status: &cri::ContainerStatus) -> String {
     left
 }
 
-/// The beginning of a file, or its end.
-fn read(path: impl AsRef<Path>, most: u64, end: bool) -> Option<String> {
+/// The host's path of a container's termination message.
+pub(super) fn message_file(status: &cri::ContainerStatus) -> Option<&Path> {
+    let path = status
+        .annotations
+        .get(MESSAGE_PATH)
+        .filter(|it| !it.is_empty())?;
+    // The kubelet's own file is the last, and covers a volume that is mounted at the same path.
+    let mount = status
+        .mounts
+        .iter()
+        .rfind(|it| it.container_path == *path)?;
+    Some(Path::new(&mount.host_path))
+}
+
+/// The end of a file.
+fn tail(path: impl AsRef<Path>, most: u64) -> Option<String> {
     let mut file = beneath::open_regular(path.as_ref()).ok()?;
     let length = file.metadata().ok()?.len();
-    if end && length > most {
+    if length > most {
         file.seek(SeekFrom::Start(length - most)).ok()?;
     }
     let mut bytes = Vec::new();
@@ -157,7 +174,7 @@ fn read(path: impl AsRef<Path>, most: u64, end: bool) -> Option<String> {
 /// The last lines of a log without what the runtime puts before each: time, stream and tag.
 fn last_lines(path: &str) -> String {
     // Each line is longer there than what it says.
-    let text = read(path, LOG * 4, true).unwrap_or_default();
+    let text = tail(path, LOG * 4).unwrap_or_default();
     let mut lines: Vec<&str> = text.lines().collect();
     if lines.len() > LINES {
         lines.drain(..lines.len() - LINES);

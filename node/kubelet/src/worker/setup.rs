@@ -1,99 +1,138 @@
 //! Pod setup before containers start: referenced objects, the pod cgroup and volumes.
 
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::Pod;
+use proto::cri;
 use reconcile::events::EventType;
 
-use super::{RETRY_INTERVAL, Worker, after};
+use super::Worker;
 use crate::cgroup;
+use crate::env::Variables;
 use crate::observed::RuntimePodStatus;
-use crate::pod::PodExt;
+use crate::pod::{Member, PodExt};
 use crate::references::{self, Values};
-use crate::volume::{self, VolumeLocations, payload};
-
-/// The initial backoff for volume setup; the volume may become available at any moment.
-const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
+use crate::retry::Backoff;
+use crate::security::propagation;
+use crate::volume::manager::{self, Contents, MAX_FAILURES};
+use crate::volume::{self, VolumeLocations};
+use crate::worker_state::Failure;
 
 /// The results of pod setup that starting containers needs.
 #[derive(Debug)]
 pub(super) struct Setup {
     pub(super) values: Values,
     pub(super) places: VolumeLocations,
-    pub(super) folder: PathBuf,
 }
 
 impl Worker {
-    /// Makes it all. The error is the time to try again.
+    /// Sets the pod up, or only refreshes its volumes unless something `starts`. The error is the time to try again.
     pub(super) async fn set_up(
         &mut self,
         pod: &Arc<Pod>,
         observed: &RuntimePodStatus,
+        starts: bool,
     ) -> Result<Setup, Timestamp> {
-        let now = Timestamp::now();
-        let values = self.values(pod).await.map_err(|error| {
-            self.fail(pod, "FailedMount", &error.to_string());
-            after(INITIAL_BACKOFF)
-        })?;
+        let pod = &manager::without_unused_volumes(pod);
+        let contents = self.contents(pod, observed).await;
+        let contents =
+            contents.map_err(|error| self.retry_setup(pod, "FailedMount", &error.to_string()))?;
         if let Err(error) = cgroup::prepare(&self.shared.settings, &self.shared.limits, pod) {
             let message = format!("failed to create the pod's cgroup: {error}");
-            self.fail(pod, "FailedCreatePodContainer", &message);
-            return Err(after(RETRY_INTERVAL));
+            return Err(self.retry_setup(pod, "FailedCreatePodContainer", &message));
         }
-        let client = &self.shared.client;
-        if let Err(error) = self.tokens.fetch(client, pod, now).await {
-            let message = format!("failed to fetch token: {error}");
-            self.fail(pod, "FailedMount", &message);
-            return Err(after(INITIAL_BACKOFF));
+        let (values, is_running) = (contents.values.clone(), observed.is_alive());
+        let failures = self
+            .volumes
+            .refresh(&self.shared, pod, contents, is_running)
+            .await;
+        let mut failures =
+            failures.map_err(|error| self.retry_setup(pod, "FailedMount", &error.to_string()))?;
+        let (volumes, shared) = (&mut self.volumes, &self.shared);
+        failures.extend(
+            volumes
+                .mount_external(shared, pod, is_running, &self.wake)
+                .await,
+        );
+        if starts {
+            failures.extend(volumes.check_host_paths(shared, pod).await);
         }
-        if let Err(message) = self.certificates.sync(&self.shared, pod, now).await {
-            self.fail(pod, "FailedMount", &message);
-            return Err(self
-                .certificates
-                .due()
-                .unwrap_or_else(|| after(RETRY_INTERVAL)));
+        for failure in failures.iter().take(MAX_FAILURES) {
+            self.fail(pod, "FailedMount", &failure.message);
         }
-        let bundles = self.trust_bundles(pod).await.map_err(|error| {
-            self.fail(pod, "FailedMount", &error.to_string());
-            after(INITIAL_BACKOFF)
-        })?;
-        let is_running = observed.is_alive();
-        let external = self.volumes.sync(&self.shared, pod, is_running, &self.wake);
-        let external = external.await.map_err(|message| {
-            self.fail(pod, "FailedMount", &message);
-            after(INITIAL_BACKOFF)
-        })?;
-        // The worker is woken when a CSI volume becomes ready.
-        let external = external.ok_or_else(|| after(RETRY_INTERVAL))?;
-        let folder = volume::pod_folder(&self.shared.settings.root_dir, pod.uid());
-        let ips = observed.ips();
-        let sources = payload::Sources {
-            pod,
-            values: &values,
-            tokens: &self.tokens,
-            ips: &ips,
-            host_ips: &self.shared.machine.ips,
-            allocatable: &self.shared.machine.allocatable,
-        };
-        let certificates = payload::Certificates {
-            bundles: &bundles,
-            issued: &self.certificates,
-        };
-        match volume::prepare_with(&folder, &sources, certificates, external, now) {
-            Ok(places) => Ok(Setup {
-                values,
-                places,
-                folder,
-            }),
-            Err(unmounted) => {
-                self.fail(pod, "FailedMount", &unmounted.message);
-                Err(after(RETRY_INTERVAL))
+        let places = self.volumes.mounted().clone();
+        let is_blocked = starts
+            && manager::volumes(pod)
+                .iter()
+                .any(|it| !places.contains_key(&it.name));
+        let retry = (is_blocked || !failures.is_empty()).then(|| self.setup_backoff.next_attempt());
+        let times = [self.tokens.renew(), self.certificates.due(), retry];
+        self.next_refresh = times.into_iter().flatten().min();
+        match retry {
+            Some(retry) if is_blocked => return Err(retry),
+            Some(_) => {}
+            None => self.setup_backoff = Backoff::default(),
+        }
+        Ok(Setup { values, places })
+    }
+
+    /// Prepares a container's mounts: their propagation, subpaths, `/etc/hosts` and the termination message.
+    pub(super) async fn mounts(
+        &self,
+        pod: &Arc<Pod>,
+        member: &Member<'_>,
+        places: &VolumeLocations,
+        variables: &Variables,
+        hosts: String,
+    ) -> Result<Vec<cri::Mount>, Failure> {
+        let invalid = |message: String| Failure::new("CreateContainerConfigError", message);
+        let responsive = self.volumes.wait_until_responsive(member).await;
+        responsive.map_err(|error| invalid(error.to_string()))?;
+        let (shared, pod, name) = (
+            self.shared.clone(),
+            pod.clone(),
+            member.container.name.clone(),
+        );
+        let (places, variables) = (places.clone(), variables.clone());
+        let prepared = self.volumes.change_directory(move || {
+            let member = &pod.member(&name).expect("the container is one of this pod");
+            for warning in propagation::prepare(&pod, member, &places).map_err(invalid)? {
+                shared.events.pod(
+                    &pod,
+                    Some(member),
+                    EventType::Warning,
+                    "MountPropagation",
+                    warning,
+                );
             }
-        }
+            let folder = volume::pod_folder(&shared.settings.root_dir, pod.uid());
+            volume::mounts::mounts(&folder, &pod, member, &places, &variables, &hosts)
+        });
+        prepared.await.map_err(|error| invalid(error.to_string()))?
+    }
+
+    async fn contents(
+        &mut self,
+        pod: &Pod,
+        observed: &RuntimePodStatus,
+    ) -> Result<Contents, crate::objects::Late> {
+        let now = Timestamp::now();
+        self.tokens.fetch(&self.shared.client, pod, now).await;
+        self.certificates.sync(&self.shared, pod, now).await;
+        Ok(Contents {
+            values: self.values(pod).await?,
+            bundles: self.trust_bundles(pod).await?,
+            tokens: self.tokens.clone(),
+            certificates: self.certificates.clone(),
+            ips: observed.ips(),
+        })
+    }
+
+    fn retry_setup(&mut self, pod: &Pod, reason: &str, message: &str) -> Timestamp {
+        self.fail(pod, reason, message);
+        self.setup_backoff.next_attempt()
     }
 
     fn fail(&self, pod: &Pod, reason: &str, message: &str) {

@@ -18,7 +18,8 @@ use crate::image::{ImageError, ImageRequest};
 use crate::observed::{RuntimePodStatus, attempt};
 use crate::plan::{Cause, back_off_key};
 use crate::pod::{Member, PodExt};
-use crate::security::{features, propagation};
+use crate::restart::forced;
+use crate::security::features;
 use crate::static_pods::is_static;
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
@@ -49,12 +50,6 @@ impl Worker {
                 return Err(after(RETRY_INTERVAL));
             }
             self.forget_inits(pod, observed).await;
-            // The last one is kept for what its containers left.
-            for old in observed.sandboxes.iter().skip(1) {
-                if let Err(error) = self.shared.cri.remove_sandbox(&old.id).await {
-                    tracing::debug!(%error, "failed to remove old sandbox");
-                }
-            }
         }
         let mut config = self.sandbox(pod, attempt);
         let fail = |what: &str, error: &tonic::Status| {
@@ -124,9 +119,7 @@ impl Worker {
     async fn forget_inits(&self, pod: &Pod, observed: &mut RuntimePodStatus) {
         for member in pod.inits() {
             for found in observed.all(&member.container.name) {
-                if let Err(error) = self.shared.cri.remove_container(&found.status.id).await {
-                    tracing::debug!(%error, "failed to remove old init container");
-                }
+                self.remove_container(pod, found).await;
             }
         }
         let is_init = |name: &str| pod.inits().any(|member| member.container.name == name);
@@ -154,7 +147,6 @@ impl Worker {
         match self.try_start(pod, &member, observed, setup, attempt).await {
             Ok(()) => {
                 self.memory.failures.remove(name);
-                self.prune(observed, name).await;
                 Ok(())
             }
             Err(ImageError { failure, retry }) => {
@@ -260,22 +252,17 @@ impl Worker {
             host_ips: &machine.ips,
             allocatable: &machine.allocatable,
         };
-        let mut variables = env::variables(pod, member, &sources).map_err(fail)?;
+        let mut variables =
+            env::variables_with_files(pod, member, &sources, &places).map_err(fail)?;
         let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
         devices.add_variables(&mut variables);
         let hosts = self.hosts(pod, &ips);
         let invalid = |message: String| fail(Failure::new("CreateContainerConfigError", message));
         container::command_line(member, &variables).map_err(|error| invalid(error.to_string()))?;
-        for warning in propagation::prepare(pod, member, &places).map_err(invalid)? {
-            self.container_event(
-                pod,
-                member,
-                EventType::Warning,
-                "MountPropagation",
-                &warning,
-            );
-        }
-        let mounts = mounts::mounts(&setup.folder, pod, member, &places, &variables, &hosts);
+        let mounts = self
+            .mounts(pod, member, &places, &variables, hosts)
+            .await
+            .map_err(fail)?;
         let target = member.target.and_then(|target| observed.active(target));
         let mut config = container::config(
             pod,
@@ -285,12 +272,17 @@ impl Worker {
                 image: image.id,
                 user: &image.user,
                 variables: &variables,
-                mounts: mounts.map_err(fail)?,
+                mounts,
                 target: target.map(|found| found.status.id.as_str()),
                 memory: machine.memory,
                 filtered: self.shared.settings.seccomp_default,
             },
         );
+        if let generation @ 1.. = forced::generation(pod, observed) {
+            config
+                .annotations
+                .insert(forced::GENERATION.to_owned(), generation.to_string());
+        }
         devices.apply(&mut config);
         config.devices.extend(mounts::devices(pod, member, &places));
         config.linux.get_or_insert_default().resources = Some(self.resources(pod, member));
@@ -418,18 +410,5 @@ impl Worker {
     ) {
         let events = &self.shared.events;
         events.pod(pod, Some(member), kind, reason, message);
-    }
-
-    /// Of the earlier runs of a container only the last one is kept.
-    async fn prune(&self, observed: &RuntimePodStatus, name: &str) {
-        for found in observed
-            .all(name)
-            .filter(|found| !found.is_running())
-            .skip(1)
-        {
-            if let Err(error) = self.shared.cri.remove_container(&found.status.id).await {
-                tracing::debug!(%error, "failed to remove old container");
-            }
-        }
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct Runtime {
     books: Arc<Mutex<Books>>,
     events: broadcast::Sender<cri::ContainerEventResponse>,
     endpoint: String,
-    /// Whoever makes a sandbox takes it for that long.
+    /// Whoever makes a sandbox or stops a container takes it for that long.
     door: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -28,6 +28,10 @@ pub(crate) struct Runtime {
 struct Books {
     made: usize,
     asked: usize,
+    /// The results of execs, by command. Others succeed.
+    results: BTreeMap<String, Result<i32, Status>>,
+    /// The commands of execs, and `stop <name>` for each request to stop a container.
+    calls: Vec<String>,
     sandboxes: BTreeMap<String, cri::PodSandboxStatus>,
     containers: BTreeMap<String, Container>,
 }
@@ -77,7 +81,7 @@ impl Runtime {
         all.all(|one| one.state() == cri::PodSandboxState::SandboxNotready)
     }
 
-    /// Lets no sandbox be finished until what is returned goes.
+    /// Lets no sandbox be finished, and no container be stopped, until what is returned goes.
     pub(crate) async fn hold(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.door.clone().lock_owned().await
     }
@@ -100,6 +104,18 @@ impl Runtime {
             .unwrap()
             .config
             .clone()
+    }
+
+    pub(crate) fn set_result(&self, command: &str, result: Result<i32, Status>) {
+        self.books
+            .lock()
+            .unwrap()
+            .results
+            .insert(command.to_owned(), result);
+    }
+
+    pub(crate) fn calls(&self) -> Vec<String> {
+        self.books.lock().unwrap().calls.clone()
     }
 
     /// Lets the running container of a name end.
@@ -342,7 +358,19 @@ impl RuntimeService for Runtime {
         &self,
         request: Request<cri::StopContainerRequest>,
     ) -> Answer<cri::StopContainerResponse> {
-        self.end(&request.into_inner().container_id, 143);
+        let id = request.into_inner().container_id;
+        {
+            let mut books = self.books.lock().unwrap();
+            let metadata = books
+                .containers
+                .get(&id)
+                .and_then(|it| it.config.metadata.clone());
+            books
+                .calls
+                .extend(metadata.map(|it| format!("stop {}", it.name)));
+        }
+        let _door = self.door.lock().await;
+        self.end(&id, 143);
         ok(cri::StopContainerResponse {})
     }
 
@@ -405,8 +433,18 @@ impl RuntimeService for Runtime {
         ok(Box::pin(events.filter_map(Result::ok).map(Ok)))
     }
 
-    async fn exec_sync(&self, _: Request<cri::ExecSyncRequest>) -> Answer<cri::ExecSyncResponse> {
-        ok(cri::ExecSyncResponse::default())
+    async fn exec_sync(
+        &self,
+        request: Request<cri::ExecSyncRequest>,
+    ) -> Answer<cri::ExecSyncResponse> {
+        let command = request.into_inner().cmd.join(" ");
+        let mut books = self.books.lock().unwrap();
+        let result = books.results.get(&command).cloned();
+        books.calls.push(command);
+        ok(cri::ExecSyncResponse {
+            exit_code: result.unwrap_or(Ok(0))?,
+            ..cri::ExecSyncResponse::default()
+        })
     }
 
     async fn update_runtime_config(

@@ -1,0 +1,43 @@
+use super::*;
+
+#[test]
+fn values_are_literal_and_may_span_lines() {
+    let parsed = parse("# it's a=b\n\n  A = '$HOME #\\n' # note\r\nB='x\ny'\nC=").unwrap();
+    let parsed: Vec<_> = parsed.iter().map(|(name, value)| [name, value]).collect();
+    assert_eq!(parsed, [["A", "$HOME #\\n"], ["B", "x\ny"], ["C", ""]]);
+}
+
+#[test]
+fn other_forms_are_errors_with_their_line() {
+    for entry in [
+        "B=b", "B=\"b\"", "B='b''c'", "B='b'$C", "B='b", "='b'", "B\nC='c'",
+    ] {
+        let parsed = parse(&format!("A='a'\n{entry}"));
+        assert!(
+            matches!(parsed, Err(Error::Syntax(2))),
+            "{entry}: {parsed:?}"
+        );
+    }
+}
+
+#[test]
+fn a_file_is_read_only_from_within_its_volume() {
+    let scratch = tempfile::tempdir().unwrap();
+    let volume = scratch.path().join("volume");
+    std::fs::create_dir(&volume).unwrap();
+    std::fs::write(volume.join("inside"), "A='a'").unwrap();
+    std::fs::write(scratch.path().join("outside"), "A='secret'").unwrap();
+    std::os::unix::fs::symlink("../outside", volume.join("link")).unwrap();
+    let volumes = [("v".to_owned(), VolumeLocation::Path(volume))].into();
+    let get = |path: &str| {
+        EnvFiles::new(&volumes).get(&FileKeySelector {
+            key: "A".to_owned(),
+            path: path.to_owned(),
+            volume_name: "v".to_owned(),
+            optional: None,
+        })
+    };
+    assert_eq!(get("inside").unwrap().as_deref(), Some("a"));
+    assert_eq!(get("absent").unwrap(), None);
+    assert!(get("link").is_err());
+}

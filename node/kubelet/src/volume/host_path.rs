@@ -1,0 +1,56 @@
+//! Paths of the host that pods mount. Their file system may have stopped responding, so the async functions wait for it
+//! on a thread of their own.
+
+use std::fs;
+use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use k8s_openapi::api::core::v1::HostPathVolumeSource;
+
+use super::text;
+
+/// As [`check`], for async code.
+pub(super) async fn set_up(source: HostPathVolumeSource) -> Result<PathBuf, String> {
+    let checked = containment::detached(move || check(&source).map(|()| source.path.into()));
+    checked.await.map_err(text)?
+}
+
+/// As [`fs::metadata`].
+pub(super) async fn metadata(path: PathBuf) -> std::io::Result<fs::Metadata> {
+    containment::detached(move || fs::metadata(path)).await?
+}
+
+/// Checks a `hostPath` against its `type`, or creates it.
+pub(super) fn check(source: &HostPathVolumeSource) -> Result<(), String> {
+    let path = Path::new(&source.path);
+    let kind = source.type_.as_deref().unwrap_or_default();
+    match kind {
+        "DirectoryOrCreate" if !path.exists() => {
+            fs::create_dir_all(path).map_err(text)?;
+            return fs::set_permissions(path, fs::Permissions::from_mode(0o755)).map_err(text);
+        }
+        "FileOrCreate" if !path.exists() => {
+            fs::File::create(path).map_err(text)?;
+            return fs::set_permissions(path, fs::Permissions::from_mode(0o644)).map_err(text);
+        }
+        _ => {}
+    }
+    let found = fs::metadata(path).ok().map(|metadata| metadata.file_type());
+    let fits = |check: fn(&fs::FileType) -> bool| found.as_ref().is_some_and(check);
+    let (fits, what) = match kind {
+        "" => (true, ""),
+        "Directory" | "DirectoryOrCreate" => (fits(fs::FileType::is_dir), "directory"),
+        "File" | "FileOrCreate" => (fits(fs::FileType::is_file), "file"),
+        "Socket" => (fits(|it| it.is_socket()), "socket"),
+        "CharDevice" => (fits(|it| it.is_char_device()), "character device"),
+        "BlockDevice" => (fits(|it| it.is_block_device()), "block device"),
+        other => return Err(format!("{other} is an invalid volume type")),
+    };
+    if fits {
+        return Ok(());
+    }
+    Err(format!(
+        "hostPath type check failed: {} is not a {what}",
+        source.path
+    ))
+}

@@ -1,0 +1,184 @@
+//! Probes, restarts and termination when something goes wrong.
+
+use serde_json::{Value, json};
+use tonic::Status;
+
+use crate::cluster::{Cluster, LIMIT, POD};
+
+fn probe(command: &str) -> Value {
+    json!({"exec": {"command": [command]}, "periodSeconds": 1, "failureThreshold": 1})
+}
+
+/// Whether a container runs after this many restarts.
+pub(crate) fn runs(name: &'static str, restarts: u32) -> impl Fn(&Value) -> bool {
+    move |pod| {
+        let lists = ["initContainerStatuses", "containerStatuses"];
+        let mut all = lists
+            .iter()
+            .filter_map(|it| pod["status"][it].as_array())
+            .flatten();
+        all.any(|it| {
+            it["name"] == name
+                && it["restartCount"] == restarts
+                && it["state"]["running"].is_object()
+        })
+    }
+}
+
+fn has(kind: &'static str, status: &'static str) -> impl Fn(&Value) -> bool {
+    move |pod| {
+        let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
+        conditions.any(|it| it["type"] == kind && it["status"] == status)
+    }
+}
+
+fn wait_for_calls(cluster: &Cluster, call: &str, count: usize) {
+    let is_reached = || {
+        cluster
+            .runtime
+            .calls()
+            .iter()
+            .filter(|it| *it == call)
+            .count()
+            >= count
+    };
+    assert!(
+        harness::eventually(LIMIT, is_reached),
+        "{:?}",
+        cluster.runtime.calls()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_container_that_is_killed_for_its_probe_turns_unready_and_restarts_after_exit_code_0() {
+    let cluster = Cluster::start().await;
+    let container = json!({"name": "a", "image": "nginx:1", "livenessProbe": probe("live"), "readinessProbe": probe("ready")});
+    cluster
+        .create(&json!({"restartPolicy": "OnFailure", "containers": [container]}))
+        .await;
+    cluster.until(POD, has("Ready", "True")).await;
+    let stopping = cluster.runtime.hold().await;
+    cluster.runtime.set_result("live", Ok(1));
+    wait_for_calls(&cluster, "stop a", 1);
+    cluster.runtime.set_result("live", Ok(0));
+    cluster.runtime.set_result("ready", Ok(1));
+    cluster.until(POD, has("Ready", "False")).await;
+    cluster.runtime.exit("a", 0);
+    drop(stopping);
+    cluster.until(POD, runs("a", 1)).await;
+    cluster.runtime.exit("a", 0);
+    cluster.until_phase("Succeeded").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_probe_that_cannot_run_does_not_count() {
+    let cluster = Cluster::start().await;
+    cluster
+        .runtime
+        .set_result("live", Err(Status::unavailable("restarting")));
+    let by_name =
+        json!({"tcpSocket": {"port": "absent"}, "periodSeconds": 1, "failureThreshold": 1});
+    let containers = json!([
+        {"name": "a", "image": "nginx:1", "livenessProbe": probe("$(CHECK)"), "env": [{"name": "CHECK", "value": "live"}]},
+        {"name": "b", "image": "nginx:1", "livenessProbe": by_name},
+    ]);
+    cluster.create(&json!({"containers": containers})).await;
+    wait_for_calls(&cluster, "live", 3);
+    assert!(cluster.runtime.calls().iter().all(|it| it == "live"));
+    cluster
+        .until_event("Unhealthy", "Liveness probe errored")
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_image_restarts_a_container_whatever_its_policy_and_old_logs_are_removed() {
+    let cluster = Cluster::start().await;
+    let containers = json!([{"name": "a", "image": "nginx:0"}]);
+    cluster
+        .create(&json!({"restartPolicy": "Never", "containers": containers}))
+        .await;
+    let mut pod = cluster.until(POD, runs("a", 0)).await;
+    let uid = pod["metadata"]["uid"].as_str().unwrap();
+    let logs = cluster
+        .root_dir()
+        .join(format!("../logs/default_web_{uid}/a"));
+    let files = ["0.log", "0.log.20260101-000000", "1.log"].map(|name| logs.join(name));
+    for file in &files {
+        std::fs::write(file, "").unwrap();
+    }
+    let message = cluster.runtime.config("a").mounts.pop().unwrap().host_path;
+    for restarts in 1..=2 {
+        pod["spec"]["containers"][0]["image"] = format!("nginx:{restarts}").into();
+        cluster.patch(POD, &json!({"spec": pod["spec"]})).await;
+        cluster.until(POD, runs("a", restarts)).await;
+    }
+    assert!(harness::eventually(LIMIT, || files
+        .each_ref()
+        .map(|it| it.exists())
+        == [false, false, true]));
+    assert!(!std::fs::exists(message).unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sidecars_run_their_hooks_at_once_and_stop_last_in_reverse() {
+    let cluster = Cluster::start().await;
+    let sidecar = |name| {
+        let lifecycle = json!({"preStop": {"exec": {"command": ["drain"]}}});
+        json!({"name": name, "image": "nginx:1", "restartPolicy": "Always", "lifecycle": lifecycle})
+    };
+    let spec = json!({
+        "terminationGracePeriodSeconds": 600,
+        "initContainers": [sidecar("first"), sidecar("second")],
+        "containers": [{"name": "a", "image": "nginx:1"}],
+    });
+    cluster.create(&spec).await;
+    cluster.until(POD, runs("a", 0)).await;
+    let stopping = cluster.runtime.hold().await;
+    cluster.delete(&json!({})).await;
+    wait_for_calls(&cluster, "drain", 2);
+    drop(stopping);
+    cluster.until_gone().await;
+    let mut stops = cluster.runtime.calls();
+    stops.retain(|it| it != "drain");
+    assert_eq!(stops, ["stop a", "stop second", "stop first"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_restarts_all_containers_from_the_first_init_container() {
+    let mut cluster = Cluster::start().await;
+    let rules = json!([{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]);
+    let spec = json!({
+        "restartPolicy": "Never",
+        "initContainers": [{"name": "i", "image": "nginx:1"}],
+        "containers": [
+            {"name": "a", "image": "nginx:1", "restartPolicy": "Never", "restartPolicyRules": rules},
+            {"name": "b", "image": "nginx:1"},
+        ],
+    });
+    cluster.create(&spec).await;
+    cluster.until(POD, runs("i", 0)).await;
+    cluster.runtime.exit("i", 0);
+    let before = cluster.until(POD, runs("b", 0)).await;
+    let stopping = cluster.runtime.hold().await;
+    cluster.runtime.exit("a", 42);
+    cluster
+        .until(POD, has("AllContainersRestarting", "True"))
+        .await;
+    drop(stopping);
+    let pod = cluster.until(POD, runs("i", 1)).await;
+    assert_eq!(pod["status"]["phase"], "Running");
+    assert_eq!(pod["status"]["podIP"], before["status"]["podIP"]);
+    assert_eq!(
+        pod["status"]["containerStatuses"][1]["state"]["waiting"]["reason"],
+        "RestartingAllContainers"
+    );
+    cluster.restart().await;
+    cluster.runtime.exit("i", 0);
+    for name in ["a", "b"] {
+        cluster.until(POD, runs(name, 1)).await;
+        cluster.runtime.exit(name, 0);
+    }
+    assert!(has("AllContainersRestarting", "False")(
+        &cluster.until_phase("Succeeded").await
+    ));
+}
